@@ -258,7 +258,7 @@ public sealed partial class CheckToolTests : IDisposable
         string[] arguments = ["--addr", "127.0.0.1:0", "--data", data, "--log-dir", log, "--wal-segment-size", "1mb"];
         var options = Assert.IsType<Invocation.RunNode>(new CommandLine(static _ => null).Parse(arguments)).Options;
         using var lines = new MemoryStream();
-        var sink = new LogSink(lines, LogFormat.Text, TimeProvider.System);
+        using var sink = new LogSink(lines, LogFormat.Text, TimeProvider.System);
         await using (await Node.StartAsync(options, sink.CreateLogger("kvnode"), static () => { }))
         {
             sink.Dispose();
