@@ -52,6 +52,9 @@ public enum ProposalStatus
 
     /// <summary>Certainly not executed, now or later: a later proposal of this node's took effect, and a leader lost this one.</summary>
     Superseded,
+
+    /// <summary>Certainly not executed: this node is far behind the others, and catches up.</summary>
+    Behind,
 }
 
 /// <param name="LeaderHint">Client address of the leader, when known and when not this node.</param>
@@ -140,6 +143,9 @@ public sealed record NodeStatus
 
     /// <summary>The others have committed what this node's disk has no space for.</summary>
     public bool IsLeftBehind { get; init; }
+
+    /// <summary>The node has started far behind the others. It refuses proposals until it has caught up.</summary>
+    public bool IsLoading { get; init; }
 }
 
 /// <summary>Counters since start. Read without a lock: each is true by itself, not with the others.</summary>

@@ -54,6 +54,7 @@ public sealed partial class RaftEngine
                 LogBytes = _log?.Bytes ?? 0,
                 WriteRefusal = _persist?.Refusal ?? _machine?.WriteRefusal,
                 IsLeftBehind = (_persist?.Refusal is not null && view.Commit > _apply?.AppliedIndex) || _transfers?.HasNoRoom == true,
+                IsLoading = _driver?.CatchUp.IsLoading(Now()) == true,
             };
         }
     }

@@ -39,7 +39,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly LongAnswers _answers;
     private readonly CertificateWatch? _certificates;
     private readonly Timer _watch;
-    private readonly MessageWatch _messages;
+    private readonly OutageWatch _outages;
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
@@ -83,7 +83,7 @@ internal sealed class Node : IAsyncDisposable
         _machine.LoadState();
         ReplicaTail.Load(options.DataDirectory, _executor.State.Replicas);
         _executor.Channels.Tracking.Find = _clients.Find;
-        _messages = new MessageWatch(_clients, _executor.Channels);
+        _outages = new OutageWatch(_clients, _executor.Channels, options.LeaderWaitMs);
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, options.Security, log);
@@ -265,11 +265,8 @@ internal sealed class Node : IAsyncDisposable
             _stats,
             new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
             new SessionSettings(
-                _options.OutputBufferBytes,
-                _options.Consistency,
-                allowed,
-                TimeSpan.FromSeconds(_options.KeepAliveSeconds),
-                _options.Security.IsProtected),
+                _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
+                _options.Security.IsProtected, _options.HangsUp),
             _answers);
         if (_options.Join is null && _engine.Status.Members.Count <= 1)
         {
@@ -387,7 +384,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Others?.Tell();
         WatchConnections();
         WatchRefusals(status.WriteRefusal);
-        _messages.Look(status);
+        _outages.Look(status);
     }
 
     private void WatchConnections()

@@ -11,6 +11,7 @@ internal static class Health
         status.IsRemoved ? "the cluster has removed this node"
         : status.ClusterId == 0 ? "the node is in no cluster yet"
         : status.LeaderAddress is null ? "no leader is known"
+        : status.IsLoading ? "the node is catching up with its cluster"
         : status.CommitIndex - Math.Min(status.CommitIndex, status.AppliedIndex) is > Limits.ReadyLagEntriesMax and var behind
             ? $"the node has {behind} entries to apply before it knows the present state"
         : status.WriteRefusal is { } refusal ? "writes are refused: " + refusal

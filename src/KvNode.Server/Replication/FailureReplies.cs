@@ -36,7 +36,11 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
                 var isRead = batch.IsRead(operation++);
                 var spec = TakeWhole(ref isRead ? ref reads : ref writes, ref ranges, out var slot);
                 Answer(batch.Replies, isRead ? ForRead(outcome) : outcome, spec, slot);
-                isSentAway |= SendsAway(outcome, spec);
+                if (!isSentAway && SendsAway(outcome, spec))
+                {
+                    isSentAway = true;
+                    batch.Runs[r].Sink.HangUp();
+                }
             }
 
             batch.EndRun(r);
@@ -48,10 +52,11 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
         }
     }
 
-    /// <summary>This node has no leader, or no space on its disk, but another one may: most clients look for it only when their connection has
+    /// <summary>This node has no leader, is behind, or has no space on its disk. Most clients look for another node only when their connection has
     /// ended. Publishers stay: many programs end when a message on its way is lost with its connection.</summary>
     public static bool SendsAway(ProposalOutcome outcome, CommandSpec? spec = null) =>
-        !IsMessage(spec) && outcome is { Status: ProposalStatus.NoLeader or ProposalStatus.Unknown } or { Status: ProposalStatus.Dropped, LeaderHint: not null };
+        !IsMessage(spec) && outcome is { Status: ProposalStatus.NoLeader or ProposalStatus.Unknown or ProposalStatus.Behind }
+            or { Status: ProposalStatus.Dropped, LeaderHint: not null };
 
     /// <summary>Answers one command.</summary>
     public void Answer(RespWriter reply, ProposalOutcome outcome, CommandSpec spec, CommandArgs args) =>

@@ -20,6 +20,11 @@ internal interface IReplySink
     /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
     void CutOff(string reason);
 
+    /// <summary>The next reply is an error that sends the client to another node. With <c>--hang-up</c> the connection ends before it. Any thread.</summary>
+    void HangUp()
+    {
+    }
+
     /// <summary>
     /// Counts replies to outstanding operations that are kept for it, until <see cref="Release"/>: what they answer is not
     /// published yet, and others may have to be delivered before. Apply thread; must not block.

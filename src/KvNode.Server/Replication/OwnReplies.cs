@@ -35,6 +35,10 @@ internal abstract class OwnReplies : IReplySink
     {
     }
 
+    public virtual void HangUp()
+    {
+    }
+
     public virtual bool Hold(int bytes) => true;
 
     public virtual void Release(ReadOnlySpan<byte> replies) => _kept.Write(replies);

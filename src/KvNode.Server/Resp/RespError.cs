@@ -100,7 +100,7 @@ internal static class RespError
         + "If nobody else can reach this network, start the nodes with --protected-mode false instead."u8;
 
     /// <summary>Clients of Redis try again after this code, here or at another node.</summary>
-    public static ReadOnlySpan<byte> Joining => "LOADING This node joins its cluster and has no keys yet"u8;
+    public static ReadOnlySpan<byte> Loading => "LOADING This node is catching up with its cluster"u8;
 
     public static ReadOnlySpan<byte> NoRightToKey => "NOPERM this user has no permissions to access one of the keys used as arguments"u8;
 
@@ -178,6 +178,10 @@ internal static class RespError
     public static bool IsPostponed(ReadOnlySpan<byte> reply) =>
         reply.StartsWith("-TRYAGAIN "u8)
         || (reply.StartsWith("-CLUSTERDOWN "u8) && reply.IndexOf(Encoding.ASCII.GetBytes(NoLeaderInTime)) >= 0);
+
+    /// <summary>The reply says that this node cannot serve the client now.</summary>
+    public static bool IsUnavailable(ReadOnlySpan<byte> reply) =>
+        reply.StartsWith("-CLUSTERDOWN "u8) || reply.StartsWith("-LOADING "u8) || reply.StartsWith("-UNKNOWN "u8);
 
     /// <summary>Not executed, and never will be; a later one of the same node took its place in the log.</summary>
     public static ReadOnlySpan<byte> TryAgain => "TRYAGAIN The leader changed before the command was executed"u8;
@@ -349,6 +353,9 @@ internal static class RespError
                 break;
             case ProposalStatus.NoLeader:
                 ClusterDown(reply, outcome.Reason);
+                break;
+            case ProposalStatus.Behind:
+                reply.Error(Loading);
                 break;
             case ProposalStatus.Superseded:
                 reply.Error(TryAgain);

@@ -88,6 +88,15 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
+    /// <inheritdoc cref="RespSession.AbandonWait"/>
+    public void AbandonWaits()
+    {
+        foreach (var (_, session) in _sessions)
+        {
+            session.AbandonWait();
+        }
+    }
+
     /// <summary>Ends all sessions but subscribers', after the replies that they are owed.</summary>
     public void SendAway()
     {

@@ -100,7 +100,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         if (isLockedOut && services.Engine.Status.AppliedIndex == 0)
         {
             // The users will come with the keys.
-            await RefuseAsync(connection, RespError.Joining.ToArray());
+            await (services.Options.HangsUp ? Task.CompletedTask : RefuseAsync(connection, RespError.Loading.ToArray()));
             return;
         }
 
@@ -157,6 +157,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         }, connection.ConnectionClosed)
         {
             Socket = connection.Features.Get<PolledSocket>(),
+            IsOverHttp = transport != connection.Transport,
         };
         clients.Add(session);
         return session;

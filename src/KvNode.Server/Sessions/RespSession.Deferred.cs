@@ -176,10 +176,11 @@ internal sealed partial class RespSession
             {
                 await RunWhileWantedAsync(command, raw, reply);
             }
-            else if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier
-
-                // Redis never refuses SUBSCRIBE, and some clients do not try again: they would hear nothing for ever.
-                && spec is not LocalCommand)
+            else if (spec is LocalCommand local)
+            {
+                await SubscribeAsync(local, raw, reply);
+            }
+            else if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier)
             {
                 AnswerFailure(reply, barrier.Outcome, spec, raw);
             }
@@ -196,10 +197,6 @@ internal sealed partial class RespSession
                 {
                     await ReadAsideAsync(view => Read(read, raw, view, reply), reply);
                 }
-            }
-            else if (spec is LocalCommand local)
-            {
-                await SubscribeAsync(local, raw, reply);
             }
             else
             {
@@ -260,6 +257,13 @@ internal sealed partial class RespSession
     /// <summary>A message may come as soon as the client has subscribed. It is kept until the reply has left.</summary>
     private async ValueTask SubscribeAsync(LocalCommand command, byte[] raw, RespWriter reply)
     {
+        // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
+        if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Outcome.Status: ProposalStatus.Behind })
+        {
+            CutOff("this node catches up, and would send old messages");
+            return;
+        }
+
         _replies.Stream([]);
         _ = _isDeferredLong ? await RunAsideAsync(Run) : Run();
 
@@ -318,6 +322,8 @@ internal sealed partial class RespSession
         public override int Database => session.Database;
 
         public override void CutOff(string reason) => session.CutOff(reason);
+
+        public override void HangUp() => session.HangUp();
 
         public override bool Hold(int bytes)
         {
@@ -430,7 +436,16 @@ internal sealed partial class RespSession
     {
         var args = CommandReader.Parse(raw);
         _services.Proposer.Failures.Answer(reply, outcome, spec, args);
-        _closeAfterReply |= FailureReplies.SendsAway(outcome, spec);
+        SendAwayAfter(outcome, spec);
+    }
+
+    private void SendAwayAfter(ProposalOutcome outcome, CommandSpec? spec = null)
+    {
+        if (FailureReplies.SendsAway(outcome, spec))
+        {
+            _closeAfterReply = true;
+            HangUp();
+        }
     }
 
     private Turn AnswerRefusal(ReadStatus status, RespWriter reply)

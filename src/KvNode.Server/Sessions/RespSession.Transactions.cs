@@ -327,7 +327,7 @@ internal sealed partial class RespSession
         if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier)
         {
             RespError.NotExecuted(reply, barrier.Outcome);
-            _closeAfterReply |= FailureReplies.SendsAway(barrier.Outcome);
+            SendAwayAfter(barrier.Outcome);
             return;
         }
 

@@ -1,6 +1,5 @@
 using KvNode.Raft;
 using KvNode.Server.Commands;
-using KvNode.Server.Replication;
 using KvNode.Server.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -13,6 +12,18 @@ internal sealed partial class RespSession
 
     // The memory of the command that waits.
     private long _waitingBytes;
+    private volatile Waiter? _waiter;
+
+    /// <summary>Ends the command that waits, because there is no leader. Any thread.</summary>
+    public void AbandonWait()
+    {
+        if (_waiter is { } waiter)
+        {
+            using var failure = new RespWriter();
+            RespError.ClusterDown(failure, reason: null);
+            _services.Waiting.End(waiter, failure.Written.ToArray());
+        }
+    }
 
     /// <summary>There is so much for a read that it need not wait. The thread that applies, which answers those that wait, must not make
     /// such a reply.</summary>
@@ -38,10 +49,15 @@ internal sealed partial class RespSession
         _replies.Expect(1);
         _services.Waiting.Add(waiter, Database);
         Volatile.Write(ref _waitingBytes, (2L * raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
+        _waiter = waiter;
         var reply = await WaitAsync(waiter, milliseconds, raw);
+        _waiter = null;
         Volatile.Write(ref _waitingBytes, 0);
-        _closeAfterReply |= _ended.IsCancellationRequested && WaitingClients.IsNothing(reply);
-        _replies.Deliver(reply, 1);
+
+        // A worker looks for another node when its connection ends. Many workers would end by the error.
+        var isSentAway = RespError.IsUnavailable(reply);
+        _closeAfterReply |= isSentAway || (_ended.IsCancellationRequested && WaitingClients.IsNothing(reply));
+        _replies.Deliver(isSentAway && !IsOverHttp ? [] : reply, 1);
         return true;
     }
 
@@ -49,15 +65,22 @@ internal sealed partial class RespSession
     {
         using var wait = new ClientWait(Info);
         using var ended = wait.Ended.UnsafeRegister(_ => _services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
-        using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
-            : new Timer(_ => _services.Waiting.End(waiter, Unanswered(isError: false)), state: null, milliseconds, Timeout.Infinite);
         EndForbiddenWait();
-        if (!_services.Engine.CanReadLocally(ReadLevel.Linearizable) && !waiter.Reply.IsCompleted)
-        {
-            _ = LookAgainAsync(waiter, raw);
-        }
-
+        var isFresh = _services.Engine.CanReadLocally(ReadLevel.Linearizable) || waiter.Reply.IsCompleted
+            ? Task.FromResult(true)
+            : TryLookAgainAsync(waiter, raw);
+        using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
+            : new Timer(_ => _ = TimeOutAsync(waiter, isFresh), state: null, milliseconds, Timeout.Infinite);
         return await waiter.Reply;
+    }
+
+    /// <summary>"Nothing came" is a read: the node says so only when it knows all writes from before the command.</summary>
+    private async Task TimeOutAsync(Waiter waiter, Task<bool> isFresh)
+    {
+        if (await isFresh)
+        {
+            _services.Waiting.End(waiter, Unanswered(isError: false));
+        }
     }
 
     private Waiter? OpenWaiter(CommandSpec spec, WaitRule rule, byte[] raw, out long milliseconds)
@@ -91,21 +114,20 @@ internal sealed partial class RespSession
     }
 
     /// <summary>Writes that another node acknowledged before the command came may not be here yet.</summary>
-    private async Task LookAgainAsync(Waiter waiter, byte[] raw)
+    /// <returns>False when the node cannot get them. The wait ends then.</returns>
+    private async Task<bool> TryLookAgainAsync(Waiter waiter, byte[] raw)
     {
         if (await _services.Engine.ReadBarrierAsync(ReadLevel.Linearizable) is not { Ok: false } barrier)
         {
             _services.Waiting.LookAgain(waiter);
-            return;
+            return true;
         }
 
         using var failure = NewReply();
         _services.Proposer.Failures.Answer(failure, barrier.Outcome, waiter.Spec, CommandReader.Parse(raw));
-        if (!RespError.IsPostponed(failure.Written))
-        {
-            _closeAfterReply |= FailureReplies.SendsAway(barrier.Outcome);
-            _services.Waiting.End(waiter, failure.Written.ToArray());
-        }
+        SendAwayAfter(barrier.Outcome);
+        _services.Waiting.End(waiter, failure.Written.ToArray());
+        return false;
     }
 
     private byte[] Unanswered(bool isError)

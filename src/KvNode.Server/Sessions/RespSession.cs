@@ -133,6 +133,9 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     /// <summary>The client's connection; null where .NET polls the sockets.</summary>
     public PolledSocket? Socket { get; init; }
 
+    /// <summary>Such a client gets every error: the status 503 sends it to another node.</summary>
+    public bool IsOverHttp { get; init; }
+
     // The network brings late what a client sent while this node was away. The client has given up, and may have written a newer value
     // through another node. A connection may have waited for a moment until it was accepted.
     private bool IsTooLate => Socket is { HasPeerEnded: true }
@@ -194,6 +197,14 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
 
     /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
     public void CutOff(string reason) => _output.Abort(reason);
+
+    public void HangUp()
+    {
+        if (_services.Options.HangsUp && !IsOverHttp)
+        {
+            CutOff("this node cannot execute its command now");
+        }
+    }
 
     /// <summary>Counts replies that a batch keeps for this session. Apply thread.</summary>
     public bool Hold(int bytes) => _output.Hold(bytes);

@@ -66,8 +66,8 @@ public sealed class DriverLearnerTests : IDisposable
     [Fact]
     public async Task ALearnerAsksALeaderThatStoppedLeadingOnceATickUntilAnotherOneIsKnown()
     {
-        Says(new Message { Type = MessageType.Heartbeat, From = Leader, Term = 1 });
-        Turn();
+        CatchUp();
+        _answers = 0;
         var read = new TestBatch([]);
         Assert.True(_mailbox.TryPropose(read));
 
@@ -105,9 +105,7 @@ public sealed class DriverLearnerTests : IDisposable
     [InlineData(true)]
     public void ReadsThatTakeLongAreNotRunWithinATurn(bool isLong)
     {
-        _answers = Position.Index;
-        Says(new Message { Type = MessageType.Heartbeat, From = Leader, Term = 1 });
-        Turn();
+        CatchUp();
         var read = new TestBatch([]) { IsLong = isLong };
         Assert.True(_mailbox.TryPropose(read));
         for (var turn = 0; turn < 5; turn++)
@@ -252,6 +250,15 @@ public sealed class DriverLearnerTests : IDisposable
         var members = Membership.OfVoters((Leader, "b"), (Successor, "c")).TryApply(learns, out _);
         Assert.NotNull(members);
         return members;
+    }
+
+    private void CatchUp()
+    {
+        _answers = Position.Index;
+        Says(new Message { Type = MessageType.Heartbeat, From = Leader, Term = 1 });
+        Turn();
+        Turn();
+        _asked.Clear();
     }
 
     private void Turn() => _driver.Turn(_now);

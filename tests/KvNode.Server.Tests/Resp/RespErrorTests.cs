@@ -123,6 +123,7 @@ public sealed class RespErrorTests
     [InlineData(ProposalStatus.NotLeader, null, null, "ERR leader not known")]
     [InlineData(ProposalStatus.NoLeader, null, null, "CLUSTERDOWN The cluster is down: no leader was found in time")]
     [InlineData(ProposalStatus.NoLeader, null, "it was removed", "CLUSTERDOWN The cluster is down: it was removed")]
+    [InlineData(ProposalStatus.Behind, null, null, "LOADING This node is catching up with its cluster")]
     [InlineData(ProposalStatus.Superseded, null, null, "TRYAGAIN The leader changed before the command was executed")]
     [InlineData(ProposalStatus.Dropped, null, "disk full", "MISCONF Errors writing to the AOF file: disk full")]
     [InlineData(ProposalStatus.Unknown, null, null,

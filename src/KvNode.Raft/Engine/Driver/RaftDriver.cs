@@ -64,6 +64,7 @@ internal sealed partial class RaftDriver
         _now = now;
         _nextTick = now + _tickNs;
         _noLeaderSince = now;
+        CatchUp = new CatchUp(options);
         View.TickedAt = View.AwayAt = now;
         _levels[_core.NodeId] = parts.Start.Level;
         _membership = _core.Membership;
@@ -84,6 +85,12 @@ internal sealed partial class RaftDriver
         TakeEvents();
         RunTicks();
         Drain();
+        if (!CatchUp.IsDone && _core.Leader != 0)
+        {
+            CatchUp.Look(_core.Applied, IsLeader, now);
+            _readsWaiting |= CatchUp.WantsGoal && _readRounds == 0;
+        }
+
         SealProposals();
         OrderAhead();
         DispatchWrites();
@@ -102,6 +109,8 @@ internal sealed partial class RaftDriver
 
     /// <summary>The state that other threads may read.</summary>
     public DriverView View { get; } = new();
+
+    public CatchUp CatchUp { get; }
 
     /// <summary>This node is the whole cluster. Any thread.</summary>
     public bool IsAlone => Volatile.Read(ref _alone);
@@ -612,6 +621,7 @@ internal sealed partial class RaftDriver
         }
 
         (_lastLeader, _lastTerm) = (leader, _core.Term);
+        CatchUp.ForgetGoal();
         ResendAll();
     }
 }

@@ -48,7 +48,7 @@ internal struct PendingWrite
     public void Withdraw(ProposalOutcome refusal)
     {
         Refuse();
-        Fail(MayExist ? new ProposalOutcome(ProposalStatus.Unknown) : refusal);
+        GiveUp(refusal);
     }
 
     public void Fail(ProposalOutcome outcome)
@@ -57,10 +57,8 @@ internal struct PendingWrite
         Outcome = outcome;
     }
 
-    /// <summary>No leader is there for it, or will be.</summary>
-    public void GiveUp(string? reason = null) => Fail(MayExist
-        ? new ProposalOutcome(ProposalStatus.Unknown)
-        : new ProposalOutcome(ProposalStatus.NoLeader, Reason: reason));
+    /// <param name="refusal">The answer, unless the write may be in a log.</param>
+    public void GiveUp(ProposalOutcome refusal) => Fail(MayExist ? new ProposalOutcome(ProposalStatus.Unknown) : refusal);
 
     /// <summary>Its answer when it will not be executed here any more.</summary>
     /// <param name="dropped">The outcome of what was certainly not executed.</param>

@@ -115,6 +115,11 @@ internal sealed partial class RaftDriver
             return false;
         }
 
+        if (!CatchUp.IsDone)
+        {
+            return true;
+        }
+
         var isEverywhere = true;
         foreach (var (member, _) in _membership.Addresses)
         {

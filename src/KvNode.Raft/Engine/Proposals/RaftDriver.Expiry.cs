@@ -4,8 +4,6 @@ namespace KvNode.Raft.Engine;
 // takes nothing then, or it waits for the whole state.
 internal sealed partial class RaftDriver
 {
-    private const string IsBehind = "this node is far behind the others and waits for their state";
-
     // The end of the log, and when it was first seen there.
     private (ulong Last, long At) _grown;
 
@@ -24,7 +22,7 @@ internal sealed partial class RaftDriver
         var before = _now - LeaderWaitNs;
         if (_core.Leader == 0 && _noLeaderSince <= before)
         {
-            GiveUp(before);
+            GiveUp(before, new ProposalOutcome(ProposalStatus.NoLeader));
         }
 
         if (!IsLeader && _persist.Refusal is { } refusal)
@@ -51,7 +49,7 @@ internal sealed partial class RaftDriver
         {
             if (write.IsWaiting && write.Since <= before)
             {
-                write.GiveUp();
+                write.GiveUp(new ProposalOutcome(ProposalStatus.NoLeader));
             }
 
             return true;
@@ -82,7 +80,7 @@ internal sealed partial class RaftDriver
         {
             if (read.Progress == ReadProgress.Confirmed && read.Index > at.last && read.Since <= at.before)
             {
-                read.Fail(new ProposalOutcome(ProposalStatus.NoLeader, Reason: IsBehind));
+                read.Fail(new ProposalOutcome(ProposalStatus.Behind));
                 at.driver._marked++;
             }
 
@@ -90,18 +88,18 @@ internal sealed partial class RaftDriver
         });
         if (_marked > 0)
         {
-            GiveUp(before, IsBehind);
+            GiveUp(before, new ProposalOutcome(ProposalStatus.Behind));
         }
     }
 
-    /// <summary>There is no leader for what came up to a time, or will be.</summary>
-    private void GiveUp(long before, string? reason = null)
+    /// <summary>Answers the proposals that came up to a time.</summary>
+    private void GiveUp(long before, ProposalOutcome outcome)
     {
-        _parts.Pending.VisitWrites((before, reason), static (at, ref write) =>
+        _parts.Pending.VisitWrites((before, outcome), static (at, ref write) =>
         {
             if (!write.IsFailed && write.Since <= at.before)
             {
-                write.GiveUp(at.reason);
+                write.GiveUp(at.outcome);
 #if PLANTED_BUGS
                 if (Planted.Is(Bug.DeniesTheUnknown))
                 {
@@ -112,7 +110,6 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        var outcome = new ProposalOutcome(ProposalStatus.NoLeader, Reason: reason);
         _parts.Pending.VisitReads((before, outcome), static (at, ref read) =>
         {
             if (read.Progress is ReadProgress.Waiting or ReadProgress.Asked && read.Since <= at.before)
@@ -134,7 +131,7 @@ internal sealed partial class RaftDriver
         {
             if (!write.IsFailed && (!write.MayExist || write.Since <= at.expired))
             {
-                write.Fail(write.MayExist ? new ProposalOutcome(ProposalStatus.Unknown) : at.refusal);
+                write.GiveUp(at.refusal);
             }
 
             return true;

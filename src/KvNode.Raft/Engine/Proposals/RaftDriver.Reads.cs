@@ -52,7 +52,7 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        if (_marked == 0)
+        if (_marked == 0 && !CatchUp.WantsGoal)
         {
             return;
         }
@@ -90,6 +90,7 @@ internal sealed partial class RaftDriver
         });
         if (answer.Ok)
         {
+            CatchUp.Hear(answer.Index, _now);
             AnswerSoon();
         }
     }

@@ -29,7 +29,7 @@ internal sealed partial class RaftDriver
     {
         _excluded = reason;
         _links.SetPeers(new Dictionary<ulong, string>());
-        GiveUp(_now, reason);
+        GiveUp(_now, new ProposalOutcome(ProposalStatus.NoLeader, Reason: reason));
     }
 
     private bool IsLeader => _core.Role == CoreRole.Leader;
@@ -73,8 +73,8 @@ internal sealed partial class RaftDriver
                 || (_queuedSince != 0 && _now - Math.Max(_queuedSince, _noLeaderSince) > LeaderWaitNs);
         }
 
-        return _options.Follower != FollowerMode.Forward
-            || (_parts.Pending.Writes < _options.ForwardsInFlightMax && _parts.Pending.Bytes <= _options.ForwardBytesMax);
+        return _options.Follower != FollowerMode.Forward || _excluded is not null || CatchUp.IsLoading(_now)
+            || (CatchUp.IsDone && _parts.Pending.Writes < _options.ForwardsInFlightMax && _parts.Pending.Bytes <= _options.ForwardBytesMax);
     }
 
     /// <summary>Not the leader, and what the leader would make of a proposal could not be applied here. Not where the leader is
@@ -109,8 +109,8 @@ internal sealed partial class RaftDriver
             return new ProposalOutcome(ProposalStatus.NoLeader);
         }
 
-        return _options.Follower != FollowerMode.Forward
-            ? new ProposalOutcome(ProposalStatus.NotLeader, AddressOf(_core.Leader))
+        return _options.Follower != FollowerMode.Forward ? new ProposalOutcome(ProposalStatus.NotLeader, AddressOf(_core.Leader))
+            : CatchUp.IsLoading(_now) ? new ProposalOutcome(ProposalStatus.Behind)
             : null;
     }
 
@@ -202,13 +202,9 @@ internal sealed partial class RaftDriver
             }
 
             write.Refuse();
-            if (!write.MayExist)
+            if (!write.MayExist || write.Since <= context.expired)
             {
-                write.Fail(context.outcome);
-            }
-            else if (write.Since <= context.expired)
-            {
-                write.GiveUp();
+                write.GiveUp(context.outcome);
             }
             else
             {

@@ -227,6 +227,9 @@ internal sealed class CommandLine
             static (options, value) => options with { IsClusterMode = value });
         _ = AddNumber("--leader-wait", Limits.LeaderWaitMilliseconds,
             "Milliseconds that a command waits for a leader to be elected.", static (options, value) => options with { LeaderWaitMs = value });
+        AddSwitch("--hang-up", "false",
+            "A node that sends a client to another node ends the connection without an error such as `-CLUSTERDOWN`. Celery needs this.",
+            static (options, value) => options with { HangsUp = value });
         _ = AddNumber("--election-timeout", Limits.ElectionMilliseconds,
             "Milliseconds without a word of the leader after which another is elected; twice as long at most.",
             static (options, value) => options with { ElectionMs = value });

@@ -60,6 +60,9 @@ internal sealed record NodeOptions
     /// <summary><c>--follower</c>.</summary>
     public FollowerReply Follower { get; init; }
 
+    /// <summary><c>--hang-up</c>.</summary>
+    public bool HangsUp { get; init; }
+
     /// <summary><c>--cluster-mode</c>: clients see a Redis Cluster.</summary>
     public bool IsClusterMode { get; init; }
 

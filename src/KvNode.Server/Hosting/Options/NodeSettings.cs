@@ -37,6 +37,7 @@ internal static class NodeSettings
         Setting("advertise", options.Advertise),
         Setting("follower", options.Follower.ToString().ToLowerInvariant()),
         Setting("leader-wait", options.LeaderWaitMs),
+        Setting("hang-up", options.HangsUp ? "yes" : "no"),
         Setting("election-timeout", options.ElectionMs),
         Setting("log-keep", options.LogKeepBytes),
         Setting("client-output-buffer", options.OutputBufferBytes),

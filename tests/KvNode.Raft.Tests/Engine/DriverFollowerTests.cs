@@ -5,8 +5,8 @@ using Xunit;
 
 namespace KvNode.Raft.Tests;
 
-/// <summary>A follower whose disk takes nothing any more: one driver, turned by hand, and a leader that goes on without it.</summary>
-public sealed class DriverFullDiskTests : IDisposable
+/// <summary>A follower that is behind, or whose disk takes nothing any more: one driver, turned by hand, and a leader that goes on without it.</summary>
+public sealed class DriverFollowerTests : IDisposable
 {
     private const ulong Leader = 2;
     private static readonly EntryId Position = new(1, 5);
@@ -15,17 +15,17 @@ public sealed class DriverFullDiskTests : IDisposable
     private readonly Mailbox _mailbox = new();
     private readonly PendingProposals _pending = new();
     private readonly List<ulong> _forwarded = [];
+    private readonly List<Message> _sent = [];
     private readonly SimDisk _disk = new();
     private readonly WriteAheadLog _log;
     private readonly PersistStage _persist;
     private readonly ApplyStage _apply;
     private readonly RaftDriver _driver;
     private ulong _readIndex = Position.Index;
-    private ulong _commit = Position.Index;
     private Message _heartbeat = new() { Type = MessageType.Heartbeat, From = Leader, Term = 1 };
     private long _now;
 
-    public DriverFullDiskTests()
+    public DriverFollowerTests()
     {
         var start = new NodeStart(1, 1);
         var machine = new FakeMachine(Position);
@@ -51,7 +51,7 @@ public sealed class DriverFullDiskTests : IDisposable
                 Pending = _pending,
                 Persist = _persist,
                 Apply = _apply,
-                Links = new NoPeers { OnSend = Hears, OnForward = _forwarded.Add },
+                Links = new NoPeers { OnSend = _sent.Add, OnForward = _forwarded.Add },
                 Fetcher = new NothingBehind(),
                 Snapshots = new NothingBehind(),
                 ClockMs = static () => 1_700_000_000_000,
@@ -112,18 +112,73 @@ public sealed class DriverFullDiskTests : IDisposable
     [Fact]
     public async Task WhoWaitsAtANodeThatLacksWhatTheOthersAgreedOnIsToldAfterTheWait()
     {
+        Turn();
         _readIndex = Position.Index + 1;
         var (write, read) = (Propose(1), Propose([]));
         Pass(Options.LeaderWait - TimeSpan.FromMilliseconds(200));
         Assert.False(write.Outcome.IsCompleted || read.Outcome.IsCompleted);
         Pass(TimeSpan.FromMilliseconds(300));
         Assert.Equal(ProposalStatus.Unknown, (await Answered(write)).Status);
-        Assert.Equal(ProposalStatus.NoLeader, (await Answered(read)).Status);
+        Assert.Equal(ProposalStatus.Behind, (await Answered(read)).Status);
 
         // No read came that would show it.
         write = Propose(2);
         Pass(Options.LeaderWait + TimeSpan.FromMilliseconds(200));
         Assert.Equal(ProposalStatus.Unknown, (await Answered(write)).Status);
+    }
+
+    [Fact]
+    public async Task ANodeThatStartsFarBehindForwardsNothingAndRefusesAfterTheWait()
+    {
+        _readIndex = Position.Index + 100;
+        var (write, read) = (Propose(1), Propose([]));
+        for (var part = 0; part < 10; part++)
+        {
+            Assert.False(write.Outcome.IsCompleted || read.Outcome.IsCompleted);
+            Pass((Options.LeaderWait / 10) + Options.Tick);
+            Append();
+        }
+
+        Assert.Equal(ProposalStatus.Behind, (await Answered(write)).Status);
+        Assert.Equal(ProposalStatus.Behind, (await Answered(read)).Status);
+
+        // It has what it lacked at its start, but the leader has gone on meanwhile.
+        _readIndex += 10;
+        Append(entries: 90);
+        write = Propose(2);
+        Turn();
+        Assert.Equal(ProposalStatus.Behind, (await Answered(write)).Status);
+        Assert.Empty(_forwarded);
+
+        // A busy leader is always a little ahead.
+        _readIndex++;
+        Append(entries: 10);
+        _ = Propose(3);
+        Turn();
+        Assert.Equal([3UL], _forwarded);
+    }
+
+    [Fact]
+    public void AWriteWaitsWhileItsNodeCatchesUpQuickly()
+    {
+        _readIndex = Position.Index + 1;
+        _ = Propose(1);
+        Pass(Options.LeaderWait / 2);
+        Assert.Empty(_forwarded);
+        Append();
+        Assert.Equal([1UL], _forwarded);
+    }
+
+    [Fact]
+    public void ANewLeaderWithAShorterLogEndsTheCatchingUp()
+    {
+        _readIndex = Position.Index + 1;
+        Pass(Options.LeaderWait * 2);
+        (_readIndex, _heartbeat) = (Position.Index, _heartbeat with { From = 3, Term = 2 });
+        Pass(Options.Tick * 2);
+        _ = Propose(1);
+        Turn();
+        Assert.Equal([1UL], _forwarded);
     }
 
     [Fact]
@@ -210,19 +265,26 @@ public sealed class DriverFullDiskTests : IDisposable
                 throw SimDisk.Error(SimDisk.Enospc);
             }
         };
-        _commit = Position.Index + 1;
+        Append(fits: false);
+    }
+
+    /// <summary>The leader sends its next entries, which the others have committed.</summary>
+    private void Append(int entries = 1, bool fits = true)
+    {
+        var last = _driver.View.LastLog;
         Says(new Message
         {
             Type = MessageType.Append,
             From = Leader,
             Term = 1,
-            Entry = Position,
-            Commit = _commit,
-            Entries = new[] { new LogEntry(new EntryId(1, _commit), EntryKind.Empty, default) },
+            Entry = last,
+            Commit = last.Index + (ulong)entries,
+            Entries = Enumerable.Range(1, entries).Select(i => new LogEntry(new EntryId(1, last.Index + (ulong)i), EntryKind.Empty, default)).ToArray(),
         });
         Turn();
         Assert.True(_persist.TryBegin());
-        Assert.False(_persist.TryFinish());
+        Assert.Equal(fits, _persist.TryFinish());
+        Turn();
         Turn();
     }
 
@@ -258,6 +320,8 @@ public sealed class DriverFullDiskTests : IDisposable
 
     private void Turn()
     {
+        _sent.ForEach(Hears);
+        _sent.Clear();
         _driver.Turn(_now);
         while (_apply.RunOnce())
         {

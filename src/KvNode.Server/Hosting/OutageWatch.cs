@@ -5,15 +5,24 @@ using KvNode.Server.Sessions;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Disconnects the clients of a node that the others go on without. They wait for what does not come here, and may find another node. If a
-/// node only has no leader, publishers and subscribers stay, as with Redis: many programs end when a message on its way is lost with its
+/// node only has no leader, publishers stay, as with Redis: many programs end when a message on its way is lost with its
 /// connection.</summary>
-internal sealed class MessageWatch(ClientList clients, Channels channels)
+internal sealed class OutageWatch(ClientList clients, Channels channels, int leaderWaitMs)
 {
     private int _secondsBehind;
+    private long _secondsWithoutLeader;
 
     /// <summary>Once a second.</summary>
     public void Look(NodeStatus status)
     {
+        // The first look comes at any time within the first second.
+        _secondsWithoutLeader = status is { LeaderAddress: null, Members.Count: not 1 } ? _secondsWithoutLeader + 1 : 0;
+        if ((_secondsWithoutLeader - 1) * 1000 >= leaderWaitMs)
+        {
+            clients.AbandonWaits();
+            clients.EndSubscribers("this node has no leader, and gets no messages");
+        }
+
         _secondsBehind = status.IsRemoved || status.IsLeftBehind ? _secondsBehind + 1 : 0;
         channels.IsCutOff = _secondsBehind >= Limits.CutOffSeconds;
         if (channels.IsCutOff)
