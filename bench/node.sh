@@ -53,6 +53,8 @@ settle() { [ "$1" = kvnode ] && sleep 35 || sleep 3; }
 workload() { # name requests connections pipeline command...
     local name rep label="${1//_/ } -c $3 -P $4" able=() once=("${@:5}")
     for name in $SERVERS; do
+        # Garnet did not end this row within twenty minutes.
+        [[ $name != garnet* || $1 != SCAN ]] || continue
         if redis-cli -e -p "${port[$name]}" "${once[@]//__rand_int__/1}" >/dev/null 2>&1; then able+=("$name"); else say "  $name refuses $1"; fi
     done
     for rep in $(seq "$REPS"); do
