@@ -62,7 +62,7 @@ public sealed class ReadLevelTests
         var low = cluster.SomeFollower(cluster.WaitForLeader());
         low.RestartWith(ClusterOptions.ConsistencyFlag, "low");
         cluster.WaitUntilReachable(low);
-        Assert.Equal("+OK", Harness.Cluster.Ask(low, "SET", "key", "old").ToString());
+        cluster.WaitUntil(() => Harness.Cluster.Ask(low, "SET", "key", "old").ToString() == "+OK", "the restarted node takes no write");
         cluster.WaitUntilLevel();
 
         // Cut off, it answers what it has; the others go on.

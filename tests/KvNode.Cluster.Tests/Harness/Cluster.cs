@@ -92,7 +92,7 @@ internal sealed class Cluster : IDisposable
         return node;
     }
 
-    /// <summary>A new, empty node joins through any member; waits until it votes.</summary>
+    /// <summary>A new, empty node joins through any member; waits until it votes and serves.</summary>
     /// <param name="program">What it runs; null: as the options say.</param>
     public ClusterNode Join(string? program = null)
     {
@@ -102,6 +102,7 @@ internal sealed class Cluster : IDisposable
         node.Program = program ?? node.Program;
         node.Start(through.Advertised);
         WaitForVoters(voters + 1);
+        WaitUntil(() => !Ask(node, "EXISTS", "key").ToString().StartsWith("-LOADING ", StringComparison.Ordinal), $"{node} does not catch up");
         return node;
     }
 
