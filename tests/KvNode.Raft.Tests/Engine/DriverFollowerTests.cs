@@ -214,6 +214,16 @@ public sealed class DriverFollowerTests : IDisposable
         Assert.Equal(ProposalStatus.Unknown, (await Answered(write)).Status);
     }
 
+    /// <summary>The node hears of its removal seconds later. Its clients must not look for a full disk meanwhile.</summary>
+    [Fact]
+    public async Task ANodeThatTheLeaderHasRemovedHasNoLeader()
+    {
+        var write = Propose(1);
+        Turn();
+        Refuse(reason: 3);
+        Assert.Equal(ProposalStatus.NoLeader, (await Answered(write)).Status);
+    }
+
     /// <summary>The leader that died may have taken the write, and the store of the next one is full.</summary>
     [Fact]
     public async Task ABatchThatALeaderRefusesNowIsOfferedOnceATickAndNoLongerThanTheWait()

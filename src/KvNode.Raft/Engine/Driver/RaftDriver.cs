@@ -154,7 +154,7 @@ internal sealed partial class RaftDriver
                 AcceptForward(item);
                 break;
             case EventKind.ForwardRefused when item.B == _parts.Start.Incarnation:
-                OnForwardRefused(item.C, item.D == RefusedForGood, (string)item.State!);
+                OnForwardRefused(item.C, item.D, (string)item.State!);
                 break;
             case EventKind.ForwardRefused when item.C == 0 && item.A == _core.Leader:
                 ResendAll();

@@ -11,6 +11,7 @@ internal sealed partial class RaftDriver
     // Why a leader does not take a proposal. ON THE WIRE.
     private const byte RefusedNow = 1;
     private const byte RefusedForGood = 2;
+    private const byte RefusedAsStranger = 3;
 
     private readonly List<EntryPart> _gathered = [];
     private readonly List<(EntryPart Part, FrameBuffer? Buffer)> _forwards = [];
@@ -190,10 +191,10 @@ internal sealed partial class RaftDriver
 
     /// <summary>The leader did not take a proposal. One that only this leader was given is answered; one that may be in a log
     /// from another time is offered again at the next tick, unless it would be refused for ever or has waited long enough.</summary>
-    private void OnForwardRefused(ulong sequence, bool isForGood, string reason)
+    private void OnForwardRefused(ulong sequence, ulong kind, string reason)
     {
-        var outcome = new ProposalOutcome(ProposalStatus.Dropped, Reason: reason);
-        var expired = isForGood ? _now : _now - LeaderWaitNs;
+        var outcome = new ProposalOutcome(kind == RefusedAsStranger ? ProposalStatus.NoLeader : ProposalStatus.Dropped, Reason: reason);
+        var expired = kind == RefusedForGood ? _now : _now - LeaderWaitNs;
         _parts.Pending.VisitWrites((sequence, expired, outcome), static (context, ref write) =>
         {
             if (write.Sequence != context.sequence || write.IsFailed || !write.IsGiven)
@@ -229,11 +230,12 @@ internal sealed partial class RaftDriver
         // A node that has just been added may be ahead of what this leader has applied: it hears of it, and may ask again.
         // And what one node cannot apply none can: it must not get into the log.
         var flaw = item.Payload.Length > EntryBytesMax ? TooLarge(item.Payload.Length) : _parts.Machine.Check(item.Payload.Span);
-        var refusal = flaw
-            ?? (_membership.Contains(item.A) ? _parts.Machine.WriteRefusal : "the leader does not know this node as a member");
+        var (kind, refusal) = flaw is not null ? (RefusedForGood, flaw)
+            : !_membership.Contains(item.A) ? (RefusedAsStranger, "the leader does not know this node as a member")
+            : (RefusedNow, _parts.Machine.WriteRefusal);
         if (refusal is not null)
         {
-            _links.SendForwardRefused(item.A, item.B, item.C, flaw is null ? RefusedNow : RefusedForGood, refusal);
+            _links.SendForwardRefused(item.A, item.B, item.C, kind, refusal);
             item.Buffer?.Release();
             return;
         }
