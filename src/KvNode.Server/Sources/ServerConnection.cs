@@ -35,6 +35,7 @@ internal sealed class ServerConnection : IDisposable
     private readonly BufferedStream _stream;
     private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
     private int _itemsLeft;
+    private int _bytesLeft;
 
     /// <exception cref="IOException">There is no server.</exception>
     public ServerConnection(ServerAddress address)
@@ -120,13 +121,14 @@ internal sealed class ServerConnection : IDisposable
     public ServerReply Read()
     {
         Flush();
-        _itemsLeft = ItemsMax;
+        (_itemsLeft, _bytesLeft) = (ItemsMax, Limits.ReplyBytesMax);
         return ReadPart(DepthMax);
     }
 
     private ServerReply ReadPart(int depthLeft)
     {
         var line = ReadLine();
+        Count(line.Length);
         switch (line)
         {
             case ['$', ..]:
@@ -150,6 +152,10 @@ internal sealed class ServerConnection : IDisposable
 
     private static int NumberIn(string line) =>
         int.TryParse(line.AsSpan(1), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number : throw Senseless(line);
+
+    /// <summary>All parts of a reply share one limit.</summary>
+    private void Count(int bytes) =>
+        _bytesLeft -= bytes <= _bytesLeft ? bytes : throw new IOException($"its reply is longer than {Limits.ReplyBytesMax} bytes");
 
     private string ReadLine()
     {
@@ -179,11 +185,7 @@ internal sealed class ServerConnection : IDisposable
             return null;
         }
 
-        if (length > Limits.ReplyBytesMax)
-        {
-            throw new IOException($"its reply is too long: {length} bytes");
-        }
-
+        Count(length);
         var text = new byte[length];
         _stream.ReadExactly(text);
         _ = _stream.ReadByte();

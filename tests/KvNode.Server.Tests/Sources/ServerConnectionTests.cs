@@ -27,6 +27,14 @@ public sealed class ServerConnectionTests
     }
 
     [Fact]
+    public void ThePartsOfAnAnswerShareOneLimit()
+    {
+        using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${Limits.ReplyBytesMax - 99}\r\n", isBrief: true);
+        var refusal = Assert.ThrowsAny<IOException>(() => ServerConnection.Open(server.Address).Dispose());
+        Assert.Contains("its reply is longer", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void ACopyTriesAgainWhateverTheTargetAnswers()
     {
         // It says that it is a cluster, and names a range of slots without an owner.
