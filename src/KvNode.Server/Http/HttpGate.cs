@@ -24,6 +24,12 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 
         if (context.Request.Headers.Origin is [{ } origin, ..])
         {
+            if (!QueryOptions.IsForHeader(origin + context.Request.Headers.AccessControlRequestHeaders))
+            {
+                // The answer would repeat both.
+                return RefuseAsync(context, StatusCodes.Status400BadRequest, "a header has a character that is not allowed");
+            }
+
             Allow(context, origin);
             if (context.Request.Headers.AccessControlRequestMethod.Count > 0 && context.Request.Method == "OPTIONS")
             {

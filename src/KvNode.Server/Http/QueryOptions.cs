@@ -48,7 +48,7 @@ internal sealed record QueryOptions
     }
 
     /// <summary>A request may have control characters there, and a header may not.</summary>
-    private static bool IsForHeader(string value) => !value.AsSpan().ContainsAnyExceptInRange(' ', '~');
+    public static bool IsForHeader(string value) => !value.AsSpan().ContainsAnyExceptInRange(' ', '~');
 
     private void Take(ReadOnlySpan<char> name, string value)
     {

@@ -18,6 +18,7 @@ public sealed class HttpAccessTests(HttpAccessTests.Fixture fixture) : IClassFix
     [InlineData(401, "Host: localhost\r\nAuthorization: Basic YW5uOm5v\r\n")]
     [InlineData(401, "Host: localhost\r\nAuthorization: nonsense\r\n")]
     [InlineData(401, "Host: localhost\r\nAuthorization: Basic YW5uOg==\r\n")]
+    [InlineData(400, "Host: localhost\r\nOrigin: https://app.example\r\nAccess-Control-Request-Headers: a\u007f\r\n")]
     [InlineData(200, "Host: localhost\r\nOrigin: https://app.example\r\n")]
     [InlineData(200, "Host: localhost\r\nOrigin: http://localhost\r\nSec-Fetch-Site: same-origin\r\n")]
     [InlineData(200, "Host: 127.0.0.1\r\n")]
