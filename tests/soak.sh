@@ -17,24 +17,55 @@
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   NemesisTests      three and five nodes of two versions, wrong clocks, random faults: linearizable histories, equal
 #                     states; says failover times
+#   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
+#                     each in a process of its own, with its log in artifacts/soak
 # All of them without it. The first two run the program of ./build.sh release, the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests Parsers}
+
+# fuzz project test: one line says how it went.
+fuzz() {
+    local log=artifacts/soak/$2.log verdict=ok TIMEFORMAT='%0R s, processor %0U + %0S s'
+    { time dotnet exec "artifacts/bin/$1/release/$1.dll" -noColor -showLiveOutput -method "$2"; } >"$log" 2>&1 || verdict=FAILED
+    echo "$2: $verdict, $(grep -aoE -m 1 '[0-9]+ rounds$' "$log"), $(tail -n 1 "$log")"
+    [ $verdict = ok ]
+}
+
+fuzz_parsers() {
+    local project test job jobs=() code=0 projects=(KvNode.{Raft,Scripts,Server,Storage}.Tests KvNode.Conformance)
+    mkdir -p artifacts/soak
+    for project in "${projects[@]}"; do
+        quietly dotnet build "tests/$project" -c Release "${no_servers[@]}" || return
+    done
+    for project in "${projects[@]}"; do
+        for test in $(dotnet exec "artifacts/bin/$project/release/$project.dll" -noColor -list methods -trait Soak=Parsers | grep "^$project"); do
+            fuzz "$project" "$test" &
+            jobs+=($!)
+        done
+    done
+    for job in "${jobs[@]}"; do
+        wait "$job" || code=1
+    done
+    return $code
+}
 
 source ./build.sh
 build
 export_dotnet_root
-build_next
-./build.sh release
+if [ "$classes" != Parsers ]; then
+    build_next
+    ./build.sh release
+fi
 export KVNODE_SOAK_MINUTES=$minutes
 failed=0
 for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
+        Parsers) fuzz_parsers || failed=1; continue ;;
         SlowDiskTests | LargeValueTests | CodisMoveTests | NemesisTests) project=KvNode.Cluster.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
         SlowCommandTests | LargeDeletionTests | SecrecyTests) project=KvNode.Server.Tests ;;

@@ -32,6 +32,7 @@ public sealed class HostileLoginTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Soak", "Parsers")]
     public void NobodyGuessesAWayIn() => Seeds.Run(nameof(NobodyGuessesAWayIn), random =>
     {
         using var node = NodeProcess.Start(_directory.Sub("data"), "--cluster-secret", "a secret that nobody here knows");
@@ -40,13 +41,15 @@ public sealed class HostileLoginTests : IDisposable
         Assert.Equal("+OK", admin.Text("CONFIG", "SET", "requirepass", Password));
         var end = DateTime.UtcNow + Soak.Time(TimeSpan.FromSeconds(15));
         var warmBytes = 0L;
-        for (var round = 0; round <= RoundsUntilWarm || DateTime.UtcNow < end; round++)
+        var round = 0;
+        for (; round <= RoundsUntilWarm || DateTime.UtcNow < end; round++)
         {
             warmBytes = round == RoundsUntilWarm ? node.Process.PrivateMemoryBytes : warmBytes;
             ChangeUsers(admin, random);
             Attack(node, random);
         }
 
+        Console.WriteLine($"{nameof(NobodyGuessesAWayIn)}: {round} rounds");
         Assert.False(node.Process.HasExited, node.ErrorText);
         Assert.InRange(node.Process.PrivateMemoryBytes - warmBytes, long.MinValue, 128 << 20);
         using var friend = node.Connect(TimeSpan.FromMinutes(1));

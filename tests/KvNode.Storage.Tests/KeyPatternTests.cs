@@ -78,14 +78,15 @@ public sealed class KeyPatternTests
             Matches(pattern, key) == NaiveMatches(pattern, key)).Check(Seeded);
 
     [Fact]
-    public void EveryMatchLiesInTheRangeAndHasThePrefix() =>
+    [Trait("Soak", "Parsers")]
+    public void EveryMatchLiesInTheRangeAndHasThePrefix() => Fuzz.Run(nameof(EveryMatchLiesInTheRangeAndHasThePrefix), random =>
         Prop.ForAll(PatternLike.ToArbitrary(), PatternLike.ToArbitrary(), (pattern, key) =>
         {
             var prefix = new byte[pattern.Length];
             var prefixLength = KeyPattern.LiteralPrefix(pattern, prefix);
             return !Matches(pattern, key)
                 || (IsInRange(pattern, key) && key.AsSpan().StartsWith(prefix.AsSpan(0, prefixLength)));
-        }).Check(Seeded);
+        }).Check(Seeded.WithReplay((ulong)random.NextInt64(), 7919UL)));
 
     [Fact]
     public void TheRangeIsTheSmallest()
@@ -162,13 +163,14 @@ public sealed class KeyPatternTests
 
     /// <summary>More than 64 elements, so that a beginning of the pattern spans words.</summary>
     [Fact]
-    public void LongPatternsMatchAsShortOnesDo() =>
+    [Trait("Soak", "Parsers")]
+    public void LongPatternsMatchAsShortOnesDo() => Fuzz.Run(nameof(LongPatternsMatchAsShortOnesDo), random =>
         Prop.ForAll(PatternLike.ToArbitrary(), PatternLike.ToArbitrary(), (pattern, key) =>
         {
             var expected = NaiveMatches(pattern, key);
             return ((int[])[1, 55, 64, 130, 3000]).All(length =>
                 Matches([.. Repeat("?", length), .. pattern], [.. Repeat("x", length), .. key]) == expected);
-        }).Check(Seeded);
+        }).Check(Seeded.WithReplay((ulong)random.NextInt64(), 7919UL)));
 
     [Fact]
     public void APatternOfMoreElementsThanAKeyHasBytesMatchesNothing()

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 
 namespace KvNode.Testing;
 
@@ -8,6 +9,12 @@ public static class Mutation
     private static readonly byte[] Edges = [0x00, 0xFF, 0x7F, 0x80];
 
     private static readonly ulong[] Lengths = [0, 1, 0x7FFF_FFFF, 0xFFFF_FFFF, 1UL << 63, ulong.MaxValue];
+
+    private static readonly string[] Numbers =
+    [
+        "0", "1", "-1", "255", "65536", "2147483647", "2147483648", "-2147483648", "4294967296", "9223372036854775807", "-9223372036854775808",
+        "18446744073709551615", "99999999999999999999", "1e308", "1e999", "0.5",
+    ];
 
     /// <summary>A damaged copy: one to three of flip a bit, set a byte, cut, double, drop or move a chunk, set a
     /// length.</summary>
@@ -20,6 +27,38 @@ public static class Mutation
         }
 
         return bytes;
+    }
+
+    /// <summary>A damaged copy of one of the samples. It may also have a piece of another one, a piece many times, or an extreme
+    /// number in its text.</summary>
+    public static byte[] OfAny(Random random, byte[][] samples)
+    {
+        var bytes = samples[random.Next(samples.Length)];
+        do
+        {
+            var at = random.Next(bytes.Length + 1);
+            bytes = random.Next(8) switch
+            {
+                0 => [.. bytes[..at], .. Piece(random, samples[random.Next(samples.Length)], 64), .. bytes[at..]],
+                1 => [.. bytes[..at], .. Enumerable.Repeat(Piece(random, bytes, 4), 1 << random.Next(11)).SelectMany(static piece => piece), .. bytes[at..]],
+                2 or 3 => WithNumber(random, bytes, at),
+                4 when at < bytes.Length => [.. bytes[..at], (byte)random.Next(256), .. bytes[(at + 1)..]],
+                _ => Once(random, [.. bytes]),
+            };
+        }
+        while (random.Next(2) == 0);
+        return bytes;
+    }
+
+    private static byte[] Piece(Random random, byte[] bytes, int lengthMax) =>
+        [.. bytes.Skip(random.Next(bytes.Length)).Take(random.Next(1, lengthMax + 1))];
+
+    /// <summary>Replaces the next run of digits, if there is one.</summary>
+    private static byte[] WithNumber(Random random, byte[] bytes, int at)
+    {
+        var start = at + Math.Max(0, bytes.AsSpan(at).IndexOfAnyInRange((byte)'0', (byte)'9'));
+        var rest = bytes.AsSpan(start).TrimStart("0123456789"u8);
+        return [.. bytes[..start], .. Encoding.ASCII.GetBytes(Numbers[random.Next(Numbers.Length)]), .. rest];
     }
 
     private static byte[] Once(Random random, byte[] bytes)

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using FsCheck;
 using FsCheck.Fluent;
@@ -104,14 +103,12 @@ public sealed class SnapshotMetaFileTests
     }
 
     [Fact]
-    public void DamagedFilesAreRefusedWithoutGreatCost()
+    [Trait("Soak", "Parsers")]
+    public void DamagedFilesAreRefusedWithoutGreatCost() => Fuzz.Run(nameof(DamagedFilesAreRefusedWithoutGreatCost), random =>
     {
-        const int Seed = 9;
-        var random = new Random(Seed);
         var ours = SnapshotMetaFile.Encode(SampleInfo());
         var original = Encoding.UTF8.GetBytes(Original);
-        var clock = Stopwatch.StartNew();
-        for (var round = 0; round < 500 || clock.ElapsedMilliseconds < 1500; round++)
+        for (var round = 0; round < 5000; round++)
         {
             var isOurs = random.Next(2) == 0;
             var damaged = Mutation.Of(random, isOurs ? ours : original);
@@ -121,7 +118,7 @@ public sealed class SnapshotMetaFileTests
                 var info = SnapshotMetaFile.Decode(damaged);
 
                 // The original's has no checksum of its own; ours may only be itself.
-                Assert.True(info.Format == 0 || damaged.AsSpan().SequenceEqual(ours), $"seed {Seed} round {round}");
+                Assert.True(info.Format == 0 || damaged.AsSpan().SequenceEqual(ours), $"round {round}");
             }
             catch (SnapshotInvalidException)
             {
@@ -129,9 +126,9 @@ public sealed class SnapshotMetaFileTests
             }
 
             var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-            Assert.True(allocated < 64 * 1024, $"seed {Seed} round {round}: {allocated} bytes allocated");
+            Assert.True(allocated < 64 * 1024, $"round {round}: {allocated} bytes allocated");
         }
-    }
+    });
 
     [Fact]
     public void AnyInfoRoundTrips()

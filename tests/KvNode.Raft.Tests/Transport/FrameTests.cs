@@ -68,7 +68,8 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void EntriesThatDoNotFillTheirFrameAreRefused() => Seeds.Run(nameof(EntriesThatDoNotFillTheirFrameAreRefused), random =>
+    [Trait("Soak", "Parsers")]
+    public void EntriesThatDoNotFillTheirFrameAreRefused() => Fuzz.Run(nameof(EntriesThatDoNotFillTheirFrameAreRefused), random =>
     {
         for (var round = 0; round < 300; round++)
         {

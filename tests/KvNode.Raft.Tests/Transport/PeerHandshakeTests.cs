@@ -163,10 +163,10 @@ public sealed class PeerHandshakeTests
     }
 
     [Fact]
-    public async Task GarbageOfManyKindsChangesNothingAndTheNodeServesOn()
+    [Trait("Soak", "Parsers")]
+    public Task GarbageOfManyKindsChangesNothingAndTheNodeServesOn() => Fuzz.RunAsync(nameof(GarbageOfManyKindsChangesNothingAndTheNodeServesOn), async random =>
     {
         using var called = new TestNode(1, security: Secret);
-        var random = new Random(Seeds.Next(nameof(GarbageOfManyKindsChangesNothingAndTheNodeServesOn)));
         for (var round = 0; round < 200; round++)
         {
             var garbage = RandomMessages.NextBytes(random, 600);
@@ -186,7 +186,7 @@ public sealed class PeerHandshakeTests
         Assert.InRange(called.Notices.Count, 1, 199);
         using var caller = new TestNode(2, security: Secret);
         Assert.Null(await CallAsync(caller, called, expected: 1));
-    }
+    });
 
     [Fact]
     public async Task DamagedSessionDeliversOnlyWholeFramesAndThenCloses()

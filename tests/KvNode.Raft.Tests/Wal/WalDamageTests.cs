@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Raft.Wal;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Raft.Tests;
@@ -306,22 +307,48 @@ public sealed class WalDamageTests
         }
     }
 
-    [Theory]
-    [MemberData(nameof(Shards))]
-    public void SeededMutationsNeverThrowAnythingButARefusalAndNeverInventEntries(int shard)
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void SeededMutationsNeverThrowAnythingButARefusalAndNeverInventEntries() => Fuzz.Run(nameof(SeededMutationsNeverThrowAnythingButARefusalAndNeverInventEntries), random =>
     {
         var (other, _) = DenseLog(logId: 77);
         foreach (var (disk, log) in new[] { DenseLog(), ChangedLog() })
         {
-            MutateAndRead(disk, other, EverWritten(disk, log), shard);
+            MutateAndRead(disk, other, EverWritten(disk, log), random);
         }
-    }
+    });
 
-    private static void MutateAndRead(SimDisk disk, SimDisk other, HashSet<string> allowed, int shard)
+    /// <summary>The frame has right checksums, so the damage reaches the reader of its records.</summary>
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void DamagedRecordsInASoundFrameAreReadOrRefused() => Fuzz.Run(nameof(DamagedRecordsInASoundFrameAreReadOrRefused), random =>
     {
-        for (var seed = shard; seed < 6000; seed += ShardCount)
+        WalRecord[] sound =
+        [
+            WalRecord.Of(new HardState(1, 2)), Entry(1, 1), Entry(1, 2), WalRecord.Commit(1), WalRecord.Truncate(2) with { Id = new EntryId(1, 2) },
+            Entry(2, 2), WalRecord.SnapshotMarker(new EntryId(3, 20)), Entry(3, 21),
+        ];
+        Assert.True(TryRead(HandMade(sound), out _, out _));
+        var sample = new byte[sound.Sum(static record => record.EncodedBytes)];
+        _ = sound.Aggregate(0, (at, record) => at + record.Encode(sample.AsSpan(at)));
+        Fuzz.Feed(random, [sample], 1000, static bytes =>
         {
-            var random = new Random(seed);
+            var records = new List<WalRecord>();
+            for (ReadOnlyMemory<byte> rest = bytes.AsMemory(0, Math.Min(bytes.Length, 4096)); WalRecord.TryDecode(ref rest, out var record);)
+            {
+                records.Add(record);
+            }
+
+            _ = records.Count > 0 && TryRead(HandMade([.. records]), out _, out _);
+        });
+
+        static WalRecord Entry(ulong term, ulong index) => WalRecord.Entry(new EntryId(term, index), EntryKind.Normal, new byte[3]);
+    });
+
+    private static void MutateAndRead(SimDisk disk, SimDisk other, HashSet<string> allowed, Random random)
+    {
+        for (var round = 0; round < 6000; round++)
+        {
             var copy = disk.Clone();
             for (var i = random.Next(1, 4); i > 0; i--)
             {
@@ -332,7 +359,7 @@ public sealed class WalDamageTests
             {
                 foreach (var line in found.Split('\n', StringSplitOptions.RemoveEmptyEntries))
                 {
-                    Assert.True(allowed.Contains(line), $"seed {seed} invented {line}");
+                    Assert.True(allowed.Contains(line), $"round {round} invented {line}");
                 }
             }
         }

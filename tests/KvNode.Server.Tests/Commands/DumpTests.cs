@@ -132,24 +132,17 @@ public sealed class DumpTests
 
     /// <summary>Any client can send anything with a right checksum.</summary>
     [Fact]
-    public void DamagedPayloadsAreReadToTheirEndOrRefused() => Seeds.Run(nameof(DamagedPayloadsAreReadToTheirEndOrRefused), random =>
+    [Trait("Soak", "Parsers")]
+    public void DamagedPayloadsAreReadToTheirEndOrRefused() => Fuzz.Run(nameof(DamagedPayloadsAreReadToTheirEndOrRefused), random =>
     {
         using var runner = new CommandRunner();
-        var payloads = Vectors.Select(static vector => Convert.FromHexString(vector["payload"]!.ToString())).Where(static bytes => bytes.Length > 11).ToArray();
-        for (var round = 0; round < 20_000; round++)
+        var values = Vectors.Select(static vector => Convert.FromHexString(vector["payload"]!.ToString())).Where(static bytes => bytes.Length > 11).Select(static bytes => bytes[..^10]);
+        Fuzz.Feed(random, [.. values], 20_000, value =>
         {
-            var payload = payloads[random.Next(payloads.Length)].ToArray();
-            for (var changes = random.Next(1, 4); changes > 0; changes--)
-            {
-                payload[random.Next(payload.Length - 10)] = (byte)(random.Next(3) == 0 ? 0xFF : random.Next(256));
-            }
-
-            payload = random.Next(4) == 0 ? [.. payload.AsSpan(0, random.Next(1, payload.Length - 10)), .. payload.AsSpan(payload.Length - 10)] : payload;
-            payload[^10] = 6;
-            payload[^9] = 0;
-            BinaryPrimitives.WriteUInt64LittleEndian(payload.AsSpan(payload.Length - 8), RdbPayload.Checksum(payload.AsSpan(0, payload.Length - 8)));
-            Assert.True(Restore(runner, payload) is "+OK\r\n" or Wrong, Convert.ToHexString(payload));
-        }
+            byte[] body = [.. value, 6, 0];
+            var reply = Restore(runner, [.. body, .. BitConverter.GetBytes(RdbPayload.Checksum(body))]);
+            Assert.True(reply is "+OK\r\n" or Wrong || value.Length == 0, reply);
+        });
     });
 
     /// <summary>Short payloads that stand for much are refused before they enter the log.</summary>

@@ -1,9 +1,9 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using FsCheck;
 using FsCheck.Fluent;
 using KvNode.Server.Resp;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -49,22 +49,19 @@ public sealed class RespPropertyTests
         }).Check(Seeded);
 
     /// <summary>
-    /// Damaged streams for two seconds, always the same ones in the same order: no exception, no hang, no more memory
+    /// Damaged streams: no exception, no hang, no more memory
     /// than a multiple of the input, and the same outcome however it is cut.
     /// </summary>
     [Fact]
-    public void DamagedStreamsNeverThrowNorHangNorHoardMemory()
+    [Trait("Soak", "Parsers")]
+    public void DamagedStreamsNeverThrowNorHangNorHoardMemory() => Fuzz.Run(nameof(DamagedStreamsNeverThrowNorHangNorHoardMemory), random =>
     {
         var limits = new RespLimits { ValueBytesMax = 300, BulkBytesMax = 100_000, ArgumentsMax = 1000, LineBytesMax = 200 };
         var corpus = RespCorpus.Cases.Select(item => RespFeeder.Latin1(item.Input)).Append(RespFeeder.Latin1(RespCorpus.Stream().Input)).ToArray();
-        var random = new Random(57);
-        var watch = Stopwatch.StartNew();
-        var rounds = 0;
-        while (watch.Elapsed < TimeSpan.FromSeconds(2) || rounds < 200)
+        for (var round = 0; round < 5000; round++)
         {
             var input = Damage(corpus[random.Next(corpus.Length)], corpus, random);
             var pieces = RespFeeder.CutAtRandom(input, random, random.Next(20));
-            rounds++;
             try
             {
                 CheckMemory(limits, pieces, input.Length);
@@ -73,10 +70,10 @@ public sealed class RespPropertyTests
             }
             catch (Exception problem)
             {
-                Assert.Fail($"round {rounds} input {Convert.ToHexString(input)}: {problem}");
+                Assert.Fail($"round {round} input {Convert.ToHexString(input)}: {problem}");
             }
         }
-    }
+    });
 
     private static void CheckMemory(RespLimits limits, byte[][] pieces, int inputBytes)
     {

@@ -85,21 +85,15 @@ public sealed class RdbFileTests
 
     /// <summary>A source may send anything. Nothing but these exceptions may come of it, and no endless work.</summary>
     [Fact]
-    public void DamagedFilesAreRefused() => Seeds.Run(nameof(DamagedFilesAreRefused), random =>
+    [Trait("Soak", "Parsers")]
+    public void DamagedFilesAreRefused() => Fuzz.Run(nameof(DamagedFilesAreRefused), random =>
     {
         var files = ((string[])["redis-3.2.11", "redis-7.0.15", "redis-7.2.6", "redis-7.4.1"]).Select(Bytes).ToArray();
-        for (var round = 0; round < 2_000; round++)
+        Fuzz.Feed(random, files, 2_000, bytes =>
         {
-            var bytes = files[random.Next(files.Length)].ToArray();
-            for (var changes = random.Next(1, 4); changes > 0; changes--)
-            {
-                bytes[random.Next(9, bytes.Length)] = (byte)random.Next(256);
-            }
-
-            bytes = bytes[..(random.Next(4) == 0 ? random.Next(bytes.Length) : bytes.Length)];
-            using var file = Open(bytes, random.Next(1, 1000));
             try
             {
+                using var file = Open(bytes, random.Next(1, 1000));
                 while (file.MoveNext())
                 {
                 }
@@ -108,7 +102,7 @@ public sealed class RdbFileTests
             {
                 // As it should be.
             }
-        }
+        });
     });
 
     private static byte[] Bytes(string name) => File.ReadAllBytes(Path.Combine(TestData.Directory(), name + ".rdb"));
@@ -122,11 +116,7 @@ public sealed class RdbFileTests
     {
         var stream = new MemoryStream(bytes);
         var file = new RdbFile(new RdbInput(stream.Read), pieceBytes);
-        if (bytes.Length >= 9)
-        {
-            file.Open();
-        }
-
+        file.Open();
         return file;
     }
 }

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Diagnostics;
 using K4os.Compression.LZ4.Streams;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
@@ -159,19 +158,16 @@ public sealed class SnapshotCorruptionTests
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 << 20);
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    public void DamagedFilesAreRefusedOrReadAsWhatTheyAre(int seed)
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void DamagedFilesAreRefusedOrReadAsWhatTheyAre() => Fuzz.Run(nameof(DamagedFilesAreRefusedOrReadAsWhatTheyAre), random =>
     {
-        var random = new Random(seed);
         var records =
             RandomRecords(random, 12).Where(record => record.Value.Length < 1000 && record.Key.Length < 1000 && record.Fields.Count == 0).ToList();
         var header = HeaderFor(records.Count);
         var file = Write(records, header);
         var content = Decompress(file);
-        var clock = Stopwatch.StartNew();
-        for (var round = 0; round < 3000 || clock.ElapsedMilliseconds < 1000; round++)
+        for (var round = 0; round < 6000; round++)
         {
             var kind = random.Next(3);
             var damagedContent = kind == 0 ? content : Mutation.Of(random, content);
@@ -181,28 +177,29 @@ public sealed class SnapshotCorruptionTests
             }
 
             var damaged = kind == 0 ? Mutation.Of(random, file) : Compress(damagedContent);
-            CheckDamaged(damaged, kind == 2 ? damagedContent : content, $"seed {seed} round {round}");
+            CheckDamaged(damaged, kind == 2 ? damagedContent : content, $"round {round}");
         }
-    }
+    });
 
     /// <summary>Without the frame's checksums, damage reaches the decompressor itself.</summary>
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void DamagedFramesWithoutChecksumsAreRefusedOrReadAsWhatTheyAre(bool chainBlocks)
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void DamagedFramesWithoutChecksumsAreRefusedOrReadAsWhatTheyAre() => Fuzz.Run(nameof(DamagedFramesWithoutChecksumsAreRefusedOrReadAsWhatTheyAre), random =>
     {
-        var random = new Random(3);
         var header = HeaderFor(100);
         var content = Decompress(Write(
             [.. Enumerable.Range(0, 100).Select(i => new SnapshotRecord([(byte)i], new byte[i * 20]))], header));
-        var settings = new LZ4EncoderSettings { BlockSize = 64 * 1024, ChainBlocks = chainBlocks };
-        var file = LZ4Frame.Encode(content.AsSpan(), new ArrayBufferWriter<byte>(), settings).WrittenSpan.ToArray();
-        Assert.Equal(content, Decompress(file));
-        for (var round = 0; round < 2000; round++)
+        foreach (var chainBlocks in (bool[])[false, true])
         {
-            CheckDamaged(Mutation.Of(random, file), content, $"round {round}");
+            var settings = new LZ4EncoderSettings { BlockSize = 64 * 1024, ChainBlocks = chainBlocks };
+            var file = LZ4Frame.Encode(content.AsSpan(), new ArrayBufferWriter<byte>(), settings).WrittenSpan.ToArray();
+            Assert.Equal(content, Decompress(file));
+            for (var round = 0; round < 2000; round++)
+            {
+                CheckDamaged(Mutation.Of(random, file), content, $"round {round}");
+            }
         }
-    }
+    });
 
     /// <summary>Refused with the declared exception, or read as exactly the content it holds; memory bounded either
     /// way.</summary>
@@ -264,7 +261,7 @@ public sealed class SnapshotCorruptionTests
     private static void FixChecksums(byte[] content)
     {
         var header = content.Length < 16 ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(content.AsSpan(12));
-        if (header >= 68 && header + 13 <= content.Length)
+        if (header >= 68 && header + 13L <= content.Length)
         {
             BinaryPrimitives.WriteUInt32LittleEndian(
                 content.AsSpan((int)header - 4), Crc32C.Of(content.AsSpan(0, (int)header - 4)));

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Diagnostics;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
@@ -153,16 +152,13 @@ public sealed class SnapshotLegacyTests
         Assert.Contains(message, AssertRefused(LegacySnapshotFile.GzipOf(content), message));
     }
 
-    [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    public void DamagedFilesAreRefusedOrReadAsWhatTheyAre(int seed)
+    [Fact]
+    [Trait("Soak", "Parsers")]
+    public void DamagedFilesAreRefusedOrReadAsWhatTheyAre() => Fuzz.Run(nameof(DamagedFilesAreRefusedOrReadAsWhatTheyAre), random =>
     {
-        var random = new Random(seed);
         var content = LegacySnapshotFile.Content(Small);
         var file = LegacySnapshotFile.GzipOf(content);
-        var clock = Stopwatch.StartNew();
-        for (var round = 0; round < 300 || clock.ElapsedMilliseconds < 1000; round++)
+        for (var round = 0; round < 3000; round++)
         {
             var inner = random.Next(2) == 0;
             var damagedContent = inner ? Mutation.Of(random, content) : content;
@@ -173,7 +169,7 @@ public sealed class SnapshotLegacyTests
                 var records = Read(damaged);
                 Assert.True(
                     LegacySnapshotFile.Content(records).AsSpan().SequenceEqual(damagedContent),
-                    $"seed {seed} round {round}: read as something else");
+                    $"round {round}: read as something else");
                 continue;
             }
             catch (SnapshotFormatException)
@@ -184,9 +180,9 @@ public sealed class SnapshotLegacyTests
             var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
             Assert.True(
                 allocated < (1 << 20) + (64 * damaged.Length),
-                $"seed {seed} round {round}: {allocated} bytes allocated");
+                $"round {round}: {allocated} bytes allocated");
         }
-    }
+    });
 
     private static List<(byte[] Key, byte[] Value)> Read(byte[] file)
     {
