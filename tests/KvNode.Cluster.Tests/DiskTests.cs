@@ -90,6 +90,7 @@ public sealed class DiskTests
 
         full.Faults.Set("");
         cluster.WaitUntil(() => Harness.Cluster.Ask(full, "SET", "after", "1").ToString() == "+OK", "it accepts no writes again");
+        Assert.Equal("subscribe", Harness.Cluster.Ask(full, "SUBSCRIBE", "news")[0].Text);
         Assert.Equal("\"1\"", Harness.Cluster.Ask(full, "GET", "since").ToString());
         cluster.RequireEqualStates();
 

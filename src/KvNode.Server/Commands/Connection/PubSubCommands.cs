@@ -106,7 +106,8 @@ internal static class PubSubCommands
     /// <summary>One reply for each name, as Redis gives them.</summary>
     private static void Subscribe(ref LocalContext cx, TopicKind kind)
     {
-        if (cx.Node.Channels.IsCutOff)
+        // The first is up to a second old. A worker that is disconnected when jobs flow again drops the job that it has just got.
+        if (cx.Node.Channels.IsCutOff && cx.Node.Status is { IsRemoved: true } or { IsLeftBehind: true })
         {
             // Some clients would not try again after an error.
             cx.Client.CloseAfterReply();
