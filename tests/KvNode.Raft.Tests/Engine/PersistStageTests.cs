@@ -78,8 +78,10 @@ public sealed class PersistStageTests
             install: null,
             wakes: false);
         stage.RunHereIfShort();
+
+        // The thread may have taken the write first.
+        Assert.True(SpinWait.SpinUntil(() => stage.Refusal is not null, EngineHarness.Patience));
         Assert.Empty(persisted);
-        Assert.NotNull(stage.Refusal);
         Volatile.Write(ref refusal, null);
         Assert.Equal(2ul, Next(persisted));
 
