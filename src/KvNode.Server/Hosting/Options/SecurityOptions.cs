@@ -35,6 +35,9 @@ internal sealed record SecurityOptions
     /// <summary><c>--acl-file</c>.</summary>
     public string UserFile { get; init; } = "";
 
+    /// <summary>The <c>user</c> lines of <c>--config</c>.</summary>
+    public IReadOnlyList<UserLine> UserLines { get; init; } = [];
+
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; init; } = true;
 
