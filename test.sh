@@ -5,8 +5,9 @@
 #   ./test.sh Release          only what ./build.sh release makes: its packages, and the conformance suite on its program
 set -euo pipefail
 
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/build.sh"
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tests/tools.sh"
 cd "$root"
+[ "${1:-}" != quick ] || exec tests/quick.sh "${@:2}"
 
 results=$root/artifacts/test
 project_seconds_max=1200
@@ -86,23 +87,8 @@ is_wanted() { # name words...
     return 1
 }
 
-# The servers that we compare with run from artifacts/tools: their Debian packages would start services.
-need_peers() {
-    local tools=$root/artifacts/tools
-    export PATH=$PATH:$tools:$tools/webdis/usr/bin
-    mkdir -p "$tools"
-    command -v redis-server >/dev/null || ln -sf "$(command -v redis-check-rdb)" "$tools/redis-server"
-    command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
-}
-
 mkdir -p "$results"
-need_dotnet
-need_command redis-cli redis-tools
-need_command lz4 lz4
-need_command gcc gcc libc6-dev
-need_library liblua5.1.so.0 liblua5.1-0
-need_peers || true
-export_dotnet_root
+need_test_tools
 
 step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
 step restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" || finish

@@ -14,7 +14,8 @@ public static class Repository
         Find(Environment.GetEnvironmentVariable(BinaryVariable) ?? Path.Combine(Root, "artifacts", "kvnode", "kvnode"));
 
     /// <summary>The program as its next version might be: one cluster level higher, with one command more. Built by test.sh.</summary>
-    public static string NextNodeBinary => Find(Path.Combine(Root, "artifacts", "kvnode-next", "kvnode"));
+    public static string NextNodeBinary =>
+        Find(Environment.GetEnvironmentVariable("KVNODE_NEXT_BIN") ?? Path.Combine(Root, "artifacts", "kvnode-next", "kvnode"));
 
     private static string FindRoot()
     {

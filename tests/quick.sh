@@ -1,0 +1,69 @@
+#!/usr/bin/env bash
+# The loop of edit and test. It builds one project and its references, without analyzers and with the compiler server, in artifacts/quick.
+#   ./test.sh quick Server                  all tests of the project with this word in its name
+#   ./test.sh quick Server DumpTests ...    only these classes; DumpTests.SomeTest is one test
+#   ./test.sh quick                         only builds the program: artifacts/quick/bin/KvNode.Server/release/kvnode
+#   ./test.sh quick lint Server ...         the format check, and the analyzers on these test projects and their references
+set -euo pipefail
+
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
+cd "$root"
+
+quick=$root/artifacts/quick
+server=src/KvNode.Server/KvNode.Server.csproj
+without_analyzers=(-p:RunAnalyzers=false -p:GenerateDocumentationFile=false)
+
+project_of() { # word
+    local found
+    found=$(grep -l '<IsTestProject>true' tests/*/*.csproj | grep -i "KvNode\.[^/]*$1[^/]*/" || true)
+    [ "$(wc -w <<<"$found")" = 1 ] ||
+        die 64 "'$1' must name one test project: $(grep -l '<IsTestProject>true' tests/*/*.csproj | cut -d / -f 2 | cut -d . -f 2 | xargs)"
+    printf '%s\n' "$found"
+}
+
+# compile project folder options...: restores only when a project file is newer than the last restore.
+compile() {
+    local project=$1 folder=$2 restore=(--no-restore)
+    local restored=$folder/$(basename "$project").restored
+    shift 2
+    [ -f "$restored" ] && [ -z "$(find Directory.*.props {src,tests}/*/*.csproj -newer "$restored")" ] || restore=()
+    quietly dotnet build "$project" "${restore[@]}" --configuration Release --nologo --verbosity quiet -clp:NoSummary \
+        -p:ArtifactsPath="$folder" -p:NuGetAudit=false "$@" || die 1 "$project failed (see above)"
+    touch "$restored"
+}
+
+need_test_tools
+if [ $# = 0 ]; then
+    compile "$server" "$quick" "${without_analyzers[@]}"
+    exit
+fi
+
+if [ "$1" = lint ]; then
+    for word in "${@:2}"; do
+        project=$(project_of "$word")
+        compile "$project" "$quick/lint"
+    done
+    exec dotnet format whitespace . --folder --verify-no-changes --exclude artifacts
+fi
+
+project=$(project_of "$1")
+name=$(basename "$project" .csproj)
+compile "$project" "$quick" "${without_analyzers[@]}"
+case $name in
+    KvNode.Clients.Tests | KvNode.Cluster.Tests | KvNode.Conformance)
+        [ -n "${KVNODE_BIN:-}" ] || compile "$server" "$quick" "${without_analyzers[@]}"
+        ;;
+esac
+export KVNODE_BIN=${KVNODE_BIN:-$quick/bin/KvNode.Server/release/kvnode}
+if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis ]]; then
+    compile "$server" "$quick/next" "${without_analyzers[@]}" -p:NextClusterLevel=true
+    export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server/release/kvnode
+fi
+[ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh
+
+filters=()
+for class in "${@:2}"; do
+    [[ $class == *Tests ]] && filters+=(-method "*.$class.*") || filters+=(-method "*.$class")
+done
+dotnet exec "$quick/bin/$name/release/$name.dll" -noLogo -noColor "${filters[@]}" </dev/null | tee "$quick/$name.log"
+! grep -q 'Total: 0\b' "$quick/$name.log" || die 64 "no test of $name has such a name: ${*:2}"

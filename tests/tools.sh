@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Installs what the tests need beside the .NET SDK. The test scripts source this file for its functions and those of build.sh.
+set -euo pipefail
+
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+
+# The servers that we compare with run from artifacts/tools: their Debian packages would start services.
+need_peers() {
+    local tools=$root/artifacts/tools
+    export PATH=$PATH:$tools:$tools/webdis/usr/bin
+    mkdir -p "$tools"
+    command -v redis-server >/dev/null || ln -sf "$(command -v redis-check-rdb)" "$tools/redis-server"
+    command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
+}
+
+need_test_tools() {
+    need_library liblmdb.so.0 liblmdb0
+    need_dotnet
+    need_command redis-cli redis-tools
+    need_command lz4 lz4
+    need_command gcc gcc libc6-dev
+    need_library liblua5.1.so.0 liblua5.1-0
+    need_peers || true
+    export_dotnet_root
+}
