@@ -15,5 +15,11 @@ internal static class ClusterLevel
     public const int OfThisProgram = Newest;
 #endif
 
-    private const int Newest = 1;
+    /// <summary>PERSISTED. The level of release 1.0.0.</summary>
+    public const int First = 1;
+
+    /// <summary>PERSISTED. docs/guarantees.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
+    public const int Second = 2;
+
+    private const int Newest = Second;
 }

@@ -7,6 +7,8 @@ namespace KvNode.Cluster.Tests;
 public sealed class UpgradeTests
 {
     private const int JoinRefused = 76;
+    private const int Level = 2;
+    private const int NextLevel = Level + 1;
 
     [Fact]
     public void NodesAreUpgradedOneByOneUnderLoadAndTheNewCommandWorksWhenAllAre()
@@ -32,15 +34,16 @@ public sealed class UpgradeTests
                 var oldest = Text(node, "raft_level_held_back_by");
                 Assert.StartsWith("node ", oldest, StringComparison.Ordinal);
                 Assert.Equal(
-                    $"-ERR 'setlevel' needs cluster level 2; {oldest} is at 1", Harness.Cluster.Ask(node, "SETLEVEL", "k").ToString());
+                    $"-ERR 'setlevel' needs cluster level {NextLevel}; {oldest} is at {Level}",
+                    Harness.Cluster.Ask(node, "SETLEVEL", "k").ToString());
             }
         }
 
         foreach (var node in cluster.Nodes)
         {
-            cluster.WaitUntil(() => Text(node, "raft_cluster_level") == "2", $"node {node.Index} does not come to level 2");
+            cluster.WaitUntil(() => Text(node, "raft_cluster_level") == $"{NextLevel}", $"node {node.Index} does not come to the next level");
             Assert.Equal("+OK", Harness.Cluster.Ask(node, "SETLEVEL", $"k{node.Index}").ToString());
-            Assert.Equal("\"2\"", Harness.Cluster.Ask(node, "GET", $"k{node.Index}").ToString());
+            Assert.Equal($"\"{NextLevel}\"", Harness.Cluster.Ask(node, "GET", $"k{node.Index}").ToString());
         }
 
         cluster.RequireEqualStates();
@@ -54,7 +57,7 @@ public sealed class UpgradeTests
         member.Program = Repository.NodeBinary;
         member.Spawn();
         Assert.Equal(JoinRefused, member.WaitForExit());
-        Assert.Contains("the cluster is at level 2 and this program knows level 1", member.AllLog(), StringComparison.Ordinal);
+        Assert.Contains($"the cluster is at level {NextLevel} and this program knows level {Level}", member.AllLog(), StringComparison.Ordinal);
 
         var joiner = cluster.Add();
         joiner.Spawn(cluster.WaitForLeader().Advertised);

@@ -208,7 +208,12 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
                     break;
                 case ReadCommand read:
-                    var reading = new ReadContext(args, _view, _reply, _cursors ??= ScriptCursors.Begin(_view)) { Seed = _random.Next() | 1, State = state };
+                    var reading = new ReadContext(args, _view, _reply, _cursors ??= ScriptCursors.Begin(_view))
+                    {
+                        Seed = _random.Next() | 1,
+                        State = state,
+                        Level = _level,
+                    };
                     read.Run(ref reading);
                     HasRead = true;
                     break;

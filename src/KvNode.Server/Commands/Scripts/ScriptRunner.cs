@@ -88,7 +88,7 @@ internal sealed class ScriptRunner(CommandTable table, ClusterState state)
 
     /// <summary>The same for one that only reads.</summary>
     public void Run(IRunnable script, in ReadContext cx) =>
-        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, level: 0, channels: null, cx.Cursors, cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
+        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
 
     /// <param name="writes">The same view, if the script may write.</param>
     /// <param name="cursors">See <see cref="ScriptHost.Begin"/>.</param>

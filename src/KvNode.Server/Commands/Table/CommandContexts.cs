@@ -35,6 +35,9 @@ internal ref partial struct ReadContext(CommandArgs args, KeyspaceView db, RespW
         init;
     }
 
+    /// <summary>In a script that the log has, the level of its entry: each node must give the script the same reply.</summary>
+    public int Level { get; init; } = ClusterLevel.OfThisProgram;
+
     /// <summary>Users, scripts and the like.</summary>
     public required ClusterState State { get; init; }
 
