@@ -15,6 +15,7 @@ namespace KvNode.Tidy;
 public sealed partial class ReadmeTests
 {
     private const string Readme = "README.md";
+    private const string Performance = "docs/performance.md";
 
     /// <summary>Three screens.</summary>
     private const int ReadmeLinesMax = 144;
@@ -82,11 +83,12 @@ public sealed partial class ReadmeTests
         {
             foreach (Match match in Link().Matches(SourceTree.Read(file)))
             {
-                var target = match.Groups["target"].Value;
-                var path = Path.Combine(Repository.Root, Path.GetDirectoryName(file)!, target);
-                if (!target.Contains("://", StringComparison.Ordinal) && !Path.Exists(path))
+                var (target, anchor) = (match.Groups["target"].Value, match.Groups["anchor"].Value);
+                var path = Path.Combine(Repository.Root, target.Length == 0 ? file : Path.Combine(Path.GetDirectoryName(file)!, target));
+                if (!target.Contains("://", StringComparison.Ordinal)
+                    && (!Path.Exists(path) || (anchor.Length > 0 && !Markdown.Sections(File.ReadAllText(path)).Contains(anchor))))
                 {
-                    dead.Add($"{file}: {target}");
+                    dead.Add($"{file}: {match.Value}");
                 }
             }
         }
@@ -95,13 +97,48 @@ public sealed partial class ReadmeTests
     }
 
     [Fact]
-    public void ReadmeIsShortAndLeadsToEveryPage()
+    public void ReadmeIsShort() => Assert.InRange(SourceTree.Read(Readme).Count(static c => c == '\n'), 1, ReadmeLinesMax);
+
+    [Fact]
+    public void TableOfTheReadmeHasEveryPage()
     {
-        var readme = SourceTree.Read(Readme);
-        Assert.InRange(readme.Count(static c => c == '\n'), 1, ReadmeLinesMax);
+        var listed = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["pages"].Single())
+            .Select(static row => Link().Match(row[0]).Groups["target"].Value);
+        var besideTheReadme = SourceTree.Under([], ".md").Where(static file => !file.Contains('/', StringComparison.Ordinal) && file != Readme);
         Assert.NotEmpty(Pages);
-        Assert.All(Pages, page => Assert.Contains($"]({page})", readme, StringComparison.Ordinal));
+        Assert.Equal(Pages.Concat(besideTheReadme).Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));
     }
+
+    [Fact]
+    public void HeadlineFiguresAreCellsOfThePerformancePage()
+    {
+        var sections = Markdown.Sections(SourceTree.Read(Performance));
+        var headlines = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["kvnode"].Single());
+        Assert.Equal(3, headlines.Count);
+        foreach (var headline in headlines)
+        {
+            // A headline has a link to its table, the workload, the rate and the ratio.
+            var link = Link().Match(headline[0]);
+            Assert.Equal(Performance, link.Groups["target"].Value);
+            var row = Assert.Single(Markdown.Rows(sections[link.Groups["anchor"].Value].Single()), row => row[0] == headline[1]);
+            Assert.Equal(row[1].Split(',')[0], headline[2]);
+            Assert.Equal(row[^1].Trim('*'), headline[3]);
+        }
+    }
+
+    [Theory]
+    [InlineData(Readme)]
+    [InlineData(Performance)]
+    [InlineData("bench/README.md")]
+    public void RatiosAndRatesStandInTablesOnly(string page) =>
+        SourceTree.ExpectNone(SourceTree.LinesWhere([page], static line => !line.StartsWith('|') && RatioOrRate().IsMatch(line)));
+
+    [Theory]
+    [InlineData("GET is 18 times as fast as in etcd.", true)]
+    [InlineData("It reaches 0.8 of Redis.", true)]
+    [InlineData("A page makes 12.9 k/s.", true)]
+    [InlineData("Redis 7.0.15 runs on 2 CPUs.", false)]
+    public void RatiosAndRatesAreFound(string line, bool isFound) => Assert.Equal(isFound, RatioOrRate().IsMatch(line));
 
     [Fact]
     public void EveryTranscriptBeginsWithACommand()
@@ -141,8 +178,11 @@ public sealed partial class ReadmeTests
         }
     }
 
-    [GeneratedRegex(@"\]\((?<target>[^)#\s]+)", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"\]\((?<target>[^)#\s]*)(\#(?<anchor>[^)\s]+))?\)", RegexOptions.ExplicitCapture)]
     private static partial Regex Link();
+
+    [GeneratedRegex(@"[0-9] times\b|[0-9]\.[0-9]+ of\b|[0-9] ?[kM]/s\b")]
+    private static partial Regex RatioOrRate();
 
     [GeneratedRegex(@"^```console( node)?\n(?<text>.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
     private static partial Regex Transcript();
