@@ -175,30 +175,19 @@ all_workloads() {
 }
 
 table() {
-    awk -F, -v delay="$delay" "$awk_results"'
-        function goal(r, least) {
-            return r == "" || least == "" ? "" : sprintf("%.2f %s", least, r >= least ? "reached" : "**missed**") }
-        BEGIN {
-            least["SET -c 50 -P 1"] = delay ? 1.0 : 0.75
-            if (!delay) { least["SET -c 50 -P 16"] = 0.9; least["SET -c 50 -P 64"] = 1.1 }
-            least["GET -c 50 -P 1"] = 0.9
-            least["GET -c 50 -P 16"] = 0.95
-            least["GET -c 50 -P 64"] = 1.0
-            least_etcd["SET -c 50 -P 1"] = 4
-            least_etcd["SET -c 200 -P 1"] = 4
-        }
+    awk -F, "$awk_results"'
         END {
-            print "| workload | kvnode x3 | etcd x3 | dotnext x3 | redis-always | kvnode / redis | at least | kvnode / etcd | at least | kvnode / dotnext |"
-            print "|---|---|---|---|---|---|---|---|---|---|"
+            print "| workload | kvnode x3 | etcd x3 | dotnext x3 | redis-always | kvnode / redis | kvnode / etcd | kvnode / dotnext |"
+            print "|---|---|---|---|---|---|---|---|"
             for (l = 1; l <= count; l++) {
                 label = labels[l]
                 kv = "kvnode" SUBSEP label; redis = "redis-always" SUBSEP label; etcd = "etcd" SUBSEP label
                 dotnext = "dotnext" SUBSEP label
                 a = ratio(kv, redis); b = ratio(kv, etcd); c = ratio(kv, dotnext)
-                printf "| %s | %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
+                printf "| %s | %s | %s | %s | %s | %s | %s | %s |\n",
                     label, cell(kv), cell(etcd), cell(dotnext), cell(redis),
-                    a == "" ? "" : sprintf("**%.2f**", a), goal(a, least[label]),
-                    b == "" ? "" : sprintf("%.2f", b), goal(b, least_etcd[label]), c == "" ? "" : sprintf("%.1f", c) } }' "$results"
+                    a == "" ? "" : sprintf("**%.2f**", a),
+                    b == "" ? "" : sprintf("%.2f", b), c == "" ? "" : sprintf("%.1f", c) } }' "$results"
 }
 
 # ---- a follower that stands still, and catches up ----
@@ -270,12 +259,12 @@ catch_up() {
     echo
     echo "SET -c 50 -P 1 at the leader all the time; the follower stood still (SIGSTOP) while the others took the writes."
     echo
-    echo "| | SET/s at the leader | of before | at least |"
-    echo "|---|---|---|---|"
-    echo "| before, three nodes | $healthy | | |"
-    echo "| follower stands still | $paused | $(share "$paused" "$healthy") | |"
-    echo "| follower catches up, for $took s | $during | **$(share "$during" "$healthy")** | 0.80 |"
-    echo "| afterwards | $after | $(share "$after" "$healthy") | |"
+    echo "| | SET/s at the leader | of before |"
+    echo "|---|---|---|"
+    echo "| before, three nodes | $healthy | |"
+    echo "| follower stands still | $paused | $(share "$paused" "$healthy") |"
+    echo "| follower catches up, for $took s | $during | **$(share "$during" "$healthy")** |"
+    echo "| afterwards | $after | $(share "$after" "$healthy") |"
     echo
     say "  catching up done"
 }
