@@ -103,7 +103,10 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
             var key = walk.Key.ToArray();
             using var value = new RespWriter { BytesMax = ValueBytesMax };
             var expireAtMs = MirrorMessage.ReadValue(value, view, key);
-            changes.Add(new Change(key, walk.Place, _states.Of(view, key).ToArray(), value.Written.ToArray(), expireAtMs));
+
+            // A payload that could crash the Redis is set aside, like one that is too long.
+            var payload = value.Written.SequenceEqual(MirrorMessage.TooLong) || ValueDump.RefusalOf(view, key) is null ? value.Written : MirrorMessage.TooLong;
+            changes.Add(new Change(key, walk.Place, _states.Of(view, key).ToArray(), payload.ToArray(), expireAtMs));
             bytes += value.Length;
         }
 

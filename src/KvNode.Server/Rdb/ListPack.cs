@@ -35,7 +35,15 @@ internal static class ListPack
         return true;
     }
 
-    public static bool TryRead(scoped ref ReadOnlySpan<byte> entries, RdbScratch scratch, out ReadOnlySpan<byte> element)
+    /// <summary>Servers disagree on the length behind an entry of this size. Redis 7.0 writes a zero byte before it, and Redis 8.8 and Valkey 9
+    /// do not. A server that loads the other form crashes when it reads the entry.</summary>
+    public static bool IsAmbiguous(long entryBytes) => entryBytes is 16_383 or 2_097_151 or 268_435_455;
+
+    /// <summary>A string of this length makes such an entry, and has no other encoding.</summary>
+    public static bool IsAmbiguousText(int textBytes) => IsAmbiguous(1L + sizeof(uint) + textBytes);
+
+    /// <param name="level">At the first cluster level, only Redis 7.0's form of an ambiguous entry is accepted.</param>
+    public static bool TryRead(scoped ref ReadOnlySpan<byte> entries, RdbScratch scratch, int level, out ReadOnlySpan<byte> element)
     {
         element = default;
         if (!TryMeasure(entries, out var headBytes, out var dataBytes, out var isNumber))
@@ -46,6 +54,12 @@ internal static class ListPack
         var entryBytes = (long)headBytes + dataBytes;
         Span<byte> back = stackalloc byte[LengthBytesMax];
         back = back[..WriteLength(back, entryBytes)];
+        if (IsAmbiguous(entryBytes) && level >= ClusterLevel.Second && entryBytes < entries.Length && entries[(int)entryBytes] != 0)
+        {
+            back = back[1..];
+            back[0] &= 0x7F;
+        }
+
         if (entryBytes > entries.Length || !entries[(int)entryBytes..].StartsWith(back))
         {
             return false;

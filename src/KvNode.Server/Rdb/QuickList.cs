@@ -9,7 +9,8 @@ namespace KvNode.Server.Rdb;
 /// </code>
 /// </remarks>
 /// <param name="blobs">Holds the piece that is being read, if its string is compressed.</param>
-internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers, RdbScratch blobs)
+/// <param name="level">See <see cref="ListPack.TryRead"/>.</param>
+internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers, RdbScratch blobs, int level)
 {
     private const byte End = 0xFF;
     private const int Plain = 1;
@@ -57,7 +58,7 @@ internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers
         }
 
         _left -= _left == LongCount ? 0 : 1;
-        return hasContainers ? ListPack.TryRead(ref _entries, scratch, out element) : ZipList.TryRead(ref _entries, scratch, out element);
+        return hasContainers ? ListPack.TryRead(ref _entries, scratch, level, out element) : ZipList.TryRead(ref _entries, scratch, out element);
     }
 
     /// <inheritdoc cref="RdbValue.Measure"/>

@@ -7,7 +7,7 @@ namespace KvNode.Server.Rdb;
 /// <summary>
 /// Redis's file of all keys, one after the other, in bounded memory: a long collection comes in pieces. The bytes may come from anybody.
 /// <code>
-/// REDIS | version 4, digits | part ... | FF | CRC-64 8, from version 5 on; 0: not computed
+/// REDIS and 4 digits, or VALKEY and 3: the version | part ... | FF | CRC-64 8, from version 5 on; 0: not computed
 /// part  = FA name value | FE database | FB keys expiring | F4 slot keys expiring | F5 library
 ///       | FC milliseconds 8 | FD seconds 4 | F8 idle | F9 frequency 1      of the next key
 ///       | type 1 | key | value
@@ -15,7 +15,6 @@ namespace KvNode.Server.Rdb;
 /// </summary>
 internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
 {
-    private const int VersionMax = 12;
     private const int VersionWithChecksum = 5;
 
     private readonly RespWriter _key = new();
@@ -59,6 +58,9 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
     /// <summary>The database that the stream after the file speaks of first.</summary>
     public int StreamDatabase { get; private set; }
 
+    /// <summary>The length of the name with which such a file begins; 0: these bytes begin otherwise.</summary>
+    public static int NameBytesOf(ReadOnlySpan<byte> head) => head.StartsWith("REDIS"u8) ? 5 : head.StartsWith("VALKEY"u8) ? 6 : 0;
+
     public void Dispose()
     {
         _key.Dispose();
@@ -75,14 +77,14 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
         Span<byte> head = stackalloc byte[9];
         input.BeginChecksum();
         input.Read(head);
-        if (!head.StartsWith("REDIS"u8) || !int.TryParse(head[5..], NumberStyles.None, CultureInfo.InvariantCulture, out _version))
+        if (NameBytesOf(head) is not (> 0 and var name) || !int.TryParse(head[name..], NumberStyles.None, CultureInfo.InvariantCulture, out _version))
         {
             throw new RdbFormatException("these are not the keys of a Redis");
         }
 
-        if (_version is < 1 or > VersionMax)
+        if (_version < 1 || !RdbPayload.Knows(_version, ClusterLevel.OfThisProgram))
         {
-            throw new RdbFormatException($"the keys are in version {_version} of Redis's format, and {VersionMax} is the latest that is known");
+            throw new RdbFormatException($"the keys are in version {_version} of Redis's format, which is not known");
         }
     }
 

@@ -28,7 +28,88 @@ internal static class RdbStreamWriter
     public static void Write(RespWriter to, ref StreamValue stream)
     {
         RdbWriter.WriteType(to, Type);
-        WriteNodes(to, ref stream);
+        using (var nodes = new RespWriter { BytesMax = to.BytesMax })
+        {
+            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, written: null));
+            to.Raw(nodes.Written);
+        }
+
+        WriteRest(to, ref stream, written: null);
+    }
+
+    /// <summary>Writes the value without its type, and holds one node in memory. It reads the entries twice, because the number of nodes stands first.</summary>
+    /// <param name="written">Called after each small step. It may take the bytes out of the writer.</param>
+    public static void WriteInPieces(RespWriter to, ref StreamValue stream, Action written)
+    {
+        using (var counted = new RespWriter { BytesMax = to.BytesMax })
+        {
+            RdbWriter.WriteLength(to, WriteNodes(counted, ref stream, () =>
+            {
+                counted.Reset();
+                written();
+            }));
+        }
+
+        _ = WriteNodes(to, ref stream, written);
+        WriteRest(to, ref stream, written);
+    }
+
+    /// <summary>Finds an entry that no payload can bring to every server, see <see cref="ListPack.IsAmbiguous"/>.</summary>
+    /// <param name="step">Called for each entry.</param>
+    public static (StreamId Id, int TextBytes)? FindAmbiguous(ref StreamValue stream, Action? step)
+    {
+        using var entries = stream.Scan(default, StreamId.Last);
+        while (entries.MoveNext())
+        {
+            step?.Invoke();
+            var fields = new StreamFields(entries.Value);
+            for (var i = fields.Words; i > 0; i--)
+            {
+                if (fields.Next().Length is var length && ListPack.IsAmbiguousText(length))
+                {
+                    return (entries.Id, length);
+                }
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>The number of nodes.</returns>
+    private static long WriteNodes(RespWriter nodes, ref StreamValue stream, Action? written)
+    {
+        using var node = new RespWriter { BytesMax = nodes.BytesMax };
+        using var entries = stream.Scan(default, StreamId.Last);
+        var (count, inNode, elements, first) = (0L, 0, 0, default(StreamId));
+        var hasMore = entries.MoveNext();
+        while (hasMore)
+        {
+            if (inNode == 0)
+            {
+                // Every entry is relative to the node's first one.
+                first = entries.Id;
+                RdbWriter.WriteLength(nodes, StreamId.Bytes);
+                WritePlainId(nodes, first);
+                count++;
+            }
+
+            elements += WriteEntry(node, entries.Id, first, entries.Value);
+            inNode++;
+            hasMore = entries.MoveNext();
+            if (!hasMore || inNode == NodeEntriesMax || node.Length >= NodeBytesMax)
+            {
+                CloseNode(nodes, node, inNode, elements);
+                (inNode, elements) = (0, 0);
+                written?.Invoke();
+            }
+        }
+
+        return count;
+    }
+
+    /// <summary>Writes what stands behind the nodes.</summary>
+    private static void WriteRest(RespWriter to, ref StreamValue stream, Action? written)
+    {
         RdbWriter.WriteLength(to, stream.Length);
         WriteId(to, stream.LastId);
         WriteId(to, stream.FirstId);
@@ -39,40 +120,9 @@ internal static class RdbStreamWriter
         while (groups.MoveNext())
         {
             RdbWriter.WriteString(to, groups.Name);
-            WriteGroup(to, stream, stream.GroupAt(groups.Number));
+            WriteGroup(to, stream, stream.GroupAt(groups.Number), written);
+            written?.Invoke();
         }
-    }
-
-    private static void WriteNodes(RespWriter to, ref StreamValue stream)
-    {
-        using var nodes = new RespWriter { BytesMax = to.BytesMax };
-        using var node = new RespWriter { BytesMax = to.BytesMax };
-        using var entries = stream.Scan(default, StreamId.Last);
-        var (count, inNode, elements) = (0L, 0, 0);
-        var hasMore = entries.MoveNext();
-        while (hasMore)
-        {
-            if (inNode == 0)
-            {
-                RdbWriter.WriteLength(nodes, StreamId.Bytes);
-                WritePlainId(nodes, entries.Id);
-                count++;
-            }
-
-            // Every entry is relative to the node's first one, whose id stands at the end of what was written last.
-            var first = StreamId.Read(nodes.Written[^StreamId.Bytes..]);
-            elements += WriteEntry(node, entries.Id, first, entries.Value);
-            inNode++;
-            hasMore = entries.MoveNext();
-            if (!hasMore || inNode == NodeEntriesMax || node.Length >= NodeBytesMax)
-            {
-                CloseNode(nodes, node, inNode, elements);
-                (inNode, elements) = (0, 0);
-            }
-        }
-
-        RdbWriter.WriteLength(to, count);
-        to.Raw(nodes.Written);
     }
 
     /// <returns>The elements written.</returns>
@@ -103,7 +153,7 @@ internal static class RdbStreamWriter
         node.Reset();
     }
 
-    private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group)
+    private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group, Action? written)
     {
         WriteId(to, group.LastId);
         RdbWriter.WriteNumber(to, unchecked((ulong)group.EntriesRead));
@@ -116,6 +166,7 @@ internal static class RdbStreamWriter
                 WritePlainId(to, pending.Id);
                 WriteTime(to, delivery.TimeMs);
                 RdbWriter.WriteLength(to, delivery.Count);
+                written?.Invoke();
             }
         }
 
@@ -131,7 +182,10 @@ internal static class RdbStreamWriter
             while (pending.MoveNext())
             {
                 WritePlainId(to, pending.Id);
+                written?.Invoke();
             }
+
+            written?.Invoke();
         }
     }
 

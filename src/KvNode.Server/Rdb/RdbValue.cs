@@ -39,6 +39,7 @@ internal ref struct RdbValue
     private QuickList _pieces;
     private ReadOnlySpan<byte> _packed;
     private RdbForm _form;
+    private int _level;
     private int _numberBytes;
     private long _count;
     private long _read;
@@ -56,10 +57,11 @@ internal ref struct RdbValue
 
     /// <param name="bytes">The type and the value.</param>
     /// <param name="packed">Holds the elements while they are read, if they are one compressed string.</param>
+    /// <param name="level">The cluster level, which says what is accepted.</param>
     /// <returns>False when the bytes are wrong, or of a type that this program does not have.</returns>
-    public static bool TryOpen(ReadOnlySpan<byte> bytes, RdbScratch packed, out RdbValue value)
+    public static bool TryOpen(ReadOnlySpan<byte> bytes, RdbScratch packed, out RdbValue value, int level = ClusterLevel.OfThisProgram)
     {
-        value = new RdbValue { _strings = new RdbReader(bytes[1..]), _count = 1 };
+        value = new RdbValue { _strings = new RdbReader(bytes[1..]), _count = 1, _level = level };
         if (!TryFindType(bytes[0], out var kind, out value._form))
         {
             return false;
@@ -69,7 +71,7 @@ internal ref struct RdbValue
         if (value._form == RdbForm.QuickList)
         {
             var isCounted = value._strings.TryReadCount(out var pieces);
-            value._pieces = new QuickList(value._strings, pieces, hasContainers: bytes[0] == 18, packed);
+            value._pieces = new QuickList(value._strings, pieces, hasContainers: bytes[0] == 18, packed, level);
             return isCounted;
         }
 
@@ -98,7 +100,7 @@ internal ref struct RdbValue
     {
         if (!bytes.IsEmpty && RdbStreamReader.Reads(bytes[0]))
         {
-            return RdbStreamReader.Measure(bytes);
+            return RdbStreamEntries.Measure(bytes);
         }
 
         if (bytes.IsEmpty || !TryFindType(bytes[0], out var kind, out var form))
@@ -167,7 +169,7 @@ internal ref struct RdbValue
             RdbForm.ZipMap => ZipMap.TryRead(ref _packed, isValue, out element),
             RdbForm.ZipList => ZipList.TryRead(ref _packed, scratch, out element),
             RdbForm.IntSet => TryReadNumber(scratch, out element),
-            _ => ListPack.TryRead(ref _packed, scratch, out element),
+            _ => ListPack.TryRead(ref _packed, scratch, _level, out element),
         };
     }
 

@@ -16,7 +16,8 @@ internal readonly record struct ValuePrint(ValueKind Kind, long Elements, UInt12
     {
         using var packed = new RdbScratch();
         using var scratch = new RdbScratch();
-        if (!RdbPayload.TryOpen(payload, out var bytes) || bytes.IsEmpty || RdbStreamReader.Reads(bytes[0]) || !RdbValue.TryOpen(bytes, packed, out var value))
+        if (!RdbPayload.TryOpen(payload, out var bytes, ClusterLevel.OfThisProgram) || bytes.IsEmpty || RdbStreamReader.Reads(bytes[0])
+            || !RdbValue.TryOpen(bytes, packed, out var value))
         {
             return null;
         }

@@ -93,7 +93,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
 {
     private readonly ClusterState _state = new(CommandTable.Default);
 
-    private const int ValueBytesMax = 1024 * 1024;
+    public int ValueBytesMax { get; init; } = 1024 * 1024;
 
     public TestKeyspace Store => Node.Keyspace;
 
@@ -102,6 +102,9 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
     public FakeClient Client { get; init; } = new();
 
     public CommandTable Table { get; init; } = CommandTable.Default;
+
+    /// <summary>The cluster level at which commands run.</summary>
+    public int Level { get; init; } = ClusterLevel.OfThisProgram;
 
     /// <summary>Its reply is a matter of chance.</summary>
     public static bool IsRandom(CommandSpec command) => command.Name is "RANDOMKEY" or "SRANDMEMBER" or "HRANDFIELD" or "ZRANDMEMBER";
@@ -182,14 +185,14 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
 
     private void RunWrite(WriteCommand command, CommandArgs args, WriteView db, RespWriter reply)
     {
-        var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state };
+        var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state, Level = Level };
         command.Run(ref write);
     }
 
     private void RunRead(ReadCommand command, CommandArgs args, RespWriter reply)
     {
         using var view = Store.Store.OpenView();
-        var read = new ReadContext(args, view, reply, Cursors) { State = _state };
+        var read = new ReadContext(args, view, reply, Cursors) { State = _state, Level = Level };
         command.Run(ref read);
         Hits += read.Hits;
         Misses += read.Misses;
@@ -205,7 +208,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
         }
 
         using var piece = new RespWriter(protocol);
-        var read = new ReadContext(args, view, piece, Cursors) { State = _state };
+        var read = new ReadContext(args, view, piece, Cursors) { State = _state, Level = Level };
         using var rest = command.Long(ref read);
         var pieces = "";
         do

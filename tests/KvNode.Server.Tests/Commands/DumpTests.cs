@@ -185,7 +185,7 @@ public sealed class DumpTests
         runner.Store.Write(db =>
         {
             var before = GC.GetAllocatedBytesForCurrentThread();
-            Assert.True(ValueDump.TryStore(db, "k"u8, payload.Written, expireAtMs: 0));
+            Assert.True(ValueDump.TryStore(db, "k"u8, payload.Written, expireAtMs: 0, ClusterLevel.OfThisProgram));
             Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Fields);
         });
     }

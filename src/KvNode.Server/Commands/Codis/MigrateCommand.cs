@@ -273,6 +273,11 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
                 return default;
             }
 
+            if (ValueDump.RefusalOf(view, key) is { } refusal)
+            {
+                return new(refusal);
+            }
+
             _hasCopy = true;
             command.ArrayHeader(replaces ? 5 : 4);
             command.Bulk("RESTORE"u8);

@@ -172,7 +172,7 @@ internal static class SlotPieceCommands
         }
 
         var mark = cx.Db.Mark();
-        if (ValueDump.TryStore(cx.Db, args[KeyAt], value, expireAtMs))
+        if (ValueDump.TryStore(cx.Db, args[KeyAt], value, expireAtMs, cx.Level))
         {
             return default;
         }

@@ -1,5 +1,7 @@
+using System.Text;
 using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Commands;
 
@@ -44,6 +46,12 @@ internal static class DumpCommands
 
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
         ValueDump.Write(payload, cx.Db, cx.Args[1], text, kind);
+        if (kind == ValueKind.Stream && cx.Level >= ClusterLevel.Second && ValueDump.RefusalOf(cx.Db, cx.Args[1]) is { } refusal)
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes(refusal));
+            return;
+        }
+
         RdbPayload.Close(payload);
         cx.Reply.Bulk(payload.Written);
     }
@@ -67,7 +75,7 @@ internal static class DumpCommands
             return;
         }
 
-        if (!RdbPayload.TryOpen(cx.Args[3], out var value))
+        if (!RdbPayload.TryOpen(cx.Args[3], out var value, cx.Level))
         {
             cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
             return;
@@ -77,7 +85,7 @@ internal static class DumpCommands
         var mark = cx.Db.Mark();
         _ = cx.Db.Remove(key);
         var isPast = expireAtMs != 0 && expireAtMs <= cx.NowMs;
-        if (!value.IsEmpty && ValueDump.TryStore(cx.Db, key, value, isPast ? 0 : expireAtMs))
+        if (!value.IsEmpty && ValueDump.TryStore(cx.Db, key, value, isPast ? 0 : expireAtMs, cx.Level))
         {
             if (isPast)
             {

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
 using KvNode.Storage;
@@ -7,6 +8,9 @@ namespace KvNode.Server.Commands;
 /// <summary>Values of each type in Redis's RDB format.</summary>
 internal static class ValueDump
 {
+    /// <summary>The text of <see cref="RefusalOf"/> begins so.</summary>
+    public const string AmbiguousStream = "ERR Redis's format cannot hold this stream safely";
+
     public static void Write(RespWriter payload, KeyspaceView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> text, ValueKind kind)
     {
         if (kind == ValueKind.Stream)
@@ -31,7 +35,23 @@ internal static class ValueDump
         }
     }
 
-    /// <summary>The first byte of a value. Streams have another form.</summary>
+    /// <summary>Says why no Redis may get the key's payload. Another KvNode reads it all the same.</summary>
+    /// <param name="step">Called for each entry of a stream.</param>
+    /// <returns>The error; null: every Redis may.</returns>
+    public static string? RefusalOf(KeyspaceView db, ReadOnlySpan<byte> key, Action? step = null)
+    {
+        if (!db.TryGetInfo(key, out var info) || info.Kind != ValueKind.Stream)
+        {
+            return null;
+        }
+
+        var stream = db.Stream(key);
+        return RdbStreamWriter.FindAmbiguous(ref stream, step) is not var (id, bytes) ? null : string.Create(
+            CultureInfo.InvariantCulture,
+            $"{AmbiguousStream}: entry {id.Ms}-{id.Number} has a field or value of {bytes} bytes, and versions of Redis disagree on that size. 'kvnode sync' copies it");
+    }
+
+    /// <summary>The first byte of a value.</summary>
     public static byte TypeOf(ValueKind kind) => kind switch
     {
         ValueKind.String => RdbWriter.StringType,
@@ -39,6 +59,7 @@ internal static class ValueDump
         ValueKind.Set => RdbWriter.SetType,
         ValueKind.SortedSet => RdbWriter.SortedSetType,
         ValueKind.Hash => RdbWriter.HashType,
+        ValueKind.Stream => RdbStreamWriter.Type,
         _ => throw new InvalidOperationException($"no payload for {kind}"),
     };
 
@@ -75,9 +96,10 @@ internal static class ValueDump
     }
 
     /// <summary>Stores a value of any type. The key is absent.</summary>
-    /// <param name="namesRepeatedMax">See <see cref="RdbStreamReader"/>.</param>
+    /// <param name="level">The cluster level of the log entry, which says what is accepted.</param>
+    /// <param name="namesRepeatedMax">See <see cref="RdbStreamEntries"/>.</param>
     /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
-    public static bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, long expireAtMs, int namesRepeatedMax = 1)
+    public static bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, long expireAtMs, int level, int namesRepeatedMax = 1)
     {
         if (bytes.IsEmpty)
         {
@@ -86,11 +108,11 @@ internal static class ValueDump
 
         if (RdbStreamReader.Reads(bytes[0]))
         {
-            return TryStoreStream(db, key, bytes, namesRepeatedMax) && (expireAtMs == 0 || db.SetExpiry(key, expireAtMs));
+            return TryStoreStream(db, key, bytes, namesRepeatedMax, level) && (expireAtMs == 0 || db.SetExpiry(key, expireAtMs));
         }
 
         using var packed = new RdbScratch();
-        if (!RdbValue.TryOpen(bytes, packed, out var value))
+        if (!RdbValue.TryOpen(bytes, packed, out var value, level))
         {
             return false;
         }
@@ -119,10 +141,10 @@ internal static class ValueDump
         return true;
     }
 
-    private static bool TryStoreStream(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, int namesRepeatedMax)
+    private static bool TryStoreStream(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, int namesRepeatedMax, int level)
     {
         var stream = db.Stream(key);
-        var isStored = new RdbStreamReader(bytes, namesRepeatedMax).TryStore(ref stream);
+        var isStored = new RdbStreamReader(bytes, namesRepeatedMax, level).TryStore(ref stream);
         stream.Dispose();
         return isStored;
     }

@@ -215,7 +215,7 @@ internal static class MirrorLogCommands
 
         cx.State.Mirrors.IsTaking = true;
         using var selected = new SelectedDatabase(cx.Db, MirrorKeeper.Database);
-        new MirrorTaking(cx.Db, mirror, header).Run(cx.Args, at: 3);
+        new MirrorTaking(cx.Db, mirror, header, cx.Level).Run(cx.Args, at: 3);
         cx.Reply.Integer(1);
     }
 

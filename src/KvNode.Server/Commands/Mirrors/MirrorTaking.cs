@@ -6,7 +6,8 @@ namespace KvNode.Server.Commands;
 
 /// <summary>Stores the changes of the other site, and decides about keys that both have changed. Apply thread.</summary>
 /// <remarks>Each site knows of each change what its writer knew. So both see the same conflicts, and decide alike, whatever comes first.</remarks>
-internal sealed class MirrorTaking(WriteView view, Mirror mirror, MirrorHeader header)
+/// <param name="level">The cluster level of the log entry.</param>
+internal sealed class MirrorTaking(WriteView view, Mirror mirror, MirrorHeader header, int level)
 {
     private readonly MirrorChanges _changes = new(mirror.Prefix);
 
@@ -207,7 +208,7 @@ internal sealed class MirrorTaking(WriteView view, Mirror mirror, MirrorHeader h
 
         var mark = view.Mark();
         _ = view.Remove(key);
-        if (RdbPayload.TryOpen(value, out var content) && ValueDump.TryStore(view, key, content, expireAtMs))
+        if (RdbPayload.TryOpen(value, out var content) && ValueDump.TryStore(view, key, content, expireAtMs, level))
         {
             return true;
         }

@@ -71,7 +71,7 @@ internal static class RedisMirrorCommands
         cx.State.Mirrors.IsTaking = true;
         using var selected = new SelectedDatabase(cx.Db, MirrorKeeper.Database);
         var states = new RedisStates(mirror.Prefix);
-        var taking = new MirrorTaking(cx.Db, mirror, new MirrorHeader());
+        var taking = new MirrorTaking(cx.Db, mirror, new MirrorHeader(), cx.Level);
         for (var i = 2; i + AdoptWords <= cx.Args.Count; i += AdoptWords)
         {
             var key = cx.Args[i];

@@ -118,7 +118,7 @@ internal static class SourceCommands
 
         // Clients see the keys when all are there.
         using var aside = new SelectedDatabase(cx.Db, KeyspaceView.AsideOf(cx.Db.Database));
-        if (TryLoad(cx.Db, cx.Args, expireAtMs))
+        if (TryLoad(cx.Db, cx.Args, expireAtMs, cx.Level))
         {
             cx.Reply.Ok();
         }
@@ -129,7 +129,7 @@ internal static class SourceCommands
     }
 
     /// <returns>False: the value cannot be stored. Then nothing stays of its key, because a part of a collection would look like all.</returns>
-    private static bool TryLoad(WriteView view, CommandArgs args, long expireAtMs)
+    private static bool TryLoad(WriteView view, CommandArgs args, long expireAtMs, int level)
     {
         var isFirst = args.Count == 4;
         if (isFirst)
@@ -142,7 +142,7 @@ internal static class SourceCommands
             return true;
         }
 
-        var isStored = ValueDump.TryStore(view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, StreamNamesRepeatedMax);
+        var isStored = ValueDump.TryStore(view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, level, StreamNamesRepeatedMax);
         if (!isStored)
         {
             _ = view.Remove(args[1]);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvNode.Server.Commands;
 using KvNode.Server.Rdb;
 using KvNode.Server.Sources;
 using KvNode.Server.Sync;
@@ -120,13 +121,17 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
             var (one, other) = (Read(first), Read(second));
             var isSameTime = IsSameTime(Read(first), Read(second));
             var (print, otherPrint) = (PrintOf(one), PrintOf(other));
-            if (one.IsError || other.IsError || one.IsNull != other.IsNull || !isSameTime || print != otherPrint)
+            if (isSameTime && IsStream(one) && IsStream(other))
+            {
+                streams.Add(key);
+            }
+            else if (one.IsError || other.IsError || one.IsNull != other.IsNull || !isSameTime || print != otherPrint)
             {
                 different.Add(key);
             }
-            else if (print is null && one.Text is { } payload)
+            else if (print is null && one.Text is { } payload && !payload.SequenceEqual(other.Text!))
             {
-                (ValuePrint.IsStream(payload) ? streams : payload.SequenceEqual(other.Text!) ? [] : different).Add(key);
+                different.Add(key);
             }
         }
 
@@ -142,6 +147,9 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
 
         return keys.Where(_ => Read(first).ToString() != "1").ToArray();
     }
+
+    private static bool IsStream(ServerReply dump) =>
+        dump.IsError ? dump.ToString().StartsWith(ValueDump.AmbiguousStream, StringComparison.Ordinal) : ValuePrint.IsStream(dump.Text);
 
     private static ValuePrint? PrintOf(ServerReply dump) => dump is { IsError: false, Text: { } payload } ? ValuePrint.Of(payload) : null;
 
