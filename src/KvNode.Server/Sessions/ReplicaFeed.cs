@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Server.Commands;
+using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -62,7 +63,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
     }
 
     /// <summary>Waits for a place, and makes the copy on a thread of its own.</summary>
-    /// <returns>The place where the stream goes on; null when that is not known any more.</returns>
+    /// <returns>The place where the stream goes on; null when that is not known any more, or there is no copy.</returns>
     private async Task<ReplicaCursor?> CopyAsync(ReplicaRequest request)
     {
         while (!await feeds.Copies.WaitAsync(HeartbeatMilliseconds, gone))
@@ -100,38 +101,51 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
 
         try
         {
-            SendCopy(view, place, request);
-            return cursor;
+            if (TrySendCopy(view, place, request))
+            {
+                return cursor;
+            }
         }
         catch
         {
             cursor.Dispose();
             throw;
         }
+
+        cursor.Dispose();
+        return null;
     }
 
-    private void SendCopy(StoreReadView view, in ReplicaPlace place, ReplicaRequest request)
+    /// <returns>False: the replica has got an error.</returns>
+    private bool TrySendCopy(StoreReadView view, in ReplicaPlace place, ReplicaRequest request)
     {
+        // A server names its port or its abilities, and may be too old for streams in a file. Other clients keep only the file:
+        // redis-cli --rdb before 6.2 does not say so.
+        var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
+
         // Redis wants to know the length before.
-        var length = Run(view, Beat, isReal: false, out var streams);
+        using var counted = new ReplicaCopy(view, Beat, isReal: false);
+        var length = counted.WriteFile(isServer ? CopyParts.Keys : replica.Filter ?? CopyParts.All);
+        if (counted.Refusal is { } refusal)
+        {
+            using var error = new RespWriter();
+            error.Error(Encoding.UTF8.GetBytes(refusal));
+            Send(error.Written);
+            return false;
+        }
+
+        var streams = isServer ? counted.WriteStreams() : 0;
         if (!request.IsOld)
         {
             Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(place.History, streams == 0 ? 0 : place.Offset)} {place.Offset - streams}\r\n"));
         }
 
         Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
-        var sent = Run(view, Send, isReal: true, out _);
+        using var copy = new ReplicaCopy(view, Send, isReal: true);
+        var sent = copy.WriteFile(counted.Found);
         Invariant.Check(sent == length, "a copy has the length that was announced", (ulong)sent, (ulong)length);
-    }
-
-    private long Run(StoreReadView view, CopyPiece send, bool isReal, out long streams)
-    {
-        using var copy = new ReplicaCopy(view, send, isReal);
-        var length = copy.WriteFile();
-
-        // Redis before 4 would refuse each of the commands.
-        streams = replica.WantsFileOnly || !replica.TakesNewId ? 0 : copy.WriteStreams();
-        return length;
+        _ = streams == 0 ? 0 : copy.WriteStreams();
+        return true;
     }
 
     private async Task FollowAsync(ReplicaCursor cursor)

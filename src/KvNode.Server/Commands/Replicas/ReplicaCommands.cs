@@ -123,12 +123,13 @@ internal static class ReplicaCommands
         }
         else if (Ascii.EqualsIgnoreCase(option, "RDB-FILTER-ONLY"u8))
         {
-            // The file never has functions.
             if (!value.IsEmpty && !Ascii.EqualsIgnoreCase(value, "FUNCTIONS"u8))
             {
                 RespError.UnsupportedFileFilter(reply, value);
                 return false;
             }
+
+            replica.Filter = value.IsEmpty ? CopyParts.None : CopyParts.Functions;
         }
         else
         {

@@ -9,36 +9,66 @@ namespace KvNode.Server.Commands;
 /// <summary>Takes the next bytes of a copy, and may wait until the replica has taken them.</summary>
 internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 
-/// <summary>All keys of a view as a file that every Redis reads. Streams have no place in it: <see cref="WriteStreams"/> writes them as
-/// commands.</summary>
+/// <summary>The parts of the data that a file holds.</summary>
+[Flags]
+internal enum CopyParts
+{
+    None = 0,
+
+    /// <summary>All keys except streams.</summary>
+    Keys = 1,
+    Streams = 2,
+    Functions = 4,
+    All = Keys | Streams | Functions,
+}
+
+/// <summary>The data of a view as an RDB file. Every Redis reads it unless it has streams or functions, which need Redis 7.
+/// A replica of any version gets streams as commands instead: <see cref="WriteStreams"/>.</summary>
 /// <remarks>It holds one string or one piece of a collection in memory.
 /// <code>
-/// REDIS0006
+/// REDIS0006 or REDIS0010
+/// each library:             F5, source
 /// each database with keys:  FE, number
 /// each key:                 [FC, when it expires 8, little-endian] | type 1 | key | value
 /// FF | CRC-64 "Jones" 8 of all before it, little-endian
 /// </code></remarks>
-/// <param name="checks">False: the bytes are only counted, and the checksum may be wrong.</param>
-internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool checks) : IDisposable
+/// <param name="isReal">False: the bytes are only counted, and the checksum may be wrong. This run finds what cannot be written.</param>
+internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool isReal) : IDisposable
 {
     private const byte DatabaseMark = 0xFE;
     private const byte ExpiryMark = 0xFC;
     private const byte EndMark = 0xFF;
 
+    // Of a key, in a message.
+    private const int NameBytesMax = 100;
+
     private readonly RespWriter _piece = new() { BytesMax = int.MaxValue };
     private readonly Crc64 _checksum = new(RdbPayload.Jones);
     private long _bytes;
 
+    /// <summary>The parts of which the file has got something.</summary>
+    public CopyParts Found { get; private set; }
+
+    /// <summary>The error that says why nobody may get the file; null: there is none.</summary>
+    public string? Refusal { get; private set; }
+
     public void Dispose() => _piece.Dispose();
 
+    /// <param name="parts">They decide the version, so the real run asks only for what the counting one has <see cref="Found"/>.</param>
     /// <returns>The length of the file.</returns>
-    public long WriteFile()
+    public long WriteFile(CopyParts parts)
     {
-        _piece.Raw("REDIS0006"u8);
-        for (var database = 0; database < StoreLimits.Databases; database++)
+        _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : "REDIS0010"u8);
+        if (parts.HasFlag(CopyParts.Functions))
+        {
+            FunctionPayload.Write(_piece, view);
+            Found |= FunctionStore.Totals(view).Libraries > 0 ? CopyParts.Functions : CopyParts.None;
+        }
+
+        for (var database = 0; database < StoreLimits.Databases && (parts & ~CopyParts.Functions) != CopyParts.None; database++)
         {
             view.Database = database;
-            WriteDatabase();
+            WriteDatabase(parts);
         }
 
         _piece.Raw([EndMark]);
@@ -79,18 +109,20 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool checks
         }
     }
 
-    private void WriteDatabase()
+    private void WriteDatabase(CopyParts parts)
     {
         var isFirst = true;
         using var keys = view.Scan();
-        while (keys.MoveNext())
+        while (Refusal is null && keys.MoveNext())
         {
             var info = keys.Info;
-            if (info.Kind == ValueKind.Stream)
+            var part = info.Kind == ValueKind.Stream ? CopyParts.Streams : CopyParts.Keys;
+            if ((parts & part) == CopyParts.None)
             {
                 continue;
             }
 
+            Found |= part;
             if (isFirst)
             {
                 _piece.Raw([DatabaseMark]);
@@ -121,11 +153,36 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool checks
             return;
         }
 
+        if (info.Kind == ValueKind.Stream)
+        {
+            WriteStream(key.Key);
+            return;
+        }
+
         using var items = ValueDump.OpenItems(view, key.Key, info.Kind, out var count);
         RdbWriter.WriteLength(_piece, count);
         while (items.MoveNext())
         {
             ValueDump.WriteItem(_piece, items, info.Kind);
+            SendIfLong();
+        }
+    }
+
+    private void WriteStream(ReadOnlySpan<byte> key)
+    {
+        if (!isReal && ValueDump.RefusalOf(view, key, Step) is { } refusal)
+        {
+            Refusal = $"{refusal}. Its key is '{MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray())}', in database {view.Database}";
+            return;
+        }
+
+        var stream = view.Stream(key);
+        RdbStreamWriter.WriteInPieces(_piece, ref stream, Step);
+
+        // Some steps write nothing. The receiver hears of them too, so that it can keep its connection alive.
+        void Step()
+        {
+            send(default);
             SendIfLong();
         }
     }
@@ -140,7 +197,7 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool checks
 
     private void Send()
     {
-        if (checks)
+        if (isReal)
         {
             _checksum.Append(_piece.Written);
         }

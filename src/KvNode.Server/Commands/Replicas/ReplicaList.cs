@@ -18,6 +18,9 @@ internal sealed class ReplicaInfo(string remoteAddress)
     /// <summary>It wants the file of all keys and no stream.</summary>
     public bool WantsFileOnly { get; set; }
 
+    /// <summary>It wants only these parts in the file; null: it has named none.</summary>
+    public CopyParts? Filter { get; set; }
+
     /// <summary>It has asked for the stream. Before, it may still be a client.</summary>
     public bool IsReplica { get; set; }
 

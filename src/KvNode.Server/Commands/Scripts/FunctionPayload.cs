@@ -24,14 +24,19 @@ internal static class FunctionPayload
     public static void Dump(ref ReadContext cx)
     {
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
-        foreach (var name in FunctionStore.Names(cx.Db))
-        {
-            RdbWriter.WriteType(payload, LibraryCode);
-            RdbWriter.WriteString(payload, FunctionStore.SourceOf(cx.Db, name));
-        }
-
+        Write(payload, cx.Db);
         RdbPayload.Close(payload);
         cx.Reply.Bulk(payload.Written);
+    }
+
+    /// <summary>Writes all libraries, as they stand in a payload and in an RDB file.</summary>
+    public static void Write(RespWriter to, KeyspaceView view)
+    {
+        foreach (var name in FunctionStore.Names(view))
+        {
+            RdbWriter.WriteType(to, LibraryCode);
+            RdbWriter.WriteString(to, FunctionStore.SourceOf(view, name));
+        }
     }
 
     public static void Restore(ref WriteContext cx)
