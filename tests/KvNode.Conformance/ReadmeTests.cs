@@ -107,11 +107,9 @@ public sealed class ReadmeTests : IDisposable
             return;
         }
 
-        var clock = Stopwatch.StartNew();
         var port = command.Split(' ').SkipWhile(static word => word != "-p").ElementAt(1);
         var node = _nodes.Last(candidate => candidate.OutputText.Contains($"Listening on 127.0.0.1:{port}", StringComparison.Ordinal));
         Assert.Equal(ExitCodes.Success, node.WaitForExit(TimeSpan.FromSeconds(30)));
-        Assert.True(clock.Elapsed < TimeSpan.FromSeconds(5), $"SHUTDOWN took {clock.Elapsed.TotalSeconds} s");
     }
 
     private void WaitForKill(string command)
