@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 
 namespace KvNode.Raft.Transport;
 
@@ -34,8 +35,9 @@ public sealed class TlsMaterial : IDisposable
     private TlsMaterial(string[] files)
     {
         _files = files;
-        _digest = DigestOf(files);
-        _now = Read(files);
+        var opened = Open(files);
+        _digest = DigestOf(opened);
+        _now = Read(opened);
     }
 
     /// <summary>The present certificate is valid until then, in UTC.</summary>
@@ -61,57 +63,32 @@ public sealed class TlsMaterial : IDisposable
         lock (_renewing)
         {
             // By what is in them: names and times tell little where a file is a link into a directory that is replaced.
-            var digest = DigestOf(_files);
+            var opened = Open(_files);
+            var digest = DigestOf(opened);
             if (digest.AsSpan().SequenceEqual(_digest))
             {
                 return false;
             }
 
             // The old certificate is not disposed: a handshake may be using it.
-            _now = Read(_files);
+            _now = Read(opened);
             _digest = digest;
             Generation++;
             return true;
         }
     }
 
-    private static byte[] DigestOf(string[] files)
+    private static PemFile[] Open(string[] files) => Array.ConvertAll(files, static file => new PemFile(file));
+
+    private static byte[] DigestOf(PemFile[] files) =>
+        [.. files.SelectMany(static file => SHA256.HashData(Encoding.ASCII.GetBytes(file.Text)))];
+
+    private static Content Read(PemFile[] files)
     {
-        using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        foreach (var file in files)
-        {
-            digest.AppendData(SHA256.HashData(File.ReadAllBytes(file)));
-        }
-
-        return files.Length == 0 ? [] : digest.GetHashAndReset();
-    }
-
-    private static Content Read(string[] files)
-    {
-        var (certificateFile, keyFile, authorityFile) = (files[0], files[1], files[2]);
-        var chain = new X509Certificate2Collection();
-        chain.ImportFromPemFile(certificateFile);
-        if (chain.Count == 0)
-        {
-            throw new CryptographicException($"'{certificateFile}' holds no certificate");
-        }
-
-        var authorities = new X509Certificate2Collection();
-        authorities.ImportFromPemFile(authorityFile);
-        if (authorities.Count == 0)
-        {
-            throw new CryptographicException($"'{authorityFile}' holds no certificate");
-        }
-
+        var (certificate, key, authorities) = (files[0], files[1], files[2].Certificates());
+        var chain = certificate.Certificates();
         chain.RemoveAt(0);
-        try
-        {
-            return new Content(X509Certificate2.CreateFromPemFile(certificateFile, keyFile), chain, authorities);
-        }
-        catch (ArgumentException e)
-        {
-            throw new CryptographicException($"'{keyFile}' is not the key of '{certificateFile}'", e);
-        }
+        return new Content(certificate.WithKey(key), chain, authorities);
     }
 
     /// <summary>

@@ -17,12 +17,19 @@ public sealed record TransportSecurity
     /// by whoever has seen one handshake.</summary>
     public ReadOnlyMemory<byte> Secret { get; init; }
 
+    /// <summary>The secret with the blanks and the byte order mark that its file has; empty if it has none. Release 1.0.0 uses these bytes,
+    /// so they prove a peer too, and a caller tries them second.</summary>
+    public ReadOnlyMemory<byte> LiteralSecret { get; init; }
+
     public TlsMaterial? Tls { get; init; }
 
     public const int SecretBytesMin = 16;
 
     /// <summary>True when peers have no way to prove anything.</summary>
     public bool LoopbackOnly => Secret.IsEmpty && Tls is null;
+
+    /// <summary>The same with <see cref="LiteralSecret"/> as the only secret; null if there is none.</summary>
+    internal TransportSecurity? WithLiteralSecret() => LiteralSecret.IsEmpty ? null : this with { Secret = LiteralSecret, LiteralSecret = default };
 }
 
 /// <summary>How a node talks to its peers. Times are checked against <see cref="Time"/>.</summary>

@@ -21,6 +21,18 @@ internal sealed class PeerDialer(TransportOptions options)
     public async Task<(PeerChannel Channel, PeerIdentity Peer)> CallAsync(
         string address, PeerHello hello, CancellationToken cancellation)
     {
+        try
+        {
+            return await CallOnceAsync(address, hello, cancellation);
+        }
+        catch (PeerRefusedException refused) when (refused.Refusal == PeerRefusal.Proof && options.Security.WithLiteralSecret() is { } literal)
+        {
+            return await new PeerDialer(options with { Security = literal }).CallOnceAsync(address, hello, cancellation);
+        }
+    }
+
+    private async Task<(PeerChannel Channel, PeerIdentity Peer)> CallOnceAsync(string address, PeerHello hello, CancellationToken cancellation)
+    {
         if (!TryParse(address, out var host, out var port))
         {
             throw new TransportException($"'{address}' is not an address");

@@ -154,9 +154,9 @@ internal static class PeerHandshake
 
         var proof = new byte[ProofBytes];
         await ReceiveAsync(channel, proof, cancellation);
-        refusal = CryptographicOperations.FixedTimeEquals(proof, Prove(security, CallerLabel, helloBytes, challenge))
-            ? admit(hello)
-            : PeerRefusal.Proof;
+        bool Proves(TransportSecurity one) => CryptographicOperations.FixedTimeEquals(proof, Prove(one, CallerLabel, helloBytes, challenge));
+        security = security.WithLiteralSecret() is { } literal && Proves(literal) ? literal : security;
+        refusal = Proves(security) ? admit(hello) : PeerRefusal.Proof;
         var verdict = new byte[VerdictBytes];
         verdict[0] = (byte)refusal;
         if (refusal == PeerRefusal.None)

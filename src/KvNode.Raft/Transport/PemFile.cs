@@ -1,0 +1,78 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+
+namespace KvNode.Raft.Transport;
+
+/// <summary>A file with certificates or a key, as people save and join them.</summary>
+/// <remarks>.NET skips a block that it cannot read, and says nothing. This type mends the harmless cases and refuses the others.</remarks>
+internal sealed class PemFile
+{
+    private const int BytesMax = 16 << 20;
+    private const string Begin = "-----BEGIN ";
+
+    private readonly string _path;
+
+    /// <exception cref="CryptographicException">The file is too large.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public PemFile(string path)
+    {
+        _path = path;
+        using var file = File.OpenRead(path);
+        using var bytes = new MemoryStream();
+        var buffer = new byte[16 * 1024];
+        while (file.Read(buffer) is > 0 and var count)
+        {
+            bytes.Write(buffer, 0, bytes.Length + count <= BytesMax ? count : throw new CryptographicException($"'{path}' is larger than {BytesMax} bytes"));
+        }
+
+        // PEM is ASCII, so UTF-16 and UTF-32 only add zero bytes and a byte order mark. `cat` leaves a mark at the start of each part,
+        // and joins two lines where a part has no last line end.
+        Text = Encoding.ASCII.GetString([.. bytes.ToArray().Where(static letter => letter is > 0 and < 0x80)])
+            .Replace("-----" + Begin, "----- " + Begin, StringComparison.Ordinal)
+            .ReplaceLineEndings("\n");
+    }
+
+    public string Text { get; }
+
+    /// <summary>All certificates in their order; at least one.</summary>
+    /// <exception cref="CryptographicException">There is none, or one is damaged.</exception>
+    public X509Certificate2Collection Certificates()
+    {
+        const string Start = Begin + "CERTIFICATE-----";
+        var certificates = new X509Certificate2Collection();
+        for (var at = Text.IndexOf(Start, StringComparison.Ordinal); at >= 0; at = Text.IndexOf(Start, at + 1, StringComparison.Ordinal))
+        {
+            if (PemEncoding.TryFind(Text.AsSpan(at), out var fields) && fields.Location.Start.Value == 0 && (at == 0 || char.IsWhiteSpace(Text[at - 1])))
+            {
+                certificates.ImportFromPem(Text.AsSpan(at)[fields.Location]);
+            }
+            else if (Text.AsSpan(0, at).TrimEnd(" \t") is [] or [.., '\n' or '-'])
+            {
+                // Other text before the start makes the block a comment.
+                throw new CryptographicException($"{_path}:{Text.AsSpan(0, at).Count('\n') + 1}: the certificate that begins here is damaged or cut off");
+            }
+        }
+
+        return certificates.Count > 0 ? certificates
+            : throw new CryptographicException($"'{_path}' holds no certificate in PEM form, which begins with {Start}");
+    }
+
+    /// <summary>The first certificate, with its key from another file or the same one.</summary>
+    /// <exception cref="CryptographicException">The key is missing or encrypted, or belongs to another certificate.</exception>
+    public X509Certificate2 WithKey(PemFile key)
+    {
+        try
+        {
+            return X509Certificate2.CreateFromPem(Text, key.Text);
+        }
+        catch (Exception e) when (e is ArgumentException or CryptographicException)
+        {
+            throw new CryptographicException(
+                key.Text.Contains("ENCRYPTED", StringComparison.Ordinal) ? $"'{key._path}' has a passphrase. This writes the key without it: openssl pkey -in FILE"
+                : !key.Text.Contains("PRIVATE KEY-----", StringComparison.Ordinal) ? $"'{key._path}' holds no private key in PEM form"
+                : $"'{key._path}' is not the key of '{_path}', or it is damaged. The node's own certificate must be the first in its file",
+                e);
+        }
+    }
+}
