@@ -32,6 +32,12 @@ internal static class Limits
     /// <summary>The longest text of a setting that the cluster keeps although it has no effect.</summary>
     public const int IdleSettingBytesMax = 1 * KiB;
 
+    /// <summary>The largest file of <c>--config</c>, <c>--http-config</c> or <c>--cluster-secret-file</c>.</summary>
+    public const int SettingsFileBytesMax = 16 * MiB;
+
+    /// <summary>Files that <c>--config</c> reads, with those of <c>include</c>.</summary>
+    public const int IncludedFilesMax = 256;
+
     /// <summary>The longest text of one setting of the cluster, such as a password.</summary>
     public const int SettingTextMax = 64 * KiB;
 

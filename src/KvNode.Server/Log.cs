@@ -39,6 +39,19 @@ internal static partial class Log
     [LoggerMessage(1011, LogLevel.Warning, "These variables are no settings of kvnode and have no effect: {Names}")]
     public static partial void UnknownVariables(ILogger logger, string names);
 
+    [LoggerMessage(1030, LogLevel.Warning, "These settings of --config have no effect here: {Names}")]
+    public static partial void IgnoredSettings(ILogger logger, string names);
+
+    [LoggerMessage(1031, LogLevel.Warning, "{Warning}")]
+    public static partial void SettingWarning(ILogger logger, string warning);
+
+    [LoggerMessage(1032, LogLevel.Information, "--config has changed these settings of the cluster: {Names}")]
+    public static partial void SettingsTaken(ILogger logger, string names);
+
+    [LoggerMessage(1033, LogLevel.Warning,
+        "The cluster has other values than --config for: {Names}. The cluster's values count; CONFIG SET and REPLICAOF change them")]
+    public static partial void SettingsDiffer(ILogger logger, string names);
+
     [LoggerMessage(1013, LogLevel.Information, "Handing over and ending the clients took {ClientsMs} ms, the log {LogMs} ms, the store {StoreMs} ms")]
     public static partial void Ended(ILogger logger, long clientsMs, long logMs, long storeMs);
 

@@ -18,6 +18,16 @@ internal static class KvNodeHost
             Log.UnknownVariables(log, string.Join(", ", unknownVariables));
         }
 
+        if (options.IgnoredSettings.Length > 0)
+        {
+            Log.IgnoredSettings(log, string.Join(", ", options.IgnoredSettings));
+        }
+
+        foreach (var warning in options.Warnings)
+        {
+            Log.SettingWarning(log, warning);
+        }
+
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);

@@ -33,6 +33,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly Executor _executor;
     private readonly KvStateMachine _machine;
     private readonly UserWatch _users;
+    private readonly SettingsWatch _settings;
     private readonly SnapshotFolder _snapshots;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
@@ -87,6 +88,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, options.Security, log);
+        _settings = new SettingsWatch(options.Wanted, _store, _executor.State.Source, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(
             new RaftOptions
@@ -271,6 +273,7 @@ internal sealed class Node : IAsyncDisposable
         if (_options.Join is null && _engine.Status.Members.Count <= 1)
         {
             await _users.BeginClusterAsync(proposer);
+            await _settings.ApplyAsync(proposer);
         }
 
         _replicas = services.Replicas.Keeper;
@@ -278,7 +281,7 @@ internal sealed class Node : IAsyncDisposable
         var tls = _security.Tls is { } material
             ? new TlsConnections(material, _log, _engine.Acceptor) { MustShowCertificate = _options.Security.MustClientsShowCertificate }
             : null;
-        _listener = await Listener.StartAsync(_options.Listen, connections, _clients, allowed, tls, await FurtherEndPointsAsync());
+        _listener = await Listener.StartAsync(_options.Listen, connections, _clients, allowed, tls, _options.UnixSocketMode, await FurtherEndPointsAsync());
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(_log, address);
@@ -380,6 +383,7 @@ internal sealed class Node : IAsyncDisposable
         _certificates?.Look(DateTimeOffset.UtcNow);
         var status = _engine.Status;
         _users.Compare(status);
+        _settings.Compare(status);
         _sentinel.Look(status);
         _executor.Channels.Others?.Tell();
         WatchConnections();

@@ -32,6 +32,9 @@ internal sealed record HttpSettings
     /// <summary><c>origins</c>: web sites whose pages may use the node; <c>*</c> is all.</summary>
     public IReadOnlyList<string> Origins { get; init; } = [];
 
+    /// <summary>Sentences for the log about settings of the file that do less than their writer may expect.</summary>
+    public string[] Warnings { get; init; } = [];
+
     /// <summary>Whether a request may run a command, as far as HTTP is concerned.</summary>
     /// <param name="first">Its first argument, or nothing.</param>
     /// <param name="isSocket">The connection stays the client's own, so that it can end its subscriptions.</param>

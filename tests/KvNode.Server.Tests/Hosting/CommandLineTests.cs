@@ -62,7 +62,6 @@ public sealed class CommandLineTests
     [Theory]
     [InlineData("foo 1", ":1: there is no flag --foo")]
     [InlineData("\ntimeout x", ":2: 'x' is not a whole number")]
-    [InlineData("timeout 1\ntimeout 2", ":2: --timeout stands in the file twice")]
     public void AWrongLineIsNamed(string text, string problem)
     {
         using var directory = new KvNode.Testing.TempDirectory("config");

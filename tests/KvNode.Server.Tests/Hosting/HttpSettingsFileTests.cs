@@ -45,6 +45,51 @@ public sealed class HttpSettingsFileTests : IDisposable
     }
 
     [Theory]
+    [InlineData("utf-8", "\r\n")]
+    [InlineData("utf-8", "\r")]
+    [InlineData("utf-16", "\n")]
+    public void AFileMayHaveAByteOrderMarkCommentsAndTrailingCommas(string encoding, string end)
+    {
+        const string Text = """
+            # first
+            { "$schema": "./webdis.schema.json", "_comment": "a", "http_threads": 4, // second
+              /* third */ "HTTP_Port": 8080, "redis_db": 0,
+              "acl": [{ "//": "b", "Disabled": ["DEBUG",], "ip": "10.1.2.3/8" },],
+            }
+            """;
+        File.WriteAllText(_directory.Sub("f"), Text.ReplaceLineEndings(end), System.Text.Encoding.GetEncoding(encoding));
+        Assert.Null(HttpSettingsFile.TryRead(_directory.Sub("f"), out var settings));
+        Assert.Equal(("0.0.0.0:8080", false), (settings.Address, settings.Rules.Allow("DEBUG"u8, IPAddress.Parse("10.9.9.9"), null)));
+        Assert.Empty(settings.Warnings);
+    }
+
+    [Theory]
+    [InlineData("""{"redis_db":3}""", 3, "Webdis itself")]
+    [InlineData("""{"database":1,"database":2,"redis_db":3}""", 2, "'database' appears twice")]
+    [InlineData("""{"redis_auth":["reader","pw"]}""", 0, "'redis_auth' has no effect")]
+    public void ASettingThatMaySurpriseGetsAWarning(string content, int database, string warning)
+    {
+        Assert.Equal(database, Read(content).Database);
+        var options = Assert.IsType<Invocation.RunNode>(new CommandLine(static _ => null).Parse(["--http-config", _directory.Sub("f")])).Options;
+        Assert.Contains(warning, Assert.Single(options.Warnings), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("::1", "[::1]:7379")]
+    [InlineData("[::1]", "[::1]:7379")]
+    [InlineData("127.0.0.1 ", null)]
+    [InlineData("http://localhost", null)]
+    public void AHostNeverBecomesEveryAddress(string host, string? address)
+    {
+        _ = Read($$"""{"http_host":"{{host}}"}""");
+        var invocation = new CommandLine(static _ => null).Parse(["--http-config", _directory.Sub("f")]);
+        Assert.Equal(address, (invocation as Invocation.RunNode)?.Options.Http!.ToString());
+    }
+
+    [Theory]
+    [InlineData("{\n\"threads\": 1\n\"database\": 1}", "line 3")]
+    [InlineData("""{"websockets":1}""", "'websockets': 1 is neither")]
+    [InlineData("""{"acl":{"disabled":["GET"]}}""", "'acl': a list")]
     [InlineData("{", "webdis.json")]
     [InlineData("[]", "webdis.json")]
     [InlineData("""{"http_prot":1}""", "http_prot")]

@@ -52,14 +52,16 @@ internal sealed class Listener : IAsyncDisposable
 
     /// <param name="clientsMax">Connections served at one time; a few more may be open to be told so.</param>
     /// <param name="tls">Null: the port serves plain TCP. Else TLS only.</param>
+    /// <param name="socketMode">The mode of a Unix socket's file.</param>
     /// <param name="further">Further end points. A Unix socket is never inside TLS.</param>
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
     public static async Task<Listener> StartAsync(
-        ListenAddress address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null, params EndPoint[] further)
+        ListenAddress address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null,
+        UnixFileMode socketMode = SocketTransport.OwnerAndGroup, params EndPoint[] further)
     {
         Listener? listener = null;
         await OrSayWhereAsync(
-            address, async endPoint => listener = await ListenAsync([endPoint, .. further], connections, clients, clientsMax, tls));
+            address, async endPoint => listener = await ListenAsync([endPoint, .. further], connections, clients, clientsMax, tls, socketMode));
         return listener!;
     }
 
@@ -117,7 +119,7 @@ internal sealed class Listener : IAsyncDisposable
     public async ValueTask DisposeAsync() => await StopAsync();
 
     private static async Task<Listener> ListenAsync(
-        EndPoint[] endPoints, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls)
+        EndPoint[] endPoints, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls, UnixFileMode socketMode)
     {
         var room = new ConnectionRoom(clientsMax + Limits.ConnectionsBesideClients);
         var options = new KestrelServerOptions();
@@ -134,7 +136,7 @@ internal sealed class Listener : IAsyncDisposable
             });
         }
 
-        var server = new KestrelServer(Options.Create(options), new SocketTransport(room), NullLoggerFactory.Instance);
+        var server = new KestrelServer(Options.Create(options), new SocketTransport(room, socketMode), NullLoggerFactory.Instance);
         await server.StartAsync(new NoRequests(), CancellationToken.None);
         return new Listener(server, clients, room);
     }

@@ -6,8 +6,11 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Accepts connections for Kestrel and gives it <see cref="SocketConnection"/>s.</summary>
-internal sealed class SocketTransport(ConnectionRoom room) : IConnectionListenerFactory
+internal sealed class SocketTransport(ConnectionRoom room, UnixFileMode socketMode = SocketTransport.OwnerAndGroup) : IConnectionListenerFactory
 {
+    /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
+    public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
+
     private const int BacklogMax = 1024;
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
@@ -15,13 +18,12 @@ internal sealed class SocketTransport(ConnectionRoom room) : IConnectionListener
         try
         {
             var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-            socket.Listen(BacklogMax);
             if (endpoint is UnixDomainSocketEndPoint && !OperatingSystem.IsWindows())
             {
-                // Clients need the right to write. The service's umask would leave it to the node's own user.
-                File.SetUnixFileMode(endpoint.ToString()!, (UnixFileMode)0b111_111_000);
+                File.SetUnixFileMode(endpoint.ToString()!, socketMode);
             }
 
+            socket.Listen(BacklogMax);
             return new(new SocketListener(socket, room));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)

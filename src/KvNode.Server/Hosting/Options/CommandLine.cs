@@ -92,7 +92,7 @@ internal sealed class CommandLine
         _root.Directives.Clear();
 
         _config = Add<string>("--config", "FILE", "",
-            "File with one flag and its value a line. A flag on the command line and its variable win over the file.", ValueParsers.Text);
+            "File with one flag and its value a line, or a `redis.conf`. A flag on the command line and its variable win over the file.", ValueParsers.Text);
         _address = Add<ListenAddress[]>("--addr", "HOST:PORT", "127.0.0.1:4920",
             "Address to listen on; `:4920` is every address. It may be given more than once: other nodes then know the first.",
             ListenAddress.TryParseAll, repeats: true);
@@ -158,8 +158,19 @@ internal sealed class CommandLine
 
     public Invocation Parse(string[] arguments)
     {
+        try
+        {
+            return Read(TrueOrFalse(TwoDashes(arguments)));
+        }
+        catch (TextFileException wrong)
+        {
+            return new Invocation.Refuse(wrong.Message);
+        }
+    }
+
+    private Invocation Read(string[] arguments)
+    {
         var configuration = new ParserConfiguration { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
-        arguments = TwoDashes(arguments);
         string? problem = null;
         _file = ConfigFile.Find(arguments, _config.Flag, _environment(_config.Variable)) is { } path
             ? ConfigFile.Read(path, _settings, out problem)
@@ -310,7 +321,7 @@ internal sealed class CommandLine
             ? new Invocation.Recover(
                 data,
                 OrElse(result.GetValue(_logDirectory), data),
-                OrElse(result.GetValue(_advertise), result.GetRequiredValue(_address)[0].Reachable()))
+                OrElse(result.GetValue(_advertise), Addresses(result)[0].Reachable()))
             : new Invocation.Refuse(
                 "recover needs --force-new-cluster: it makes this node a cluster of its own, and what only the other nodes "
                 + "have is lost. It is for when a majority of the nodes is gone for good");
@@ -335,20 +346,22 @@ internal sealed class CommandLine
     private Invocation Run(ParseResult result)
     {
         var data = result.GetRequiredValue(_data);
-        var listen = result.GetRequiredValue(_address);
+        var listen = Addresses(result);
         var http = result.GetValue(_httpSettings) ?? HttpSettings.Default;
+        var security = _security.Read(result);
         var options = new NodeOptions
         {
             Listen = listen[0],
             ListenToo = listen[1..],
             Http = result.GetValue(_http) ?? AddressIn(http),
+            Warnings = [.. http.Warnings.Concat(security.Warnings())],
             HttpSettings = http,
             Advertise = OrElse(result.GetValue(_advertise), listen[0].Reachable()),
             DataDirectory = data,
             LogDirectory = OrElse(result.GetValue(_logDirectory), data),
             QueryBufferBytes = BufferBytes(result, _queryBuffer),
             OutputBufferBytes = BufferBytes(result, _outputBuffer),
-            Security = _security.Read(result),
+            Security = security,
         };
         foreach (var take in _takes)
         {
@@ -357,15 +370,18 @@ internal sealed class CommandLine
 
         // All machines may have the same line. It has no effect on a node that has started before.
         options = options.JoinsItself && !ClusterRecovery.IsNew(data) ? options with { Join = null } : options;
+        options = _file?.Complete(options, flag => IsSet(result, _settings.Single(setting => setting.Flag == flag))) ?? options;
 
-        return options.Problem() is { } problem ? new Invocation.Refuse(problem) : new Invocation.RunNode(options);
+        return options.Problem() is { } problem ? new Invocation.Refuse(problem) : new Invocation.RunNode(options.RedisFiles.Check(options));
     }
 
-    private static ListenAddress? AddressIn(HttpSettings settings)
-    {
-        _ = ListenAddress.TryParseOptional(settings.Address, out var address);
-        return address;
-    }
+    private ListenAddress[] Addresses(ParseResult result) =>
+        (IsSet(result, _address) ? null : _file?.RedisAddresses()) ?? result.GetRequiredValue(_address);
+
+    private static ListenAddress? AddressIn(HttpSettings settings) =>
+        ListenAddress.TryParseOptional(settings.Address, out var address) is { } problem
+            ? throw new TextFileException($"--http-config: http_host: {problem}")
+            : address;
 
     /// <summary>A buffer nobody set grows with the largest value; one that was set is left to <see cref="NodeOptions.Problem"/>.</summary>
     private int BufferBytes(ParseResult result, Setting<int> buffer)
@@ -374,8 +390,8 @@ internal sealed class CommandLine
         return IsSet(result, buffer) ? bytes : Math.Max(bytes, Limits.CommandBytesAroundValue + result.GetValue(_maxValue));
     }
 
-    private bool IsSet<T>(ParseResult result, Setting<T> setting) =>
-        result.GetResult(setting) is { Implicit: false } || ValueElsewhere(setting) is not null;
+    private bool IsSet(ParseResult result, ISetting setting) =>
+        result.GetResult((Option)setting) is { Implicit: false } || ValueElsewhere(setting) is not null;
 
     private (string Source, string Text)? ValueElsewhere(ISetting setting) =>
         _environment(setting.Variable) is { Length: > 0 } text ? (setting.Variable, text) : _file?.ValueOf(setting.Flag);
@@ -390,6 +406,21 @@ internal sealed class CommandLine
         }
 
         return result;
+    }
+
+    /// <summary>The parser takes only <c>true</c> and <c>false</c> as the value of a switch, so <c>yes</c> and <c>no</c> become these.</summary>
+    private string[] TrueOrFalse(string[] arguments)
+    {
+        bool IsSwitch(string flag) => _settings.Exists(setting => setting.Flag == flag && setting.Alone is not null);
+        static string Word(string text) => ValueParsers.TrueOrFalse(text, out var value) is null ? value ? "true" : "false" : text;
+
+        return
+        [
+            .. arguments.Select((argument, at) =>
+                argument.Split('=', 2) is [var flag, var text] && IsSwitch(flag) ? $"{flag}={Word(text)}"
+                : at > 0 && IsSwitch(arguments[at - 1]) ? Word(argument)
+                : argument),
+        ];
     }
 
     private bool IsOneDashFlag(string argument)

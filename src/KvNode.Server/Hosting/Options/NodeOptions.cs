@@ -42,6 +42,9 @@ internal sealed record NodeOptions
     /// <summary><c>--unix-socket</c>; empty for none.</summary>
     public string UnixSocket { get; init; } = "";
 
+    /// <summary><c>unixsocketperm</c> of <c>--config</c>.</summary>
+    public UnixFileMode UnixSocketMode { get; init; } = SocketTransport.OwnerAndGroup;
+
     /// <summary><c>--http</c>; null: no web server.</summary>
     public ListenAddress? Http { get; init; }
 
@@ -128,6 +131,18 @@ internal sealed record NodeOptions
 
     /// <summary><c>--log-format</c>.</summary>
     public LogFormat LogFormat { get; init; }
+
+    /// <summary>The settings of the cluster in <c>--config</c>; null without a file.</summary>
+    public WantedSettings? Wanted { get; init; }
+
+    /// <summary>The files that a Redis would load in this node's place.</summary>
+    public RedisFiles RedisFiles { get; init; } = RedisFiles.Default;
+
+    /// <summary>The names in <c>--config</c> that have no effect.</summary>
+    public string[] IgnoredSettings { get; init; } = [];
+
+    /// <summary>Sentences for the log about settings that do less than their writer may expect.</summary>
+    public string[] Warnings { get; init; } = [];
 
     /// <summary>Whether two paths name one directory, however they are written; symbolic links aside.</summary>
     public static bool IsSameDirectory(string one, string other) =>

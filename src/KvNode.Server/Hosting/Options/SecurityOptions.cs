@@ -14,6 +14,12 @@ internal sealed record SecurityOptions
     /// <summary><c>--cluster-secret</c>.</summary>
     public string Secret { get; init; } = "";
 
+    /// <summary>The line of <c>--config</c> that gave <see cref="Secret"/>, as release 1.0.0 reads it; null without such a line.</summary>
+    public string? LiteralSecret { get; init; }
+
+    /// <summary>The node has no secret and accepts no other node, whatever certificate that one shows.</summary>
+    public bool RefusesPeers { get; init; }
+
     /// <summary><c>--cluster-secret-file</c>.</summary>
     public string SecretFile { get; init; } = "";
 
@@ -41,7 +47,7 @@ internal sealed record SecurityOptions
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; init; } = true;
 
-    private bool HasTls => CertificateFile.Length > 0;
+    public bool HasTls => CertificateFile.Length > 0;
 
     /// <summary>The contradiction between settings, in words for people; null when all is well. Reads no file.</summary>
     public string? Problem()
@@ -51,7 +57,7 @@ internal sealed record SecurityOptions
             return "--cluster-secret and --cluster-secret-file: only one of them";
         }
 
-        if (Secret.Length > 0 && TooShort(Encoding.UTF8.GetByteCount(Secret)) is { } problem)
+        if (Secret.Length > 0 && ClusterSecret.TooShort(Encoding.UTF8.GetByteCount(Secret)) is { } problem)
         {
             return "--cluster-secret " + problem;
         }
@@ -88,12 +94,16 @@ internal sealed record SecurityOptions
             _ = problem.Length == 0 ? problem : throw new SecurityFileException("--acl-file: " + problem.TrimEnd());
         }
 
-        return new TransportSecurity
-        {
-            Secret = SecretFile.Length > 0 ? ReadSecret() : Encoding.UTF8.GetBytes(Secret),
-            Tls = HasTls ? ReadTls() : null,
-        };
+        var (secret, literal) = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile)
+            : RefusesPeers ? (RandomNumberGenerator.GetBytes(TransportSecurity.SecretBytesMin), [])
+            : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret);
+        return new TransportSecurity { Secret = secret, LiteralSecret = literal, Tls = HasTls ? ReadTls() : null };
     }
+
+    /// <summary>Sentences for the log. A password is never trimmed, because clients may send it from the same variable.</summary>
+    public string[] Warnings() => Password.AsSpan().Trim().Length < Password.Length
+        ? ["The password of --requirepass begins or ends with a blank or a line end. Clients must send that too"]
+        : [];
 
     private static void CheckReadable(string flag, string file)
     {
@@ -118,19 +128,6 @@ internal sealed record SecurityOptions
         {
             throw new IOException($"{flag}: {e.Message}", e);
         }
-    }
-
-    private static string? TooShort(int bytes) => bytes < TransportSecurity.SecretBytesMin
-        ? $"needs at least {TransportSecurity.SecretBytesMin} bytes, best random ones: openssl rand -hex 32"
-        : null;
-
-    private byte[] ReadSecret()
-    {
-        // An editor's or echo's line end at the end is not part of it.
-        var secret = File.ReadAllBytes(SecretFile).AsSpan().TrimEnd("\r\n"u8).ToArray();
-        return TooShort(secret.Length) is { } problem
-            ? throw new SecurityFileException($"the secret in '{SecretFile}' {problem}")
-            : secret;
     }
 
     private TlsMaterial ReadTls()

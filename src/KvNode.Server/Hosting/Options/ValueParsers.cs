@@ -36,7 +36,7 @@ internal static class ValueParsers
             [("forward", FollowerReply.Forward), ("try", FollowerReply.Try), ("moved", FollowerReply.Moved)]);
 
     public static string? TrueOrFalse(string text, out bool value) =>
-        OneOf(text, out value, [("true", true), ("false", false)]);
+        OneOf(text, out value, [("true", true), ("false", false), ("yes", true), ("no", false)]);
 
     /// <summary>Empty, or an entry of the log as messages name it.</summary>
     public static string? Entry(string text, out EntryId value)

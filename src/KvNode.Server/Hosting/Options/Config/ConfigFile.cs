@@ -1,0 +1,147 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>The file of <c>--config</c>. Each line has a flag, with or without dashes, or a setting of Redis. The later line wins.</summary>
+/// <remarks>
+/// <code>
+/// # a comment
+/// addr 127.0.0.1:4920
+/// cluster-mode
+/// maxmemory 2gb
+/// </code>
+/// </remarks>
+internal sealed class ConfigFile
+{
+    private readonly Dictionary<string, (string Source, string Text)> _values = new(StringComparer.Ordinal);
+    private readonly List<string> _warnings = [];
+    private readonly ConfigLines _lines;
+    private readonly RedisSettings _redis;
+    private readonly RedisListening _listening;
+
+    // Only such a file can have been written for release 1.0.0, which refuses all other names.
+    private readonly bool _hasOnlyFlags;
+
+    private ConfigFile(ConfigLines lines, Dictionary<string, ISetting> flags)
+    {
+        _lines = lines;
+        _listening = new RedisListening(lines, _warnings);
+        _redis = new RedisSettings(lines, _listening.HasTls, _warnings);
+        _hasOnlyFlags = lines.All.All(line => flags.ContainsKey(line.Name));
+        foreach (var line in lines.All)
+        {
+            if (flags.TryGetValue(line.Name, out var setting))
+            {
+                AddFlag(line, setting);
+            }
+            else if (_redis.Add(line) is var (flag, text))
+            {
+                Set(flag, line, text);
+            }
+        }
+    }
+
+    /// <summary>The file that the arguments or the environment name; null when they name none.</summary>
+    /// <param name="arguments">With two dashes before each flag.</param>
+    public static string? Find(string[] arguments, string flag, string? environment)
+    {
+        var found = environment;
+        for (var i = 0; i < arguments.Length; i++)
+        {
+            found = arguments[i] == flag && i + 1 < arguments.Length ? arguments[i + 1]
+                : arguments[i].StartsWith(flag + "=", StringComparison.Ordinal) ? arguments[i][(flag.Length + 1)..]
+                : found;
+        }
+
+        return found is { Length: > 0 } ? found : null;
+    }
+
+    /// <returns>Null after the problem has been found.</returns>
+    public static ConfigFile? Read(string path, IReadOnlyList<ISetting> settings, out string? problem)
+    {
+        problem = null;
+        try
+        {
+            return new ConfigFile(ConfigLines.Read(path), settings.ToDictionary(static setting => setting.Flag[2..], StringComparer.Ordinal));
+        }
+        catch (Exception e) when (e is TextFileException or IOException or UnauthorizedAccessException)
+        {
+            problem = e is TextFileException ? e.Message : $"--config: {e.Message}";
+            return null;
+        }
+    }
+
+    /// <summary>The place and the text of a flag's value; null when the file does not have it.</summary>
+    public (string Source, string Text)? ValueOf(string flag) => _values.TryGetValue(flag, out var value) ? value : null;
+
+    /// <inheritdoc cref="RedisListening.Addresses"/>
+    public ListenAddress[]? RedisAddresses() => _listening.Addresses();
+
+    /// <summary>Adds the settings that no flag stands for, and the lines for the log.</summary>
+    /// <param name="isSet">Tells whether a flag is set anywhere. It then wins over Redis's lines for the same thing.</param>
+    /// <exception cref="TextFileException">A line does not fit the other settings.</exception>
+    public NodeOptions Complete(NodeOptions options, Func<string, bool> isSet)
+    {
+        options = _listening.Complete(_redis.Complete(options), isSet("--tls-require-client-cert"));
+        if (_lines.Last("cluster-secret") is { } secret && _values.GetValueOrDefault("--cluster-secret").Text == options.Security.Secret)
+        {
+            options = options with { Security = options.Security with { LiteralSecret = secret.Literal } };
+        }
+
+        var unused = _lines.All.Select(static line => line.Name).Where(name => name is "bind" or "port" && isSet("--addr"));
+        return options with
+        {
+            IgnoredSettings = [.. options.IgnoredSettings, .. unused.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
+            Warnings = [.. options.Warnings, .. _warnings],
+        };
+    }
+
+    private void AddFlag(ConfigLine line, ISetting setting)
+    {
+        var text = line.Name == "config" ? throw line.Error("config has no effect within the file: write include FILE") : TextOf(line);
+        if (!_hasOnlyFlags && _redis.TryTranslateValue(line.Name, text, out var translated))
+        {
+            Set(setting.Flag, line, translated);
+        }
+        else if (setting.Repeats && _values.TryGetValue(setting.Flag, out var before))
+        {
+            _values[setting.Flag] = ($"{before.Source}, {line.Source}", $"{before.Text},{text}");
+        }
+        else
+        {
+            Set(setting.Flag, line, text.Length == 0 && setting.Alone is { } alone ? alone : text);
+        }
+    }
+
+    /// <summary>Redis's quoting decides, except where a file of release 1.0.0 depends on its literal value.</summary>
+    private string TextOf(ConfigLine line)
+    {
+        if (line.Name is "data" or "log-dir" && line.Literal.AsSpan().ContainsAny("'\"\\#=; \t") && Directory.Exists(line.Literal))
+        {
+            // The node's data is there, however odd the name is.
+            return line.Literal;
+        }
+
+        if (line.IsAmbiguous || (line.Name == "cluster-secret" && line.HasOpenQuote))
+        {
+            const string Advice = "Put the value in single quotes, with \\' for a quote inside";
+            _warnings.Add(_hasOnlyFlags || line.HasOpenQuote
+                ? $"{line.Source}: each quote and backslash inside the value of {line.Name} is a part of it, unlike in Redis. {Advice}"
+                : throw line.Error($"it is unclear whether a quote or backslash is a part of the value of {line.Name}. {Advice}"));
+            return line.Literal;
+        }
+
+        return line.Value();
+    }
+
+    /// <param name="text">Null: the flag has its default again.</param>
+    private void Set(string flag, ConfigLine line, string? text)
+    {
+        if (text is null)
+        {
+            _ = _values.Remove(flag);
+        }
+        else
+        {
+            _values[flag] = (line.Source, text);
+        }
+    }
+}

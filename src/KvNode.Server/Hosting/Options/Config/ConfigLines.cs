@@ -1,0 +1,89 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>The settings of a file in their order, with the settings of each included file in the place of its <c>include</c>.</summary>
+internal sealed class ConfigLines
+{
+    private readonly List<ConfigLine> _lines = [];
+    private int _files;
+
+    // Redis changes its working directory at each `dir`. The node does not, so that the paths of flags keep their meaning.
+    private string _directory = "";
+
+    private ConfigLines()
+    {
+    }
+
+    public IReadOnlyList<ConfigLine> All => _lines;
+
+    /// <summary>The directory that the <c>dir</c> lines lead to; empty without one.</summary>
+    public string RedisDirectory => Path.TrimEndingDirectorySeparator(_directory);
+
+    /// <exception cref="TextFileException">A line is wrong, or an included file cannot be read.</exception>
+    /// <exception cref="IOException">The file itself cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read the file itself.</exception>
+    public static ConfigLines Read(string path)
+    {
+        var lines = new ConfigLines();
+        lines.Add(path);
+        return lines;
+    }
+
+    /// <summary>The last line with one of these names; null if there is none.</summary>
+    public ConfigLine? Last(params string[] names) => _lines.FindLast(line => names.Contains(line.Name));
+
+    /// <summary>Makes a path of one of Redis's settings relative to <c>dir</c>. An empty path stays empty.</summary>
+    public string Resolve(string path) => path.Length == 0 ? "" : Path.Combine(_directory, path);
+
+    private static string[] FilesOf(string pattern)
+    {
+        var name = Path.GetFileName(pattern);
+        if (!name.AsSpan().ContainsAny('*', '?'))
+        {
+            return [pattern];
+        }
+
+        // As a shell does, this leaves out names that begin with a dot, such as an editor's copies.
+        var options = new EnumerationOptions { IgnoreInaccessible = false, MatchCasing = MatchCasing.CaseSensitive };
+        var directory = Path.GetDirectoryName(pattern) is { Length: > 0 } named ? named : ".";
+        return name.Contains('[') ? throw new IOException("only * and ? are wildcards here")
+            : [.. Directory.GetFiles(directory, name, options).Order(StringComparer.Ordinal)];
+    }
+
+    private void Add(string path)
+    {
+        _files++;
+        foreach (var text in TextFile.Read(path, Limits.SettingsFileBytesMax).Lines)
+        {
+            if (text.IsBlankOrComment || text.Text.Trim() is [] or ['#', ..])
+            {
+                continue;
+            }
+
+            var line = new ConfigLine(text);
+            if (line.Name == "include")
+            {
+                Include(line);
+                continue;
+            }
+
+            _directory = line.Name == "dir" ? Resolve(line.Parse<string>(ValueParsers.Path)) : _directory;
+            _lines.Add(line);
+        }
+    }
+
+    private void Include(ConfigLine line)
+    {
+        try
+        {
+            foreach (var file in FilesOf(Resolve(line.Parse<string>(ValueParsers.Path))))
+            {
+                Add(_files < Limits.IncludedFilesMax ? file
+                    : throw line.Error($"more than {Limits.IncludedFilesMax} files are included. Does a file include itself?"));
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw line.Error($"include: {e.Message}");
+        }
+    }
+}

@@ -1,0 +1,43 @@
+using KvNode.Raft.Engine;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The files in which a Redis keeps its keys. A node does not load them, and must not start empty beside them in silence.</summary>
+/// <param name="Directory">The <c>dir</c> of a redis.conf; empty without one.</param>
+/// <param name="Names">The one that Redis would load comes first.</param>
+internal sealed record RedisFiles(string Directory, string[] Names)
+{
+    public static RedisFiles Default { get; } = new("", ["appendonlydir", "appendonly.aof", "dump.rdb"]);
+
+    /// <summary>The <c>dir</c> line, for messages.</summary>
+    private string? Source { get; init; }
+
+    public static RedisFiles Of(ConfigLines lines)
+    {
+        string[] settings = ["appenddirname", "appendfilename", "dbfilename"];
+        string[] names = [.. settings.Select((setting, at) => lines.Last(setting)?.Value() ?? Default.Names[at])];
+
+        // With `appendonly no` Redis loads the dump, and append-only files are left over from earlier.
+        var loadsDump = lines.Last("appendonly")?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase) != true;
+        return new RedisFiles(lines.RedisDirectory, loadsDump ? [names[2], names[0], names[1]] : names) { Source = lines.Last("dir")?.Source };
+    }
+
+    /// <summary>Adds a warning if there are such files.</summary>
+    /// <exception cref="TextFileException">A new, empty node would take the place of a Redis that has keys.</exception>
+    public NodeOptions Check(NodeOptions options)
+    {
+        var found = ((string[])[Directory, options.DataDirectory])
+            .SelectMany(directory => Names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)))
+            .FirstOrDefault(Path.Exists);
+        if (found is null)
+        {
+            return options;
+        }
+
+        var (fact, copy) = ($"'{found}' has the keys of a Redis, and a node does not load it", $"kvnode sync {found} {options.Advertise}");
+        var staysEmpty = options.Join is null && options.Wanted?.Source is null && ClusterRecovery.IsNew(options.DataDirectory);
+        return staysEmpty && Source is not null && NodeOptions.IsSameDirectory(Directory, options.DataDirectory)
+            ? throw new TextFileException($"{Source}: {fact}. Start the node with another directory (--data DIR), then copy the keys: {copy}")
+            : options with { Warnings = [.. options.Warnings, staysEmpty ? $"{fact}. This copies them: {copy}" : fact] };
+    }
+}

@@ -1,0 +1,132 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The lines of a redis.conf that together decide who can connect: addresses, ports, client certificates and the socket's mode.</summary>
+/// <remarks>Each member throws a <see cref="TextFileException"/> for a line that it cannot honour.</remarks>
+internal sealed class RedisListening(ConfigLines lines, List<string> warnings)
+{
+    private const int PortOfRedis = 6379;
+    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+
+    private static readonly ValueParser<int> PortNumber = ValueParsers.Number(new Bounds(0, PortOfRedis, ushort.MaxValue));
+
+    public bool HasTls => TlsPort > 0;
+
+    private int TlsPort => lines.Last("tls-port")?.Parse(PortNumber) ?? 0;
+
+    public static bool Reads(string name) => name is "bind" or "port" or "tls-port" or "tls-auth-clients" or "tls-cluster" or "unixsocketperm";
+
+    /// <summary>The addresses of <c>bind</c>, <c>port</c> and <c>tls-port</c>, with Redis's defaults; null if the file has none of them.</summary>
+    public ListenAddress[]? Addresses()
+    {
+        var (bind, plain) = (lines.Last("bind"), lines.Last("port"));
+        if (bind is null && plain is null && !HasTls)
+        {
+            return null;
+        }
+
+        var port = plain?.Parse(PortNumber) ?? PortOfRedis;
+        if (HasTls && port > 0)
+        {
+            warnings.Add($"A node with certificates serves only TLS: it listens on tls-port {TlsPort}, and has no plain port {port}");
+        }
+
+        port = HasTls ? TlsPort : port > 0 ? port : throw plain!.Error("a node needs a TCP port. For this machine alone, write bind 127.0.0.1 and a port");
+        return [.. (bind is null ? [""] : HostsOf(bind)).Select(host => new ListenAddress(host, port))];
+    }
+
+    /// <summary>Adds the rules for certificates and the mode of the Unix socket.</summary>
+    /// <param name="hasClientRule"><c>--tls-require-client-cert</c> is set.</param>
+    public NodeOptions Complete(NodeOptions options, bool hasClientRule)
+    {
+        var security = options.Security;
+        if (HasTls && (security.CertificateFile.Length == 0 || security.KeyFile.Length == 0 || security.AuthorityFile.Length == 0))
+        {
+            throw lines.Last("tls-port")!.Error("tls-port needs tls-cert-file, tls-key-file and tls-ca-cert-file");
+        }
+
+        if (lines.Last("tls-cluster") is { } cluster && cluster.Parse<bool>(ValueParsers.TrueOrFalse) && !security.HasTls)
+        {
+            throw cluster.Error("tls-cluster needs tls-port: nodes and clients use the same port");
+        }
+
+        // Any certificate of the authority would prove a node, and a node needs no password. For Redis it proves only a client.
+        var refusesPeers = HasTls && security.Secret.Length == 0 && security.SecretFile.Length == 0;
+        if (refusesPeers)
+        {
+            warnings.Add("No other node can connect to this one: with tls-port, all nodes also need the same --cluster-secret-file");
+        }
+
+        var mustShow = hasClientRule ? security.MustClientsShowCertificate : MustClientsShowCertificate() && security.HasTls;
+        return options with
+        {
+            Security = security with { MustClientsShowCertificate = mustShow, RefusesPeers = refusesPeers },
+            UnixSocketMode = SocketMode() ?? options.UnixSocketMode,
+        };
+    }
+
+    private static bool IsOfThisMachine(IPAddress address)
+    {
+        try
+        {
+            using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            socket.Bind(new IPEndPoint(address, 0));
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
+    private static string HostOf(ConfigLine bind, string word) => word.TrimStart('-') switch
+    {
+        "*" => $"{IPAddress.Any}",
+        "::*" => $"{IPAddress.IPv6Any}",
+        var host when host.Contains(':') && IPAddress.TryParse(host, out var address) => $"{address}",
+        var host when Uri.CheckHostName(host) is UriHostNameType.Dns or UriHostNameType.IPv4 => host,
+        _ => throw bind.Error($"'{word}' is no address or host name. Write addresses without ports, and with blanks between them"),
+    };
+
+    private string[] HostsOf(ConfigLine bind)
+    {
+        var words = bind.Values();
+        var hosts = Array.ConvertAll(words, word => HostOf(bind, word));
+        var (hasAllV4, hasAllV6) = (hosts.Contains($"{IPAddress.Any}"), hosts.Contains($"{IPAddress.IPv6Any}"));
+        if (hasAllV6)
+        {
+            return hasAllV4 ? [""] : throw bind.Error("a node that listens on all IPv6 addresses listens on all IPv4 addresses too. To allow that, write bind * ::*");
+        }
+
+        // A dash marks an address that the machine need not have.
+        var missing = hosts.Where((host, at) => words[at][0] == '-' && IPAddress.TryParse(host, out var address) && !IsOfThisMachine(address)).ToArray();
+        warnings.AddRange(missing.Select(host => $"{bind.Source}: this machine does not have the optional address {host}"));
+        string[] present = [.. hosts.Except(missing, StringComparer.Ordinal)];
+        return present.Length > 0 ? present : throw bind.Error("bind names no address of this machine, and a node needs one");
+    }
+
+    private bool MustClientsShowCertificate()
+    {
+        var line = lines.Last("tls-auth-clients");
+        return line?.Value().ToLowerInvariant() switch
+        {
+            null => HasTls,
+            "yes" => true,
+            "no" or "optional" => false,
+            var other => throw line.Error($"'{other}' is none of yes, no, optional"),
+        };
+    }
+
+    /// <summary>Without a mode, the usual umask leaves Redis's socket to its owner.</summary>
+    private UnixFileMode? SocketMode()
+    {
+        var line = lines.Last("unixsocketperm");
+        var digits = line?.Value().TrimStart('0') ?? "";
+        return digits.Length > 3 || digits.AsSpan().ContainsAnyExceptInRange('0', '7') ? throw line!.Error("unixsocketperm needs an octal mode, such as 770")
+            : digits.Length > 0 ? (UnixFileMode)Convert.ToInt32(digits, 8)
+            : lines.Last("unixsocket", "unix-socket") is { Name: "unixsocket" } ? OwnerOnly
+            : null;
+    }
+}

@@ -1,0 +1,51 @@
+using KvNode.Server.Commands;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The names of settings that Redis or Valkey has and a node does not use. The list tells them from mistyped names.</summary>
+internal static class RedisNames
+{
+    // CONFIG GET * of Redis 7.0, Redis 8.8 and Valkey 9.1 gives most of them. The others are hidden or retired there.
+    private const string Text =
+        """
+        acl-pubsub-default acllog-max-len active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
+        active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper always-show-logo aof-disable-auto-gc
+        aof-load-corrupt-tail-max-size aof-rewrite-cpulist aof-timestamp-enabled aof_rewrite_cpulist appenddirname appendfilename appendfsync
+        array-slice-size array-sparse-kmax array-sparse-kmin availability-zone bgsave-cpulist bgsave_cpulist bind-source-addr bio-cpulist
+        bio_cpulist cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down cluster-allow-replica-migration cluster-announce-bus-port
+        cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port
+        cluster-announce-hostname cluster-announce-human-nodename cluster-announce-ip cluster-announce-port cluster-announce-tls-port
+        cluster-blacklist-ttl cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior cluster-databases
+        cluster-link-sendbuf-limit cluster-manual-failover-timeout cluster-message-gossip-perc cluster-migration-barrier cluster-node-timeout
+        cluster-ping-interval cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover cluster-replica-validity-factor
+        cluster-require-full-coverage cluster-slave-no-failover cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes
+        cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout
+        cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled commandlog-large-reply-max-len commandlog-large-request-max-len
+        commandlog-reply-larger-than commandlog-request-larger-than crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
+        debug-context disable-thp dual-channel-replication-enabled enable-debug-assert enable-module-command enable-protected-configs
+        events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode io-threads
+        io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms latency-tracking-info-percentiles
+        lazyexpire-nested-arbitrary-keys list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes loadmodule
+        locale-collate log-timestamp-format logfile lookahead lua-enable-deprecated-api lua-enable-insecure-api lua-replicate-commands
+        max-new-connections-per-cycle max-new-tls-connections-per-cycle maxmemory-clients min-io-threads-avoid-copy-reply min-replicas-max-lag
+        min-replicas-to-write min-slaves-max-lag min-slaves-to-write min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
+        mptcp oom-score-adj oom-score-adj-values pidfile prefetch-batch-max-size proc-title-template propagation-error-behavior rdb-del-sync-files
+        rdb-key-save-delay rdb-version-check rdbchecksum rdma-bind rdma-completion-vector rdma-port rdma-rx-size repl-diskless-load
+        repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period repl-ping-slave-period repl-rdb-channel replica-announce-ip
+        replica-announce-port replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors replica-ignore-maxmemory
+        replica-lazy-flush replica-priority replica-read-only replica-serve-stale-data sanitize-dump-payload server-cpulist server_cpulist
+        set-max-listpack-entries set-max-listpack-value set-proc-title shutdown-on-sigint shutdown-on-sigterm shutdown-timeout slave-announce-ip
+        slave-announce-port slave-ignore-maxmemory slave-lazy-flush slave-priority slave-read-only slave-serve-stale-data
+        slot-migration-max-failover-repl-bytes slowlog-entry-max-argc slowlog-entry-max-string-len socket-mark-id stream-idmp-duration
+        stream-idmp-maxsize supervised syslog-enabled syslog-facility syslog-ident tcp-backlog tls-auth-clients-user tls-auto-reload-interval
+        tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-ciphers tls-ciphersuites tls-client-cert-file tls-client-key-file
+        tls-client-key-file-pass tls-dh-params-file tls-key-file tls-key-file-pass tls-prefer-server-ciphers tls-protocols tls-replication
+        tls-session-cache-size tls-session-cache-timeout tls-session-caching tracking-table-max-keys unixsocketgroup use-exit-on-panic
+        vset-force-single-threaded-execution watchdog-period
+        """;
+
+    private static readonly HashSet<string> Names =
+        new([.. Text.Split([' ', '\n']), .. IdleSettings.Rows.Select(static row => row.Name)], StringComparer.Ordinal);
+
+    public static bool Contains(string name) => Names.Contains(name);
+}

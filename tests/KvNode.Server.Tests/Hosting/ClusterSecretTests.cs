@@ -1,0 +1,75 @@
+using System.Text;
+using KvNode.Raft.Transport;
+using KvNode.Server.Hosting;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+public sealed class ClusterSecretTests : IDisposable
+{
+    private const string Secret = "0123456789abcdef";
+
+    private readonly ConfigFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Theory]
+    [InlineData("utf-8", Secret + " \n")]
+    [InlineData("utf-8", " " + Secret + "\t\r\n\r\n")]
+    [InlineData("utf-8", "\uFEFF" + Secret)]
+    [InlineData("utf-8", Secret + "\u00A0")]
+    [InlineData("utf-16", "\uFEFF" + Secret + "\r\n")]
+    public void EachFormOfTheTextIsTheSameSecretAndItsLiteralBytesStillCount(string encoding, string text)
+    {
+        var bytes = Encoding.GetEncoding(encoding).GetBytes(text);
+        var security = Load(bytes);
+        Assert.Equal(Secret, Encoding.UTF8.GetString(security.Secret.Span));
+        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8), security.LiteralSecret.Span);
+    }
+
+    [Fact]
+    public void LineEndsInsideASecretDoNotMatter()
+    {
+        var plain = Load("01234567\n89abcdef\n"u8.ToArray());
+        Assert.Equal(plain.Secret.Span, Load("01234567\r\n89abcdef\r\n"u8.ToArray()).Secret.Span);
+        Assert.True(plain.LiteralSecret.IsEmpty);
+    }
+
+    [Theory]
+    [InlineData("\u00ff\u0001\0random bytes end in a blank ")]
+    [InlineData("fifteen letters ")]
+    public void ASecretThatIsNoTextOrTooShortWithoutItsBlankKeepsEachByte(string text)
+    {
+        var security = Load(Encoding.Latin1.GetBytes(text));
+        Assert.Equal((text, true), (Encoding.Latin1.GetString(security.Secret.Span), security.LiteralSecret.IsEmpty));
+    }
+
+    [Fact]
+    public void TheFlagAndTheLineOfAFileGetTheSameCare()
+    {
+        Assert.Equal((Secret, Secret + "\n"), Texts(_folder.Options("", "--cluster-secret", Secret + "\n")));
+        Assert.Equal((Secret, $"'{Secret}'"), Texts(_folder.Options($"cluster-secret '{Secret}'")));
+        Assert.Equal(("'" + Secret, ""), Texts(_folder.Options($"cluster-secret '{Secret}")));
+        Assert.Equal((Secret + "2", ""), Texts(_folder.Options($"cluster-secret '{Secret}'", "--cluster-secret", Secret + "2")));
+    }
+
+    [Fact]
+    public void APasswordKeepsItsLineEndAndTheLogSaysSo()
+    {
+        var options = _folder.Options("", "--requirepass", "s3cret\r");
+        Assert.Equal("s3cret\r", options.Security.Password);
+        Assert.Contains("line end", Assert.Single(options.Warnings), StringComparison.Ordinal);
+    }
+
+    private static (string Secret, string Literal) Texts(NodeOptions options)
+    {
+        var security = options.Security.Load();
+        return (Encoding.UTF8.GetString(security.Secret.Span), Encoding.UTF8.GetString(security.LiteralSecret.Span));
+    }
+
+    private TransportSecurity Load(byte[] bytes)
+    {
+        File.WriteAllBytes(_folder.Sub("secret"), bytes);
+        return new SecurityOptions { SecretFile = _folder.Sub("secret") }.Load();
+    }
+}

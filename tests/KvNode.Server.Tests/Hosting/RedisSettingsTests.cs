@@ -1,0 +1,158 @@
+using System.Text;
+using KvNode.Raft;
+using KvNode.Server.Hosting;
+using Microsoft.Extensions.Logging;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>The meaning of the lines of a redis.conf.</summary>
+public sealed class RedisSettingsTests : IDisposable
+{
+    private const string Tls = "port 0\ntls-port 7\ntls-cert-file c\ntls-key-file k\ntls-ca-cert-file a\n";
+
+    private readonly ConfigFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Fact]
+    public void SettingsWithAMeaningHereCount()
+    {
+        var options = _folder.Options(
+            "aclfile users.acl\ndir @DIR\ndir sub\nmaxclients 7\nloglevel verbose\nlog-format legacy\nproto-max-bulk-len 2mb\nclient-query-buffer-limit 1gb\n"
+            + "cluster-enabled yes\nunixsocket /run/r.sock\nmaxmemory-policy ALLKEYS-LRU\nprimaryauth 'p é'\nslaveof ::1 6380\nrequirepass \"\"");
+        Assert.Equal((_folder.Sub("sub"), _folder.Sub("sub/users.acl"), "/run/r.sock"), (options.DataDirectory, options.Security.UserFile, options.UnixSocket));
+        Assert.Equal((7, LogLevel.Information, 2 << 20, 1 << 30), (options.MaxClients, options.LogLevel, options.MaxValueBytes, options.QueryBufferBytes));
+        Assert.Equal(("allkeys-lru", "::1:6380"), (options.Wanted!.Values["maxmemory-policy"], options.Wanted.Source!.Address));
+        Assert.Equal("p é"u8.ToArray(), Encoding.Latin1.GetBytes(options.Wanted.Values["masterauth"]));
+        Assert.True(options.IsClusterMode);
+        Assert.Empty(options.IgnoredSettings);
+    }
+
+    [Fact]
+    public void SettingsOfRedisFilesNeverLowerDurabilityAndAreListedOnce()
+    {
+        var options = _folder.Options("appendonly no\nappendfsync no\nsave \"\"\nsave 900 1\nenable-debug-command local\narray-slice-size 4096\nmptcp no");
+        Assert.Equal((Durability.High, false), (options.Durability, options.IsDebugAllowed));
+        Assert.Equal(["appendonly", "appendfsync", "save", "enable-debug-command", "array-slice-size", "mptcp"], options.IgnoredSettings);
+    }
+
+    [Theory]
+    [InlineData("hz 10", "127.0.0.1:4920")]
+    [InlineData("bind 127.0.0.1", "127.0.0.1:6379")]
+    [InlineData("port 7", ":7")]
+    [InlineData("port 7\nbind * -::*", ":7")]
+    [InlineData("bind *", "0.0.0.0:6379")]
+    [InlineData("bind a\nbind b -127.0.0.1 0:0::1 b\nport 7", "b:7 127.0.0.1:7 [::1]:7")]
+    [InlineData("addr a:1\nport 0\nbind *", "a:1")]
+    [InlineData(Tls + "bind a\nport 6", "a:7")]
+    public void BindAndPortGiveTheAddresses(string text, string addresses)
+    {
+        var options = _folder.Options(text);
+        Assert.Equal(addresses, string.Join(' ', options.ListenToo.Prepend(options.Listen)));
+    }
+
+    [Fact]
+    public void FlagsWinOverRedisNames()
+    {
+        var options = _folder.Options(Tls + "dir @DIR\nbind *", "--addr", "a:1", "--data", "other", "--tls-require-client-cert", "no");
+        Assert.Equal(("a:1", "other", false), ($"{options.Listen}", options.DataDirectory, options.Security.MustClientsShowCertificate));
+        Assert.Equal(["port", "bind"], options.IgnoredSettings);
+        _folder.Write("kvnode.conf", "dir d\nbind h\nport 7");
+        Assert.Equal(new Invocation.Recover("d", "d", "h:7"), _folder.Parse("recover", "--force-new-cluster"));
+    }
+
+    [Theory]
+    [InlineData("", true)]
+    [InlineData("tls-auth-clients optional\ntls-cluster yes\ntls-protocols \"TLSv1.2 TLSv1.3\"", false)]
+    [InlineData("tls-auth-clients no\ntls-replication no\ntls-ciphers HIGH\ntls-ciphers \"\"", false)]
+    public void WithTlsPortClientsNeedCertificatesAsInRedis(string text, bool mustShow)
+    {
+        var security = _folder.Options(Tls + text).Security;
+        Assert.Equal(("c", "k", "a", mustShow), (security.CertificateFile, security.KeyFile, security.AuthorityFile, security.MustClientsShowCertificate));
+    }
+
+    [Fact]
+    public void ACertificateOfARedisClientDoesNotProveANode()
+    {
+        var refusing = _folder.Options(Tls).Security with { CertificateFile = "", KeyFile = "", AuthorityFile = "" };
+        Assert.NotEqual(refusing.Load().Secret.ToArray(), refusing.Load().Secret.ToArray());
+        Assert.False(_folder.Options(Tls + "cluster-secret 0123456789abcdef").Security.RefusesPeers);
+    }
+
+    [Theory]
+    [InlineData("unixsocket s", "700")]
+    [InlineData("unixsocket s\nunixsocketperm 0660", "660")]
+    [InlineData("unix-socket s", "770")]
+    public void TheSocketIsNoMoreOpenThanRedisWouldMakeIt(string text, string mode) =>
+        Assert.Equal(mode, Convert.ToString((int)_folder.Options(text).UnixSocketMode, 8));
+
+    [Theory]
+    [InlineData("rename-command FLUSHALL \"\"", "would stay open")]
+    [InlineData("loadmodule /lib/ldap.so", "no modules")]
+    [InlineData("tls-ciphers HIGH", "other ciphers")]
+    [InlineData("tls-protocols TLSv1.3", "both")]
+    [InlineData("tls-key-file-pass x", "passphrase")]
+    [InlineData("tls-ca-cert-dir /etc/ssl", "tls-ca-cert-file")]
+    [InlineData("tls-auth-clients-user CN", "user default")]
+    [InlineData("tls-replication yes", "without TLS")]
+    [InlineData("tls-cluster yes", "needs tls-port")]
+    [InlineData("tls-port 7", "needs tls-cert-file")]
+    [InlineData("bind ::*", "IPv4")]
+    [InlineData("bind-source-addr 10.0.0.1", "firewall")]
+    [InlineData("unixsocketgroup wheel", "own group")]
+    [InlineData("sentinel monitor m 10.0.0.1 6379 2", "Sentinel")]
+    [InlineData("requirepas x", "no flag --requirepas")]
+    [InlineData("apendonly yes", "no such setting")]
+    [InlineData("port 0", "needs a TCP port")]
+    [InlineData("port 65536", "65536")]
+    [InlineData("bind 127.0.0.1,10.0.0.1", "no address")]
+    [InlineData("bind 127.0.0.1 # local", "comment")]
+    [InlineData("bind", "no address")]
+    [InlineData("maxmemory lots", "memory value")]
+    [InlineData("maxmemory-policy lru", "allkeys-lru")]
+    [InlineData("masterauth \"a\\nb\"", "one line")]
+    [InlineData("replicaof host:1", "host and a port")]
+    [InlineData("unixsocketperm 778", "octal")]
+    [InlineData("loglevel loud", "notice")]
+    [InlineData("logfile \"open", "not closed")]
+    public void ALineThatIsWrongOrWouldWeakenSecurityIsRefused(string line, string reason)
+    {
+        var refusal = _folder.Refusal("hz 10\n" + line);
+        Assert.StartsWith(_folder.ConfigPath + ":2: ", refusal, StringComparison.Ordinal);
+        Assert.Contains(reason, refusal, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("databases 32", "16 databases")]
+    [InlineData("min-replicas-to-write 1", "majority")]
+    [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "do not exist")]
+    [InlineData("tls-cert-file c", "needs tls-port")]
+    public void ALineThatDoesLessThanExpectedGetsAWarning(string line, string warning) =>
+        Assert.Contains(warning, Assert.Single(_folder.Options(line).Warnings), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("", "dump.rdb", "dump.rdb")]
+    [InlineData("dbfilename keys.rdb", "keys.rdb", "keys.rdb")]
+    [InlineData("appendonly yes", "appendonlydir/appendonly.aof.manifest", "appendonlydir")]
+    [InlineData("appendonly yes\nappendfilename \"a.aof\"", "a.aof", "a.aof")]
+    public void ANewNodeDoesNotStartEmptyBesideTheKeysOfARedis(string text, string file, string named)
+    {
+        _folder.Write(file, "REDIS");
+        text = "dir @DIR\n" + text;
+        var advice = $"kvnode sync {_folder.Sub(named)} 127.0.0.1:4920";
+        Assert.Contains(advice, _folder.Refusal(text), StringComparison.Ordinal);
+        Assert.Contains(advice, Assert.Single(_folder.Options(text, "--data", _folder.Sub("new")).Warnings), StringComparison.Ordinal);
+        _ = Assert.Single(_folder.Options(text, "--join", "a:1").Warnings);
+        _ = Assert.Single(_folder.Options(text + "\nreplicaof a 1").Warnings);
+        _folder.Write("identity", "");
+        Assert.Contains("does not load it", Assert.Single(_folder.Options(text).Warnings), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheFlagDataStillStartsBesideADumpAndSaysSo()
+    {
+        _folder.Write("dump.rdb", "REDIS");
+        Assert.Contains("does not load it", Assert.Single(_folder.Options("", "--data", _folder.Path).Warnings), StringComparison.Ordinal);
+    }
+}
