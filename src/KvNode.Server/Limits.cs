@@ -152,6 +152,12 @@ internal static class Limits
     /// <summary>The same for their number: that server does nothing else meanwhile.</summary>
     public const int SyncBatchCommands = 1_000;
 
+    /// <summary>Keys of an append-only file that <c>kvnode sync</c> remembers as deleted at the target. Beyond, it may delete one again.</summary>
+    public const int SyncDeletedKeysMax = 1_000_000;
+
+    /// <summary>The manifest of an append-only directory.</summary>
+    public const int AofManifestBytesMax = 1 * MiB;
+
     /// <summary>A connection to a source that is silent for so long has ended: Redis's <c>repl-timeout</c>.</summary>
     public const int SourceSilenceMilliseconds = 60_000;
 

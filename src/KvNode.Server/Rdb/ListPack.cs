@@ -19,6 +19,7 @@ internal static class ListPack
 {
     public const int HeaderBytes = 6;
     public const int LengthBytesMax = 5;
+    public const int AmbiguousBytesMin = 16_383;
 
     /// <summary>The entries, with FF behind them.</summary>
     public static bool TryOpen(ReadOnlySpan<byte> blob, out ReadOnlySpan<byte> entries, out int count)
@@ -37,7 +38,7 @@ internal static class ListPack
 
     /// <summary>Servers disagree on the length behind an entry of this size. Redis 7.0 writes a zero byte before it, and Redis 8.8 and Valkey 9
     /// do not. A server that loads the other form crashes when it reads the entry.</summary>
-    public static bool IsAmbiguous(long entryBytes) => entryBytes is 16_383 or 2_097_151 or 268_435_455;
+    public static bool IsAmbiguous(long entryBytes) => entryBytes is AmbiguousBytesMin or 2_097_151 or 268_435_455;
 
     /// <summary>A string of this length makes such an entry, and has no other encoding.</summary>
     public static bool IsAmbiguousText(int textBytes) => IsAmbiguous(1L + sizeof(uint) + textBytes);

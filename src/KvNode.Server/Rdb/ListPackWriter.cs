@@ -6,7 +6,9 @@ namespace KvNode.Server.Rdb;
 /// <summary>Writes the entries that <see cref="ListPack"/> reads.</summary>
 internal static class ListPackWriter
 {
-    private const byte LongString = 0xF0;
+    /// <summary>Begins a string whose length has 4 bytes.</summary>
+    public const byte LongString = 0xF0;
+
     private const byte LongNumber = 0xF4;
     private const byte End = 0xFF;
     private const int EntriesMax = ushort.MaxValue;

@@ -29,6 +29,9 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
     /// <summary>Values that this program does not have come as they are. Otherwise they are an error.</summary>
     public bool CopiesUnknown { get; init; }
 
+    /// <summary>Decides about the key or library in hand; null: all are wanted.</summary>
+    public Func<RdbFile, bool>? Wants { get; init; }
+
     /// <summary>Data of modules, beside their values, that was passed over.</summary>
     public int ModuleNotes { get; private set; }
 
@@ -91,6 +94,19 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
     /// <summary>Goes to the next key, the next piece of a long one, or the next library; false at the end.</summary>
     /// <exception cref="RdbFormatException">The bytes are wrong, or hold what this program does not have.</exception>
     public bool MoveNext()
+    {
+        while (ReadNext())
+        {
+            if (Wants?.Invoke(this) != false)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool ReadNext()
     {
         IsFurtherPiece = _unitsLeft > 0;
         if (IsFurtherPiece)

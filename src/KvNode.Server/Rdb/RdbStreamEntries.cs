@@ -7,6 +7,9 @@ namespace KvNode.Server.Rdb;
 /// <remarks>The bytes may come from anybody. <see cref="MoveNext"/> returns false when they are wrong, and <see cref="IsComplete"/> stays false.</remarks>
 internal ref struct RdbStreamEntries : IDisposable
 {
+    /// <summary>A node of a Redis stream names the fields once, and has 100 entries unless somebody has set another number.</summary>
+    public const int NamesRepeatedInRedisMax = 1000;
+
     private const int DeletedFlag = 1;
     private const int SameFieldsFlag = 2;
 

@@ -21,6 +21,15 @@ internal sealed class Spool(string directory) : IDisposable
     /// <summary>Bytes that wait.</summary>
     public long Waiting { get; private set; }
 
+    /// <summary>Makes a file without a name, which is gone when it is closed, and with the process.</summary>
+    public static FileStream CreateFile(string directory)
+    {
+        var path = Path.Combine(directory, $"source-{Guid.NewGuid():N}.tmp");
+        var stream = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
+        File.Delete(path);
+        return stream;
+    }
+
     public void Write(ReadOnlySpan<byte> bytes)
     {
         while (!bytes.IsEmpty)
@@ -157,22 +166,15 @@ internal sealed class Spool(string directory) : IDisposable
     }
 
     /// <summary>A file of many blocks. It has no name, so it is gone when all of them are taken, and with the process.</summary>
-    private sealed class SpoolFile : IDisposable
+    private sealed class SpoolFile(string directory) : IDisposable
     {
         private const long BytesMax = 256 * BlockBytes;
 
-        private readonly FileStream _stream;
+        private readonly FileStream _stream = CreateFile(directory);
         private long _length;
 
         // The blocks that are in it, and the spool while it adds some.
         private int _users = 1;
-
-        public SpoolFile(string directory)
-        {
-            var path = Path.Combine(directory, $"source-{Guid.NewGuid():N}.tmp");
-            _stream = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
-            File.Delete(path);
-        }
 
         public bool IsFull => _length >= BytesMax;
 

@@ -126,11 +126,11 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
         // Commit has waited.
     }
 
-    public void ReleaseTimes()
+    public void ReleaseTimes(bool isFinal)
     {
         foreach (var node in _nodes.Masters)
         {
-            HeldTimes.Release(node);
+            HeldTimes.Release(node, isFinal);
         }
     }
 

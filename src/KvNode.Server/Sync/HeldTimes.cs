@@ -21,7 +21,7 @@ internal static class HeldTimes
 
     private const int PageKeys = 1000;
 
-    public static long Hold(long timeMs) => timeMs < Shift ? timeMs + Shift : timeMs;
+    public static long Hold(long timeMs) => timeMs < Shift ? Math.Max(timeMs, 0) + Shift : timeMs;
 
     /// <summary>Writes a command of the stream with another time.</summary>
     /// <param name="holds">The target has not caught up.</param>
@@ -53,8 +53,9 @@ internal static class HeldTimes
     }
 
     /// <summary>Gives all keys of a server the times that they have at the source.</summary>
+    /// <param name="isFinal">A key whose time has passed goes at once.</param>
     /// <exception cref="IOException">The server is away.</exception>
-    public static void Release(ServerAddress server)
+    public static void Release(ServerAddress server, bool isFinal)
     {
         using var connection = ServerConnection.Open(server);
 
@@ -69,13 +70,13 @@ internal static class HeldTimes
             {
                 var page = connection.Require("SCAN", cursor, "COUNT", $"{PageKeys}");
                 cursor = page.Items[0].ToString();
-                Release(connection, [.. page.Items[1].Items.Select(static key => key.Text!)], knowsMoments);
+                Release(connection, [.. page.Items[1].Items.Select(static key => key.Text!)], knowsMoments, isFinal);
             }
             while (cursor != "0");
         }
     }
 
-    private static void Release(ServerConnection connection, byte[][] keys, bool knowsMoments)
+    private static void Release(ServerConnection connection, byte[][] keys, bool knowsMoments, bool isFinal)
     {
         foreach (var key in keys)
         {
@@ -90,7 +91,7 @@ internal static class HeldTimes
             var time = times[i] + (knowsMoments ? 0 : now);
             if (time >= Shift)
             {
-                connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(time - Shift > now ? time - Shift : now + GraceMs));
+                connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(isFinal || time - Shift > now ? time - Shift : now + GraceMs));
                 changed++;
             }
         }

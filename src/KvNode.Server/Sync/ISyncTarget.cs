@@ -34,8 +34,9 @@ internal interface ISyncTarget : IDisposable
     void Wait();
 
     /// <summary>Gives all keys the times of expiry that they have at the source.</summary>
+    /// <param name="isFinal">No write follows, so a key whose time has passed goes at once.</param>
     /// <exception cref="IOException">The target is away.</exception>
-    void ReleaseTimes();
+    void ReleaseTimes(bool isFinal);
 
     /// <summary>Takes away what is of use only while data is on its way.</summary>
     /// <param name="forgets">The place of the whole too: nothing will follow.</param>

@@ -86,7 +86,7 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
         }
     }
 
-    public void ReleaseTimes() => HeldTimes.Release(_writer ?? address);
+    public void ReleaseTimes(bool isFinal) => HeldTimes.Release(_writer ?? address, isFinal);
 
     public void Close(bool forgets)
     {

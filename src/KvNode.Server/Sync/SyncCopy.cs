@@ -48,10 +48,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         {
             Add(file);
             copied();
-            if (target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands)
-            {
-                Commit();
-            }
+            CommitIfFull();
         }
 
         for (var notes = file.ModuleNotes; notes > 0; notes--)
@@ -66,6 +63,14 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     }
 
     private void Commit() => target.Commit(_place = _place with { Offset = _place.Offset + 1 });
+
+    private void CommitIfFull()
+    {
+        if (target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands)
+        {
+            Commit();
+        }
+    }
 
     private void Add(RdbFile file)
     {
@@ -92,7 +97,14 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         else
         {
             progress.Keys++;
-            AddValue(database, key, file.Value);
+            if (AmbiguousValues.IsOne(file.Value, _packed))
+            {
+                AddAmbiguous(database, key.ToArray(), file.Value);
+            }
+            else
+            {
+                AddValue(database, key, file.Value);
+            }
         }
 
         // A key whose time passes between two pieces would come back.
@@ -134,6 +146,22 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
             Begin(database, key).Command("DEL"u8, key);
             AddItems(database, key, value);
         }
+    }
+
+    private void AddAmbiguous(int database, byte[] key, ReadOnlySpan<byte> value)
+    {
+        if (!RdbStreamReader.Reads(value[0]))
+        {
+            Begin(database, key).Command("DEL"u8, key);
+            AddItems(database, key, value);
+            return;
+        }
+
+        AmbiguousValues.WriteStream(value, key, empty => AddValue(database, key, empty), () =>
+        {
+            CommitIfFull();
+            return Begin(database, key);
+        });
     }
 
     private void Restore(int database, ReadOnlySpan<byte> key)

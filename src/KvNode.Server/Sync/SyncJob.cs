@@ -51,20 +51,35 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     /// <summary>Makes <see cref="Run"/> look whether it is to end. Any thread.</summary>
     public void Interrupt() => _line?.Dispose();
 
+    public static ISyncTarget OpenTarget(SyncOptions options, SyncRefusals refusals, SyncProgress progress)
+    {
+        var key = SyncKeys.OwnPrefix + options.Name;
+        using var connection = ServerConnection.Open(options.Target);
+
+        // A KvNode with --cluster-mode has no slots of its own.
+        var about = connection.Ask("INFO").ToString();
+        return about.Contains("\ncluster_enabled:1", StringComparison.Ordinal) && !about.Contains("\nkvnode_version:", StringComparison.Ordinal)
+            ? new ClusterTarget(options.Target, key, refusals, progress)
+            : new ServerTarget(options.Target, key, refusals, progress);
+    }
+
+    public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)
+    {
+        try
+        {
+            target.Close(forgets);
+        }
+        catch (IOException e)
+        {
+            // The target has all data. The rest there does no harm.
+            progress.Note(e.Message);
+        }
+    }
+
     private void RunOnce()
     {
-        using var target = OpenTarget();
+        using var target = OpenTarget(options, refusals, progress);
         var place = SyncPlace.Parse(target.Open()) is { } known && known.IsOf(options.Number) ? known : null;
-        if (options.File is not null)
-        {
-            using var stream = File.OpenRead(options.File);
-            var input = new RdbInput(stream.Read);
-            progress.BytesInAll = stream.Length;
-            _ = Copy(target, input, () => progress.Bytes = input.Taken);
-            Close(target, forgets: true);
-            return;
-        }
-
         using var line = Connect(options.Source!);
         _line = line;
         progress.Pause(TimeSpan.Zero);
@@ -93,18 +108,6 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         }
     }
 
-    private ISyncTarget OpenTarget()
-    {
-        var key = SyncKeys.OwnPrefix + options.Name;
-        using var connection = ServerConnection.Open(options.Target);
-
-        // A KvNode with --cluster-mode has no slots of its own.
-        var about = connection.Ask("INFO").ToString();
-        return about.Contains("\ncluster_enabled:1", StringComparison.Ordinal) && !about.Contains("\nkvnode_version:", StringComparison.Ordinal)
-            ? new ClusterTarget(options.Target, key, refusals, progress)
-            : new ServerTarget(options.Target, key, refusals, progress);
-    }
-
     private SyncPlace CopyFrom(SourceLine line, ISyncTarget target, bool isFurther)
     {
         if (isFurther)
@@ -126,7 +129,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
         using var file = new RdbFile(input, Limits.SourcePieceBytes) { CopiesUnknown = true };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncPlace.Start(options.Number), copied);
-        var place = copy.Run(file, options.Pair.Flushes, holds: options.File is null);
+        var place = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;
         return place;
     }
@@ -145,20 +148,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, place, goal);
         using var stream = new SourceStream(line, place.Offset, place.Database, writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         stream.Run();
-        Close(target, forgets: false);
-    }
-
-    private void Close(ISyncTarget target, bool forgets)
-    {
-        try
-        {
-            target.Close(forgets);
-        }
-        catch (IOException e)
-        {
-            // The target has all data. The rest there does no harm.
-            progress.Note(e.Message);
-        }
+        Close(target, forgets: false, progress);
     }
 
     private long OffsetOfSource()

@@ -76,7 +76,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             target.Wait();
             if (_place.HoldsTimes)
             {
-                target.ReleaseTimes();
+                target.ReleaseTimes(isFinal: false);
                 target.Commit(_place = _place with { HoldsTimes = false });
                 target.Wait();
             }

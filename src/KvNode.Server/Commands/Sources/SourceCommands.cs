@@ -13,9 +13,6 @@ internal static class SourceCommands
     // Of a key, in a message.
     private const int NameBytesMax = 100;
 
-    // A node of a Redis stream names the fields once, and has 100 entries unless somebody has set another number.
-    private const int StreamNamesRepeatedMax = 1000;
-
     /// <summary>Commands of RAFT.</summary>
     public static CommandSpec[] Table { get; } =
     [
@@ -142,7 +139,8 @@ internal static class SourceCommands
             return true;
         }
 
-        var isStored = ValueDump.TryStore(view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, level, StreamNamesRepeatedMax);
+        var isStored = ValueDump.TryStore(
+            view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, level, RdbStreamEntries.NamesRepeatedInRedisMax);
         if (!isStored)
         {
             _ = view.Remove(args[1]);

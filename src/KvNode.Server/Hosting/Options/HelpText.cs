@@ -28,8 +28,8 @@ internal static class HelpText
                                                 while clients use them; REDISCLI_AUTH is the password of the source
               kvnode sync SOURCE TARGET [--only PREFIX] [--except PREFIX] [--rename OLD=NEW] [--database FROM=TO]
                           [--flush] [--skip-unknown] [--once]
-                                                copy a running Redis, or its dump.rdb, to another server, and keep it
-                                                up to date; see docs/sync.md
+                                                copy a running Redis to another server and keep it up to date, or
+                                                load an RDB or append-only file (- is standard input); see docs/sync.md
 
             Flags (a flag wins over its environment variable; -flag and --flag, space and = are the same):
 

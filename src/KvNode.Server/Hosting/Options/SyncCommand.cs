@@ -7,6 +7,8 @@ namespace KvNode.Server.Hosting;
 /// <summary>The arguments of <c>kvnode sync</c>: those of a <see cref="SyncPair"/>.</summary>
 internal sealed class SyncCommand(Func<string, string?> environment)
 {
+    private const string NoAddress = "no address of a server: HOST:PORT or redis://USER:PASSWORD@HOST:PORT";
+
     public Command Command { get; } = new("sync") { TreatUnmatchedTokensAsErrors = false };
 
     public Invocation Read(ParseResult result)
@@ -16,12 +18,19 @@ internal sealed class SyncCommand(Func<string, string?> environment)
             return new Invocation.Refuse(problem);
         }
 
-        var source = File.Exists(pair.Source) ? null : Login(pair.Source, "SOURCE");
-        var target = Login(pair.Target, "TARGET");
-        return target is null || (source is null && !File.Exists(pair.Source))
-            ? new Invocation.Refuse($"'{(target is null ? pair.Target : pair.Source)}' is no address of a server: HOST:PORT or redis://USER:PASSWORD@HOST:PORT"
-                + (target is null ? "" : "; and there is no such file"))
-            : new Invocation.Sync(SyncOptions.Of(pair, source, target));
+        if (Login(pair.Target, "TARGET") is not { } target)
+        {
+            return new Invocation.Refuse($"'{pair.Target}' is {NoAddress}");
+        }
+
+        if (FileSet.Exists(pair.Source))
+        {
+            return new Invocation.Sync(SyncOptions.Of(pair, source: null, target));
+        }
+
+        return FileSet.IsPath(pair.Source) ? new Invocation.Refuse($"there is no such file: '{pair.Source}'; a server needs its port, as in HOST:PORT")
+            : Login(pair.Source, "SOURCE") is { } source ? new Invocation.Sync(SyncOptions.Of(pair, source, target))
+            : new Invocation.Refuse($"'{pair.Source}' is {NoAddress}; and there is no such file");
     }
 
     /// <summary>A login in a variable is not seen in the list of processes.</summary>

@@ -5,7 +5,7 @@ using KvNode.Server.Sync;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary><c>kvnode sync SOURCE TARGET</c>: copies a running Redis, or a file of its keys, to another server, and then brings its writes
+/// <summary><c>kvnode sync SOURCE TARGET</c>: copies a running Redis, or its files, to another server, and then brings its writes
 /// there.</summary>
 /// <param name="isTerminal">One line shows the progress and changes. Otherwise a new line comes every few seconds.</param>
 internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTerminal) : IDisposable
@@ -32,29 +32,48 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         _progress = new SyncProgress(Say, _stopping.Token);
         var pause = isTerminal ? TerminalPause : ReportPause;
         using var timer = new Timer(_ => Report(), state: null, pause, pause);
+        var file = options.File is null ? null : new FileSync(options, Path.GetTempPath(), _progress, _refusals);
         try
         {
-            new SyncJob(options, Path.GetTempPath(), _progress, _refusals).Run();
+            if (file is null)
+            {
+                new SyncJob(options, Path.GetTempPath(), _progress, _refusals).Run();
+            }
+            else
+            {
+                file.Run();
+            }
+
             Report();
-            Say("the target has everything");
+            Say(_refusals.HasAny ? $"the target has everything except what was left out: {_refusals.Text}" : "the target has everything");
             return ExitCodes.Ok;
         }
-        catch (SyncException e)
+        catch (Exception e) when (Explain(e) is { } failure)
         {
-            Say(e.Message);
-            return e.IsTaken ? ExitCodes.InUse : ExitCodes.InputOutput;
-        }
-        catch (IOException e)
-        {
-            Say(e.Message);
-            return ExitCodes.InputOutput;
-        }
-        catch (RdbFormatException e)
-        {
-            Say($"the keys of the source: {e.Message}");
-            return ExitCodes.BadData;
+            Say(failure.Message);
+            if (file is not null)
+            {
+                Say(file.HasWritten ? "the target may have a part of the data" : "nothing was written to the target");
+            }
+
+            return failure.ExitCode;
         }
     }
+
+    private Failure? Explain(Exception exception) => exception switch
+    {
+        SyncException { IsTaken: var isTaken } => new(isTaken ? ExitCodes.InUse : ExitCodes.InputOutput, exception.Message),
+        RdbFormatException => new(ExitCodes.BadData, $"the keys of the source: {exception.Message}"),
+        InvalidDataException or TextFileException => new(ExitCodes.BadData, exception.Message),
+        FileNotFoundException or UnauthorizedAccessException => Failure.Of(exception),
+
+        // A word without a port may be a mistyped file name.
+        IOException when options.Source is { } source && !options.Pair.Source.Contains(':', StringComparison.Ordinal)
+            && exception.Message.StartsWith($"{source}: ", StringComparison.Ordinal) =>
+            new(ExitCodes.InputOutput, $"there is no such file as '{options.Pair.Source}', and no such server: {exception.Message}"),
+        IOException => new(ExitCodes.InputOutput, exception.Message),
+        _ => null,
+    };
 
     private void Say(string text)
     {
@@ -82,7 +101,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
                 SyncPhase.Copy => CopyText(progress, now - _copyBegan),
                 SyncPhase.Follow => string.Create(CultureInfo.InvariantCulture,
                     $"follow: {progress.Keys} keys copied, {progress.Commands} commands since, {Size(progress.Behind)} or {(now - _wasComplete).TotalSeconds:f0} s behind"),
-                _ => "connect",
+                _ => options.File is null ? "connect" : "check the file",
             };
             var skipped = _refusals.Text;
             text += skipped.Length > 0 ? $"; left out: {skipped}" : "";
@@ -103,8 +122,8 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
 
     private string CopyText(SyncProgress progress, TimeSpan time)
     {
-        var text = $"copy: {progress.Keys} keys, {Size(progress.Bytes)}";
-        if (progress.BytesInAll == 0)
+        var text = $"copy: {progress.Keys} keys, {(options.File is not null && progress.Commands > 0 ? $"{progress.Commands} commands, " : "")}{Size(progress.Bytes)}";
+        if (progress.BytesInAll == 0 || progress.Bytes == 0)
         {
             return text;
         }
