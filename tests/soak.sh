@@ -17,6 +17,8 @@
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   NemesisTests      three and five nodes of two versions, wrong clocks, random faults: linearizable histories, equal
 #                     states; says failover times
+#   EarlierProgramTests
+#                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
 # All of them without it. The first two run the program of ./build.sh release, the others that of ./build.sh.
@@ -25,7 +27,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests Parsers}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -67,12 +69,18 @@ for class in $classes; do
     case $class in
         Parsers) fuzz_parsers || failed=1; continue ;;
         SlowDiskTests | LargeValueTests | CodisMoveTests | NemesisTests) project=KvNode.Cluster.Tests ;;
+        EarlierProgramTests)
+            project=KvNode.Crash.Tests
+            KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
+            KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0
+            ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
         SlowCommandTests | LargeDeletionTests | SecrecyTests) project=KvNode.Server.Tests ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;
         StockLuaTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac
-    KVNODE_BIN=$program dotnet run --project "tests/$project" -c Release -- -class "$project.$class" -showLiveOutput || failed=1
+    KVNODE_BIN=$program dotnet run --project "tests/$project" -c Release -- -class "$project.$class" -explicit on -showLiveOutput || failed=1
 done
 exit "$failed"

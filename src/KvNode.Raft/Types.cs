@@ -208,7 +208,7 @@ public sealed class LevelTooLowException(int needed, int own) : Exception(
 /// <summary>The node is to join a cluster, and has begun one of its own in which nothing was ever written. The host may call
 /// <see cref="Engine.ClusterRecovery.Forget"/> and start again.</summary>
 public sealed class UnusedClusterException(ulong cluster)
-    : Exception($"this node has begun the cluster {cluster:x16}, which holds nothing: empty its directory, and let it join")
+    : Exception($"this node has begun the cluster {cluster:x16}, which holds nothing: to join another one, start it on a new directory")
 {
     public ulong ClusterId { get; } = cluster;
 }

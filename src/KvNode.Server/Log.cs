@@ -159,6 +159,22 @@ internal static partial class Log
         + "Change them with CONFIG SET requirepass, ACL SETUSER or ACL LOAD")]
     public static partial void UsersDiffer(ILogger logger);
 
+    [LoggerMessage(2700, LogLevel.Information, "The files are those of release 0.1.0. Converting them; they stay until the new ones are complete")]
+    public static partial void Converting(ILogger logger);
+
+    [LoggerMessage(2701, LogLevel.Information,
+        "Converted the log and a store of {Keys} keys in {Milliseconds} ms. Earlier releases cannot open the files any more")]
+    public static partial void Converted(ILogger logger, long keys, long milliseconds);
+
+    [LoggerMessage(2702, LogLevel.Information, "Finished an interrupted conversion of the files of release 0.1.0")]
+    public static partial void ConversionFinished(ILogger logger);
+
+    [LoggerMessage(2703, LogLevel.Information, "Backups are in '{Folder}', and '{Link}' is a link to that folder")]
+    public static partial void BackupsLinked(ILogger logger, string folder, string link);
+
+    [LoggerMessage(2704, LogLevel.Warning, "New backups go to '{Folder}', and only one of --data and --log-dir leads to them: {Reason}")]
+    public static partial void BackupsNotLinked(ILogger logger, string folder, string reason);
+
     [LoggerMessage(4000, LogLevel.Warning, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);
 

@@ -61,6 +61,48 @@ internal sealed class PowerLossJournal
         Posix.AppendAtOnce(journal, record);
     }
 
+    /// <summary>Begins a journal with what a directory holds already, all of it durable.</summary>
+    /// <returns>The number of records.</returns>
+    public static int NoteExisting(string journal, string root)
+    {
+        using var writer = new BinaryWriter(File.Create(journal));
+        var count = 0;
+        var entries = Tool.RunOk("find", [root, "-printf", "%i %p\\n"]).Text.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(static line => line.Split(' ', 2)).Select(static words => (Inode: ulong.Parse(words[0]), Path: words[1])).ToArray();
+        foreach (var (inode, path) in entries)
+        {
+            Note(path == root ? JournalKind.Root : Directory.Exists(path) ? JournalKind.MakeDirectory : JournalKind.Create, inode, path, []);
+            if (File.Exists(path))
+            {
+                Note(JournalKind.Write, inode, "", File.ReadAllBytes(path));
+            }
+        }
+
+        foreach (var (inode, _) in entries)
+        {
+            Note(JournalKind.SyncBegin, inode, "", []);
+            Note(JournalKind.SyncEnd, inode, "", []);
+        }
+
+        return count;
+
+        void Note(JournalKind kind, ulong inode, string path, byte[] data)
+        {
+            var name = Encoding.UTF8.GetBytes(path);
+            writer.Write(Magic);
+            writer.Write((uint)kind);
+            writer.Write(inode);
+            writer.Write(0L);
+            writer.Write((long)data.Length);
+            writer.Write(0);
+            writer.Write(name.Length);
+            writer.Write(0);
+            writer.Write(data.Length);
+            writer.Write([.. name, .. data]);
+            count++;
+        }
+    }
+
     public static PowerLossJournal Read(string path)
     {
         ReadOnlyMemory<byte> bytes = File.ReadAllBytes(path);

@@ -150,7 +150,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Assert.Equal("-CLUSTERDOWN The cluster is down: this node was removed from its cluster\r\n", await c.SetAsync("late"));
         await c.DisposeAsync();
         var again = await Assert.ThrowsAsync<NodeRemovedException>(() => _rig.StartAsync("c", join: a.Address));
-        Assert.Contains("empty its directory", again.Message, StringComparison.Ordinal);
+        Assert.Contains("start it on a new directory", again.Message, StringComparison.Ordinal);
         Assert.Equal("+OK\r\n", await b.SetAsync("two are left"));
     }
 
@@ -189,7 +189,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         var (a, b, c) = await _rig.StartThreeAsync();
         Assert.True((await a.Engine.ChangeMembershipAsync(new MembershipChange(MembershipChangeKind.Remove, 0, c.Address))).Ok);
         var add = new MembershipChange(kind, 0, c.Address);
-        var refused = new AdminOutcome(false, "the node was removed from its cluster; it can come back with an empty directory");
+        var refused = new AdminOutcome(false, "the node was removed from its cluster; it can come back with a new directory");
         Assert.Equal(refused, await a.Engine.ChangeMembershipAsync(add));
         Assert.Equal(refused, await b.Engine.ReplaceMemberAsync(b.Address, c.Address));
         await c.UntilAsync(() => c.Status.IsRemoved, () => "it does not find out");

@@ -80,9 +80,10 @@ public sealed partial class ArrowTests
             ["Sources"] = ["", "Resp", "Rdb", "Commands", "Replication"],
             ["Sync"] = ["", "Resp", "Rdb", "Commands", "Sources"],
             ["Mirrors"] = ["", "Resp", "Commands", "Replication"],
+            ["Upgrade"] = ["", "Replication"],
             ["Sessions"] = ["", "Resp", "Messages", "Commands", "Replication"],
             ["Http"] = ["", "Resp", "Messages", "Commands", "Replication", "Sessions", "Sync"],
-            ["Hosting"] = ["", "Resp", "Rdb", "Messages", "Commands", "Replication", "Sources", "Sync", "Mirrors", "Sessions", "Http"],
+            ["Hosting"] = ["", "Resp", "Rdb", "Messages", "Commands", "Replication", "Sources", "Sync", "Mirrors", "Sessions", "Http", "Upgrade"],
 
             // Limits and Log know nobody; Program knows Hosting.
             [""] = ["Hosting"],

@@ -3,7 +3,7 @@ namespace KvNode.Raft.Core;
 /// <summary>A node handles a leader's messages and acknowledges them.</summary>
 internal sealed partial class RaftCore
 {
-    private const string JoinAgain = "Remove the node from the cluster, and let it join again with an empty directory";
+    private const string JoinAgain = "Remove the node from the cluster, and let it join again with a new directory";
 
     /// <summary>Last index of the log known to agree with the leader of this term.</summary>
     private ulong _accepted;

@@ -145,8 +145,8 @@ internal sealed class NodeIdentity
             ? record
             : throw new InvalidDataException(
                 $"{Path.Combine(disk.Location, FileName)}: {reason}. This file says who the node is, and without it the "
-                + "node must not vote. Put it back from a copy; or remove this node from its cluster, empty its "
-                + "directory and let it join again");
+                + "node must not vote. Put it back from a copy; or remove this node from its cluster, and let it join "
+                + "again with a new directory");
     }
 
     private void Save(IdentityRecord record)

@@ -12,7 +12,7 @@ namespace KvNode.Raft.Identity;
 public static class OwnLog
 {
     private const string IfLost =
-        "is lost for good, remove this node from its cluster and let it join again with empty directories";
+        "is lost for good, remove this node from its cluster and let it join again with new directories";
 
     /// <summary>Finds a wrong directory before anything is made in it.</summary>
     /// <param name="logDirectory">As given to the engine.</param>

@@ -13,6 +13,7 @@ using KvNode.Server.Resp;
 using KvNode.Server.Sessions;
 using KvNode.Server.Sources;
 using KvNode.Server.Sync;
+using KvNode.Server.Upgrade;
 using KvNode.Sockets;
 using KvNode.Storage;
 
@@ -142,6 +143,7 @@ internal sealed class Node : IAsyncDisposable
         }
 
         options.CreateDirectories();
+        ConvertEarlierFiles(options, log);
         try
         {
             return await StartAsync(options, security, log, requestStop);
@@ -168,6 +170,24 @@ internal sealed class Node : IAsyncDisposable
         {
             await node.DisposeAsync();
             throw;
+        }
+    }
+
+    private static void ConvertEarlierFiles(NodeOptions options, ILogger log)
+    {
+        using var logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
+        using var dataLock = DirectoryLock.Acquire(options.DataDirectory);
+        var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
+        if (conversion.IsNeeded)
+        {
+            var clock = Stopwatch.StartNew();
+            Log.Converting(log);
+            var keys = conversion.Run(options.WalSegmentBytes);
+            Log.Converted(log, keys, clock.ElapsedMilliseconds);
+        }
+        else if (conversion.TryFinish())
+        {
+            Log.ConversionFinished(log);
         }
     }
 

@@ -7,19 +7,24 @@ namespace KvNode.Server.Replication;
 /// </summary>
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
-/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long), reserved u16 (0), command count
-/// u32.</remarks>
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions), reserved u16 (0),
+/// command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
     public const int Bytes = 8;
     public const byte Version = 1;
 
     private const byte LongFlag = 1;
+    private const byte NoRevisionsFlag = 2;
+    private const byte AllFlags = LongFlag | NoRevisionsFlag;
+
+    /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
+    public bool HasNoRevisions { get; init; }
 
     public void Write(Span<byte> target)
     {
         target[0] = Version;
-        target[1] = IsLong ? LongFlag : (byte)0;
+        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0));
         BinaryPrimitives.WriteUInt16LittleEndian(target[2..], 0);
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
@@ -35,14 +40,17 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
             throw new InvalidDataException($"a log entry of {payload.Length} bytes is shorter than its header");
         }
 
-        if (payload[0] != Version || payload[1] > LongFlag)
+        if (payload[0] != Version || payload[1] > AllFlags)
         {
             throw new InvalidDataException(
-                $"a log entry has version {payload[0]}, flags {payload[1]}: this program knows version {Version}, flags up to {LongFlag}");
+                $"a log entry has version {payload[0]}, flags {payload[1]}: this program knows version {Version}, flags up to {AllFlags}");
         }
 
         return new EntryHeader(
             checked((int)BinaryPrimitives.ReadUInt32LittleEndian(payload[4..])),
-            IsLong: payload[1] == LongFlag);
+            IsLong: (payload[1] & LongFlag) != 0)
+        {
+            HasNoRevisions = (payload[1] & NoRevisionsFlag) != 0,
+        };
     }
 }

@@ -105,6 +105,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         State.Replicas.TimeMs = stamp.TimeMs;
         MoveClock(view, stamp.TimeMs);
         Channels.Events.Indexes.TakeExpired(view);
+        view.BeginCommands(header.HasNoRevisions);
         _writes.Begin();
         var rest = payload[EntryHeader.Bytes..];
         if (batch is null)

@@ -19,6 +19,9 @@ public sealed record SnapshotHeader(
     /// <summary>The consensus engine's own bytes as of that entry, opaque here; empty in a file without them. At most
     /// <see cref="StoreLimits.EngineStateBytesMax"/>.</summary>
     public ReadOnlyMemory<byte> EngineState { get; init; }
+
+    /// <summary>The file has format 1, of release 0.1.0: strings only, and the engine's bytes in that release's format.</summary>
+    internal bool IsFirstFormat { get; init; }
 }
 
 /// <summary>
@@ -27,8 +30,14 @@ public sealed record SnapshotHeader(
 /// </summary>
 internal static class SnapshotFormat
 {
-    /// <summary>Only this version is read or written. A reader refuses any other.</summary>
+    /// <summary>The version that is written.</summary>
     public const uint Version = 2;
+
+    /// <summary>The version of release 0.1.0, which is only read.</summary>
+    public const uint FirstVersion = 1;
+
+    /// <summary>In <see cref="FirstVersion"/> it stands in the place of a key's length, and the footer follows.</summary>
+    public const uint FirstEndMark = uint.MaxValue;
 
     /// <summary>Kind of a record: the last one, with the number of records.</summary>
     public const byte EndRecord = 0;
@@ -104,10 +113,10 @@ internal static class SnapshotFormat
         }
 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(front[8..]);
-        if (version != Version)
+        if (version is not (FirstVersion or Version))
         {
             throw new SnapshotFormatException(
-                $"snapshot format {version} is not known to this program, which reads {Version}");
+                $"snapshot format {version} is not known to this program, which reads {FirstVersion} and {Version}");
         }
 
         var length = BinaryPrimitives.ReadUInt32LittleEndian(front[12..]);
@@ -136,14 +145,18 @@ internal static class SnapshotFormat
         }
 
         DecodeSections(body[HeaderFixedBytes..], out var members, out var engineState);
+
+        // Format 1 has the number of keys in the place of the revision. The footer repeats it.
+        var isFirstFormat = BinaryPrimitives.ReadUInt32LittleEndian(body[8..]) == FirstVersion;
         return new SnapshotHeader(
             BinaryPrimitives.ReadUInt64LittleEndian(body[16..]),
             BinaryPrimitives.ReadUInt64LittleEndian(body[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(body[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(body[40..]),
+            isFirstFormat ? WriteView.FirstRevision : BinaryPrimitives.ReadInt64LittleEndian(body[40..]),
             members ?? [])
         {
             EngineState = engineState,
+            IsFirstFormat = isFirstFormat,
         };
     }
 

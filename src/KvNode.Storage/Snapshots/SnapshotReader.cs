@@ -80,19 +80,12 @@ public sealed class SnapshotReader : ISnapshotRecords
         _input.Skip(_valueLeft, "a value");
         _valueLeft = 0;
         var at = _input.Position;
-        var kind = ReadByte();
-        if (kind == SnapshotFormat.EndRecord)
+        if (!(Header.IsFirstFormat ? TryReadFirstFormatRecord(at) : TryReadRecord(at)))
         {
             VerifyEnd();
             return false;
         }
 
-        if (kind != SnapshotFormat.KeyRecord)
-        {
-            throw new SnapshotFormatException($"record of the unknown kind {kind} at byte {at} of the content: written by a newer program?");
-        }
-
-        ReadKey(at);
         _recordsRead++;
         return true;
     }
@@ -108,7 +101,7 @@ public sealed class SnapshotReader : ISnapshotRecords
 
         _itemsLeft--;
         _input.Skip(_valueLeft, "a value");
-        _itemLength = ReadBytes(_item, "a member");
+        _itemLength = ReadBytes(_item, _input.ReadUInt32("a member"), "a member");
         ReadValueLength();
         return true;
     }
@@ -126,6 +119,44 @@ public sealed class SnapshotReader : ISnapshotRecords
         return value[0];
     }
 
+    private bool TryReadRecord(long at)
+    {
+        var kind = ReadByte();
+        if (kind == SnapshotFormat.EndRecord)
+        {
+            return false;
+        }
+
+        if (kind != SnapshotFormat.KeyRecord)
+        {
+            throw new SnapshotFormatException($"record of the unknown kind {kind} at byte {at} of the content: written by a newer program?");
+        }
+
+        ReadKey(at);
+        return true;
+    }
+
+    /// <summary><c>u32 length, key, u32 length, 00, string</c>. The second length counts the zero byte too.</summary>
+    private bool TryReadFirstFormatRecord(long at)
+    {
+        var keyLength = _input.ReadUInt32("a key");
+        if (keyLength == SnapshotFormat.FirstEndMark)
+        {
+            return false;
+        }
+
+        ReadName(at, database: 0, keyLength);
+        var storedLength = _input.ReadUInt32("a value");
+        if (storedLength is 0 or > StoreLimits.ValueBytesMax + 1 || ReadByte() != 0)
+        {
+            throw new SnapshotFormatException($"corrupt: a value that is no string at byte {at} of the content");
+        }
+
+        Info = new KeyInfo(ValueKind.String, WriteView.FirstRevision, ExpireAtMs: 0);
+        _valueLeft = ValueLength = (int)storedLength - 1;
+        return true;
+    }
+
     private void ReadKey(long at)
     {
         int database = ReadByte();
@@ -140,16 +171,7 @@ public sealed class SnapshotReader : ISnapshotRecords
             throw new SnapshotFormatException($"corrupt: a key with impossible numbers at byte {at} of the content");
         }
 
-        (_key, _previousKey) = (_previousKey, _key);
-        var previousLength = _keyLength;
-        _keyLength = ReadBytes(_key, "a key");
-        var isFirst = previousLength < 0 || database > Database;
-        if (database < Database || (!isFirst && _previousKey.AsSpan(0, previousLength).SequenceCompareTo(Key) >= 0))
-        {
-            throw new SnapshotFormatException($"corrupt: keys out of order at byte {at} of the content");
-        }
-
-        Database = database;
+        ReadName(at, database, _input.ReadUInt32("a key"));
         Info = new KeyInfo(kind, revision, expireAt);
         ItemCount = 0;
         ValueLength = 0;
@@ -168,10 +190,24 @@ public sealed class SnapshotReader : ISnapshotRecords
         _input.ReadExactly(_notes.AsSpan(0, ValueHead.NotesBytes(kind)), "a collection");
     }
 
-    private int ReadBytes(byte[] target, string what)
+    private void ReadName(long at, int database, uint length)
     {
-        var at = _input.Position;
-        var length = _input.ReadUInt32(what);
+        (_key, _previousKey) = (_previousKey, _key);
+        var previousLength = _keyLength;
+        _keyLength = ReadBytes(_key, length, "a key");
+        var isFirst = previousLength < 0 || database > Database;
+        if (database < Database || (!isFirst && _previousKey.AsSpan(0, previousLength).SequenceCompareTo(Key) >= 0))
+        {
+            throw new SnapshotFormatException($"corrupt: keys out of order at byte {at} of the content");
+        }
+
+        Database = database;
+    }
+
+    /// <param name="length">The number that was just read.</param>
+    private int ReadBytes(byte[] target, uint length, string what)
+    {
+        var at = _input.Position - sizeof(uint);
         if (length > target.Length)
         {
             throw new SnapshotFormatException(

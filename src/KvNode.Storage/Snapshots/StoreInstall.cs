@@ -229,6 +229,11 @@ public sealed class StoreInstall : IDisposable
 
     private void CheckHeader(SnapshotHeader header)
     {
+        if (header.IsFirstFormat)
+        {
+            throw new SnapshotFormatException("a snapshot of format 1 is a backup, which no node sends: load it with --parse-snapshot");
+        }
+
         if (header.Index != _manifest.Index || header.Term != _manifest.Term)
         {
             throw new SnapshotFormatException(

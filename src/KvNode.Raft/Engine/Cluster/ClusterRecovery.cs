@@ -23,7 +23,7 @@ public static class ClusterRecovery
     private const long SegmentBytes = 1 << 20;
 
     /// <summary>Deletes the log and the identity of a stopped node, after its state: it is nobody then, and may join a cluster.</summary>
-    /// <remarks>If the machine stops between the two, the next start says that the directories must be emptied.</remarks>
+    /// <remarks>If the machine stops between the two, the next start says that the log is missing.</remarks>
     /// <exception cref="IOException">Something could not be deleted.</exception>
     public static void Forget(string dataDirectory, string logDirectory)
     {

@@ -243,7 +243,7 @@ public sealed partial class RaftEngine
         catch (TransportException e) when (e.InnerException is PeerRefusedException { Refusal: PeerRefusal.Cluster })
         {
             return (Answer.Refused(
-                $"the node at {address} is in a cluster of its own; start it on an empty directory with --join wait"), 0, 0);
+                $"the node at {address} is in a cluster of its own; start it on a new directory with --join wait"), 0, 0);
         }
         catch (TransportException e)
         {

@@ -10,7 +10,7 @@ namespace KvNode.Raft.Engine;
 public sealed partial class RaftEngine
 {
     private const string RemovedReason = "this node was removed from its cluster";
-    private const string ComesBackEmpty = "the node was removed from its cluster; it can come back with an empty directory";
+    private const string ComesBackEmpty = "the node was removed from its cluster; it can come back with a new directory";
 
     private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan JoinPauseMax = TimeSpan.FromSeconds(2);
@@ -38,8 +38,8 @@ public sealed partial class RaftEngine
         if (identity is { IsRemoved: true })
         {
             throw new NodeRemovedException(
-                $"{RemovedReason} ({identity.ClusterId:x16}) and takes no part in it any more. To come back, empty its "
-                + "directory and start it with --join; its data can still be had with 'kvnode recover'");
+                $"{RemovedReason} ({identity.ClusterId:x16}) and takes no part in it any more. To come back, start it on a new "
+                + "directory with --join; its data can still be had with 'kvnode recover'");
         }
     }
 
@@ -100,7 +100,7 @@ public sealed partial class RaftEngine
             Noted?.Invoke(
                 true,
                 $"node {identity.NodeId:x16} is the only member of cluster {identity.ClusterId:x16} and joins no other: --join has no effect. "
-                + "To join, start on an empty directory");
+                + "To join, start on a new directory");
         }
         else if (isMember && _options.Join is not null)
         {

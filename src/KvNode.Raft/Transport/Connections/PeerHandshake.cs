@@ -96,6 +96,9 @@ internal static class PeerHandshake
     // A caller inside TLS is let in before its certificate is judged, and is not told.
     private const string CertificateHint = ": that node's log says whether it refused this one's certificate";
 
+    // Release 0.1.0 has no cluster level. It sends 0 in its place, and hangs up on any other number.
+    private const string FirstReleaseHint = " (a node of release 0.1.0 does that: this node waits until it is upgraded too)";
+
     private static ReadOnlySpan<byte> CallerLabel => "kvnode caller 1"u8;
 
     private static ReadOnlySpan<byte> CalledLabel => "kvnode called 1"u8;
@@ -110,7 +113,7 @@ internal static class PeerHandshake
         var helloBytes = Encode(hello);
         await channel.SendAsync(helloBytes, cancellation);
         var challenge = new byte[ChallengeBytes];
-        await ReceiveAsync(channel, challenge, cancellation, security.Tls is null ? "" : CertificateHint);
+        await ReceiveAsync(channel, challenge, cancellation, FirstReleaseHint + (security.Tls is null ? "" : CertificateHint));
         var called = DecodeChallenge(challenge, hello, security);
         if (!await IsOfOwnUserAsync(channel, security))
         {
@@ -267,7 +270,16 @@ internal static class PeerHandshake
         var bytes = new byte[length];
         front.CopyTo(bytes, 0);
         await ReceiveAsync(channel, bytes.AsMemory(FrontBytes), cancellation);
-        return (DecodeHello(bytes), bytes);
+        var hello = DecodeHello(bytes);
+        if (hello.Caller.Level == 0)
+        {
+            await channel.SendAsync(EncodeChallenge(self, PeerRefusal.Version, TransportSecurity.None), cancellation);
+            throw new PeerRefusedException(
+                PeerRefusal.Version,
+                $"node {hello.Caller.NodeId:x16} runs release 0.1.0, which cannot talk to this one: this node waits until it is upgraded too");
+        }
+
+        return (hello, bytes);
     }
 
     private static PeerHello DecodeHello(ReadOnlySpan<byte> bytes)
@@ -280,7 +292,6 @@ internal static class PeerHandshake
             Encoding.UTF8.GetString(bytes[HelloFixedBytes..^CrcBytes]),
             bytes[15]);
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CrcBytes..]) != Crc32C.Of(bytes[..^CrcBytes])
-            || bytes[15] == 0
             || purpose is < PeerPurpose.Messages or > PeerPurpose.Control
             || (purpose != PeerPurpose.Control && (caller.NodeId == 0 || caller.ClusterId == 0)))
         {

@@ -30,6 +30,9 @@ internal readonly record struct SegmentHeader(
     /// <summary>The file has at least so many bytes from its first frame on. 0: nobody noted it.</summary>
     public long FileBytes { get; init; }
 
+    /// <summary>The segment has an earlier format than <see cref="WalFormat.Version"/>.</summary>
+    public bool IsEarlier { get; private init; }
+
     /// <summary>The last entry before this segment.</summary>
     public EntryId Previous => Before.Last;
 
@@ -68,9 +71,9 @@ internal readonly record struct SegmentHeader(
         }
 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(sector[8..]);
-        if (version != WalFormat.Version)
+        if (version is < WalFormat.VersionMin or > WalFormat.Version)
         {
-            reason = $"log format version {version} is not known to this program (it knows {WalFormat.Version})";
+            reason = $"log format version {version} is not known to this program (it knows {WalFormat.VersionMin} to {WalFormat.Version})";
             return false;
         }
 
@@ -90,6 +93,7 @@ internal readonly record struct SegmentHeader(
             Chain: BinaryPrimitives.ReadUInt32LittleEndian(sector[12..]))
         {
             FileBytes = BinaryPrimitives.ReadInt64LittleEndian(sector[80..]),
+            IsEarlier = version < WalFormat.Version,
         };
         return true;
     }

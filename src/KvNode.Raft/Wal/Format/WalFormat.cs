@@ -11,8 +11,11 @@ internal static class WalFormat
     /// <summary>The grain at which a disk writes: after a power loss each sector is either old or new.</summary>
     public const int SectorBytes = 512;
 
-    /// <summary>The only version that is written and read.</summary>
+    /// <summary>The only version that is written, and the only one that a node runs on.</summary>
     public const uint Version = 3;
+
+    /// <summary>From this version on, frames have today's layout. Only their payloads differ.</summary>
+    public const uint VersionMin = 1;
 
     /// <summary>"KVNODWAL" read as a little-endian number.</summary>
     public const ulong SegmentMagic = 0x4C41_5744_4F4E_564B;

@@ -12,13 +12,14 @@ internal static class WalInspector
     /// <param name="applied">The last entry that the store has applied, to be compared; null if it is not known.</param>
     /// <param name="installed">The store notes that it took over a snapshot of exactly that position.</param>
     /// <param name="checkOwner">Throws when the log is not the node's.</param>
+    /// <param name="isEarlier">The log must have an earlier format, and not today's.</param>
     public static WalReport Inspect(
-        IDisk disk, EntryId? applied, bool installed = false, Action<WalImage>? checkOwner = null)
+        IDisk disk, EntryId? applied, bool installed = false, Action<WalImage>? checkOwner = null, bool isEarlier = false)
     {
         var findings = new List<string>();
         try
         {
-            var image = WalRecovery.Inspect(disk);
+            var image = WalRecovery.Inspect(disk, isEarlier);
             checkOwner?.Invoke(image);
             Describe(image, findings);
             var sound = applied is not { } entry || IsContinuedBy(disk, image, entry, installed, findings);

@@ -16,18 +16,20 @@ internal sealed class WalRecovery
     public const int WindowBytes = 4 << 20;
 
     private readonly IDisk _disk;
+    private readonly bool _isEarlier;
     private readonly WalImage _image = new();
     private readonly List<long> _frameOffsets = [];
     private byte[] _window = [];
     private ulong _indexMax;
 
-    private WalRecovery(IDisk disk) => _disk = disk;
+    private WalRecovery(IDisk disk, bool isEarlier) => (_disk, _isEarlier) = (disk, isEarlier);
 
     /// <summary>Reads and checks the whole log. Changes nothing.</summary>
+    /// <param name="isEarlier">The log must have an earlier format, and not today's.</param>
     /// <exception cref="LogCorruptException">The log is damaged.</exception>
-    public static WalImage Inspect(IDisk disk)
+    public static WalImage Inspect(IDisk disk, bool isEarlier = false)
     {
-        var recovery = new WalRecovery(disk);
+        var recovery = new WalRecovery(disk, isEarlier);
         recovery.InspectAll();
         return recovery._image;
     }
@@ -110,6 +112,13 @@ internal sealed class WalRecovery
         if (!SegmentHeader.TryDecode(sector, out header, out var reason))
         {
             Refuse(name, 0, reason);
+        }
+
+        if (header.IsEarlier != _isEarlier)
+        {
+            throw new LogCorruptException(
+                $"'{Path.Combine(_disk.Location, name)}' has {(_isEarlier ? "a later" : "an earlier")} format than the store: they are not of one "
+                + "node at one time. Correct --data or --log-dir");
         }
 
         if (header.SegmentId != id)

@@ -25,7 +25,7 @@ internal static class ClusterAdminCommands
         Refuse("MEET", -4, "ip port [cluster-bus-port]", "An empty node joins when it starts with --join. RAFT SERVER ADD adds one that waits."),
         Refuse("FORGET", 3, "node-id", "RAFT SERVER REMOVE removes a node from the cluster."),
         Refuse("REPLICATE", 3, "node-id", "All nodes follow the leader already."),
-        Refuse("RESET", -2, "[HARD | SOFT]", "RAFT SERVER REMOVE removes a node. It can join again with an empty directory.",
+        Refuse("RESET", -2, "[HARD | SOFT]", "RAFT SERVER REMOVE removes a node. It can join again with a new directory.",
             flags: CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale),
         new LocalCommand("CLUSTER|SAVECONFIG", 2, Admin, "cluster", "Does nothing: the members are on disk already.",
             ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Ok())),

@@ -6,13 +6,13 @@ using KvNode.Server.Resp;
 namespace KvNode.Server.Commands;
 
 /// <summary>As much of Redis Cluster as its clients need to find the leader: one shard of all slots, the leader its master, the other members
-/// its replicas. Before there was a leader there is no shard. Only a node in cluster mode answers: a client that takes a plain node for a Redis
-/// Cluster refuses MGET over keys of several slots.</summary>
+/// its replicas. Before there was a leader there is no shard. Only a node with <c>--cluster-mode</c> or <c>--follower moved</c> answers: a client
+/// that takes a plain node for a Redis Cluster refuses MGET over keys of several slots.</summary>
 internal static class ClusterCommands
 {
     public static CommandSpec[] Table { get; } =
     [
-        new ContainerCommand("CLUSTER", "cluster", "The cluster as Redis Cluster's clients see one; for nodes with --cluster-mode.")
+        new ContainerCommand("CLUSTER", "cluster", "The cluster as Redis Cluster's clients see one; for nodes with --cluster-mode or --follower moved.")
         {
             Since = "3.0.0",
             Subcommands = Subcommands(),
@@ -27,11 +27,12 @@ internal static class ClusterCommands
 
     private static CommandSpec[] Subcommands() =>
     [
-        View("CLUSTER|INFO", "Returns the cluster's state as text.", Info),
-        View("CLUSTER|LINKS", "Lists this node's connections to the others.", Links, since: "7.0.0"),
-        View("CLUSTER|NODES", "Returns the members as text, one a line.", Nodes),
-        View("CLUSTER|SHARDS", "Returns the one shard and its nodes, or nothing before there was a leader.", Shards, since: "7.0.0"),
-        View("CLUSTER|SLOTS", "Returns the one range of slots and its nodes, or nothing before there was a leader.", Slots),
+        View("CLUSTER|INFO", "Returns the cluster's state as text.", ForClusterClients(Info)),
+        View("CLUSTER|LINKS", "Lists this node's connections to the others.", InClusterMode(Links), since: "7.0.0"),
+        View("CLUSTER|NODES", "Returns the members as text, one a line.", ForClusterClients(Nodes)),
+        View("CLUSTER|SHARDS", "Returns the one shard and its nodes, or nothing before there was a leader.", ForClusterClients(Shards),
+            since: "7.0.0"),
+        View("CLUSTER|SLOTS", "Returns the one range of slots and its nodes, or nothing before there was a leader.", ForClusterClients(Slots)),
         Replicas("CLUSTER|REPLICAS", "5.0.0"),
         Replicas("CLUSTER|SLAVES", "3.0.0"),
         new LocalCommand("CLUSTER|COUNT-FAILURE-REPORTS", 3, CommandFlags.Admin | CommandFlags.Stale, "cluster",
@@ -41,24 +42,24 @@ internal static class ClusterCommands
             Tips = ["nondeterministic_output"],
         },
         new LocalCommand("CLUSTER|KEYSLOT", 3, CommandFlags.Stale, "cluster", "Returns the hash slot of a key.",
-            InClusterMode((ref LocalContext cx) => cx.Reply.Integer(ClusterSlots.Of(cx.Args[2]))))
+            ForClusterClients((ref LocalContext cx) => cx.Reply.Integer(ClusterSlots.Of(cx.Args[2]))))
         {
             Syntax = "key",
             Complexity = "O(N) where N is the length of the key.",
         },
         new LocalCommand("CLUSTER|MYID", 2, CommandFlags.Stale, "cluster", "Returns this node's id.",
-            InClusterMode((ref LocalContext cx) => Bulk(cx.Reply, IdOf(cx.Node.Status.NodeId)))),
+            ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, IdOf(cx.Node.Status.NodeId)))),
         .. SlotKeyCommands.Subcommands,
         .. ClusterAdminCommands.Subcommands,
         new LocalCommand("CLUSTER|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, "cluster", "Prints this help.",
-            InClusterMode((ref LocalContext cx) => CommandHelp.Write(cx.Reply, "CLUSTER")))
+            ForClusterClients((ref LocalContext cx) => CommandHelp.Write(cx.Reply, "CLUSTER")))
         {
             Since = "5.0.0",
         },
     ];
 
     private static LocalCommand View(string name, string summary, LocalHandler run, string since = "3.0.0") =>
-        new(name, 2, CommandFlags.Stale, "cluster", summary, InClusterMode(run))
+        new(name, 2, CommandFlags.Stale, "cluster", summary, run)
         {
             Since = since,
             Complexity = "O(N) where N is the number of members.",
@@ -87,6 +88,15 @@ internal static class ClusterCommands
             cx.Reply.Error(RespError.ClusterDisabled);
         }
     };
+
+    /// <summary>A client that gets -MOVED asks these commands where the leader is, so they also answer with <c>--follower moved</c>.</summary>
+    private static LocalHandler ForClusterClients(LocalHandler run)
+    {
+        var inClusterMode = InClusterMode(run);
+        return (ref LocalContext cx) => (IsFollowerMoved(cx.Node) ? run : inClusterMode)(ref cx);
+    }
+
+    private static bool IsFollowerMoved(INodeControl node) => node.Settings.Contains(new("follower", "moved"));
 
     private static void Info(ref LocalContext cx)
     {

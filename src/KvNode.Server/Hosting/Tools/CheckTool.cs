@@ -1,13 +1,16 @@
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>
 /// <c>kvnode check DIR</c>: reads everything a stopped node has on disk and says what it found, a fact a line. Changes
-/// nothing but the lock files, which keep a node from starting meanwhile.
+/// nothing but the lock files, which keep a node from starting meanwhile. It also takes the last steps of an interrupted
+/// <see cref="Conversion"/>, which only rename and remove files.
 /// </summary>
 /// <remarks>The last line is <c>sound</c> or <c>damaged</c>. LMDB keeps no checksums: a damaged page that is still well formed
 /// shows only where one of our own rules is broken.</remarks>
@@ -24,23 +27,66 @@ internal static class CheckTool
         using var dataLock = DirectoryLock.Acquire(dataDirectory);
         using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
 
+        var conversion = new Conversion(dataDirectory, logDirectory);
+        var isEarlier = conversion.IsNeeded;
+        if (!isEarlier && conversion.TryFinish())
+        {
+            output.WriteLine("an interrupted conversion of the files of release 0.1.0 was finished");
+        }
+
+        var isSound = isEarlier ? CheckEarlierFiles(dataDirectory, logDirectory, output) : CheckFiles(dataDirectory, logDirectory, output);
+        foreach (var root in new BackupPlaces(dataDirectory, logDirectory).Roots)
+        {
+            isSound &= WriteSnapshots(SnapshotDirectory.VerifyAll(root), output);
+        }
+
+        output.WriteLine(isSound ? "sound" : "damaged");
+        return isSound ? ExitCodes.Ok : ExitCodes.BadData;
+    }
+
+    private static bool CheckFiles(string dataDirectory, string logDirectory, TextWriter output)
+    {
         var storeReport = Store.Verify(dataDirectory);
         var storeIsSound = storeReport.Findings.Count == 0;
         var applied = storeIsSound ? new EntryId(storeReport.AppliedTerm, storeReport.AppliedIndex) : (EntryId?)null;
         // After a crash right behind the install of a received snapshot the log has not heard of it yet.
         var installed = new EntryId(storeReport.InstalledTerm, storeReport.InstalledIndex);
         var logReport = OwnLog.Inspect(dataDirectory, logDirectory, applied, installed: applied == installed);
-        var snapshots = SnapshotDirectory.VerifyAll(SnapshotFolder.Root(dataDirectory));
-
         WriteStore(storeReport, output);
         foreach (var finding in logReport.Findings)
         {
             output.WriteLine(finding);
         }
 
-        var isSound = WriteSnapshots(snapshots, output) & storeIsSound & logReport.Sound;
-        output.WriteLine(isSound ? "sound" : "damaged");
-        return isSound ? ExitCodes.Ok : ExitCodes.BadData;
+        return storeIsSound && logReport.Sound;
+    }
+
+    private static bool CheckEarlierFiles(string dataDirectory, string logDirectory, TextWriter output)
+    {
+        output.WriteLine("these are files of release 0.1.0: the next start converts them");
+        try
+        {
+            var store = new EarlierStore(dataDirectory);
+            output.WriteLine($"store: {store.Keys} keys, up to entry {store.Applied}, in {store.FileBytes} bytes");
+            var log = new EarlierLog(dataDirectory, logDirectory, store.Applied, store.IsInstalled);
+            foreach (var finding in log.Report.Findings)
+            {
+                output.WriteLine(finding);
+            }
+
+            if (log.Report.Sound)
+            {
+                output.WriteLine(
+                    $"the conversion needs about {store.CopyBytesNeeded} bytes for the store and {log.Measure(EarlierEntries.Translate)} for the log");
+            }
+
+            return log.Report.Sound;
+        }
+        catch (Exception e) when (Failure.Of(e).ExitCode == ExitCodes.BadData)
+        {
+            output.WriteLine(e.Message);
+            return false;
+        }
     }
 
     /// <summary>Says whether a directory is missing or only closed to this user, for whom all files in it seem to be missing.</summary>

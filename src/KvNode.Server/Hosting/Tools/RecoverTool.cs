@@ -3,6 +3,7 @@ using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Server.Commands;
 using KvNode.Server.Replication;
+using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -13,6 +14,8 @@ namespace KvNode.Server.Hosting;
 /// </summary>
 internal static class RecoverTool
 {
+    private const long ConvertedSegmentBytes = 64 << 20;
+
     /// <param name="address">The node's address from then on, as HOST:PORT.</param>
     /// <returns>The process's exit code.</returns>
     /// <exception cref="DirectoryNotFoundException">There is nothing of a node there.</exception>
@@ -26,6 +29,7 @@ internal static class RecoverTool
         // Root often starts this tool, and another user the node.
         FileOwner.Become(dataDirectory);
         using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
+        ConvertEarlierFiles(dataDirectory, logDirectory, output);
         using var store = Store.Open(dataDirectory, new StoreOptions
         {
             // Nothing is applied, so nothing is made durable.
@@ -39,7 +43,22 @@ internal static class RecoverTool
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
         output.WriteLine("left open may have become true. Do not start the old cluster's other nodes on their directories again:");
-        output.WriteLine("empty those and let them join this node.");
+        output.WriteLine("give them new directories, and let them join this node.");
         return ExitCodes.Ok;
+    }
+
+    private static void ConvertEarlierFiles(string dataDirectory, string logDirectory, TextWriter output)
+    {
+        using var dataLock = DirectoryLock.Acquire(dataDirectory);
+        var conversion = new Conversion(dataDirectory, logDirectory);
+        if (conversion.IsNeeded)
+        {
+            _ = conversion.Run(ConvertedSegmentBytes);
+            output.WriteLine("the files of release 0.1.0 were converted");
+        }
+        else
+        {
+            _ = conversion.TryFinish();
+        }
     }
 }

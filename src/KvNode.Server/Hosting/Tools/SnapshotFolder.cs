@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 
@@ -12,13 +13,10 @@ internal sealed class SnapshotFolder : ISnapshotStore
 
     public SnapshotFolder(NodeOptions options, ILogger log)
     {
-        _directory = new SnapshotDirectory(Root(options.DataDirectory), options.SnapshotsKeep);
+        _directory = new SnapshotDirectory(JoinPlaces(options, log), options.SnapshotsKeep);
         _log = log;
         Latest = _directory.List() is [var newest, ..] ? newest.Position : default;
     }
-
-    /// <summary>The folder of the snapshots in a node's data directory.</summary>
-    public static string Root(string dataDirectory) => Path.Combine(dataDirectory, "snapshots");
 
     public EntryId Latest { get; private set; }
 
@@ -46,5 +44,24 @@ internal sealed class SnapshotFolder : ISnapshotStore
             Log.SnapshotFailed(_log, e.Message);
             throw;
         }
+    }
+
+    /// <returns>The folder for new backups.</returns>
+    private static string JoinPlaces(NodeOptions options, ILogger log)
+    {
+        var places = new BackupPlaces(options.DataDirectory, options.LogDirectory);
+        try
+        {
+            if (places.Join() is var (link, target))
+            {
+                Log.BackupsLinked(log, target, link);
+            }
+        }
+        catch (Exception e) when (e is (IOException and not SyncFailedException) or UnauthorizedAccessException)
+        {
+            Log.BackupsNotLinked(log, places.Root, e.Message);
+        }
+
+        return places.Root;
     }
 }

@@ -6,7 +6,7 @@ namespace KvNode.Storage;
 internal static class DamagedRecord
 {
     /// <summary>Advice for the person who reads the message.</summary>
-    public const string Remedy = "Let this node join its cluster again with empty directories, or restore a backup";
+    public const string Remedy = "Keep these files. Start this node on new directories, and let it join its cluster again or restore a backup";
 
     private const string Mismatch = "does not match its checksum";
 

@@ -92,8 +92,8 @@ internal readonly struct DiskDatabases
 
         if (version != Layout.FormatVersion)
         {
-            throw new DiskFormatException($"'{directory}' is in data format {version}, and this program reads only format " +
-                $"{Layout.FormatVersion}: start with an empty directory");
+            throw new DiskFormatException($"'{directory}' is in data format {version}, and this program has format " +
+                $"{Layout.FormatVersion}. Use the program that wrote it, or a newer one");
         }
 
         if (!transaction.TryGet(system, Layout.LevelKey, out var level) || level.Length != sizeof(uint) ||

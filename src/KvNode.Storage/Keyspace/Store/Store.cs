@@ -50,6 +50,9 @@ public sealed partial class Store : IDisposable
     // The engine's bytes as of _published. Under _batchLock, so that reading them with the state they belong to is possible.
     private readonly ByteBuffer _publishedEngine = new();
 
+    /// <summary>The folder of LMDB's files in a data directory.</summary>
+    public static string FolderIn(string directory) => Path.Combine(directory, DiskFolder);
+
     /// <summary>Reads every record of a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <param name="directory">As given to <see cref="Open"/>.</param>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>

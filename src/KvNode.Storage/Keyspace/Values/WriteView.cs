@@ -17,6 +17,9 @@ public readonly struct WriteMark
 /// <remarks>Call <see cref="BeginCommand"/> before each write command. Spans handed out live until the batch ends.</remarks>
 public sealed partial class WriteView : KeyspaceView
 {
+    /// <summary>PERSISTED. The revision of every key that a release without revisions wrote.</summary>
+    public const long FirstRevision = 1;
+
     // A database with fewer keys is emptied key by key: that costs less than a table, of which there are 64.
     private const int KeysRemovedSinglyMax = 1000;
 
@@ -24,6 +27,7 @@ public sealed partial class WriteView : KeyspaceView
 
     // Writes after this sequence number are of this batch.
     private ulong _published;
+    private bool _isRevisionHeld;
 
     internal WriteView(StoreNotes notes) => _notes = notes;
 
@@ -68,10 +72,19 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>The key has expired, and <see cref="TakeExpired"/> has not found it yet.</summary>
     public bool IsExpiryPending(ReadOnlySpan<byte> key) => _notes.DueKeys.IsPending(this, key);
 
+    /// <summary>Begins the commands of one proposal.</summary>
+    /// <param name="hasNoRevisions">A release without revisions wrote them. They all get <see cref="FirstRevision"/>, as the keys of its store
+    /// do. So a key has the same revision on a node that had flushed it and on a node that replays it.</param>
+    public void BeginCommands(bool hasNoRevisions)
+    {
+        _isRevisionHeld = hasNoRevisions;
+        Revision = hasNoRevisions ? Math.Max(Revision, FirstRevision) : Revision;
+    }
+
     /// <summary>Counts a write command.</summary>
     public void BeginCommand()
     {
-        Revision++;
+        Revision += _isRevisionHeld ? 0 : 1;
         Layers.Top.Unmark();
     }
 

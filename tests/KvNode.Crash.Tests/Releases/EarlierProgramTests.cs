@@ -1,0 +1,104 @@
+using KvNode.Testing;
+using static KvNode.Crash.Tests.RecordedRelease;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary>Today's program beside those of earlier releases. tests/soak.sh builds them, and runs these tests.</summary>
+public sealed class EarlierProgramTests
+{
+    [Theory(Explicit = true)]
+    [InlineData(First)]
+    [InlineData(Second)]
+    public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite(string version)
+    {
+        using var release = new RecordedRelease(version);
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version)));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version)));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version)));
+        Write(first.Current, "none");
+
+        first.Current.Kill9();
+        first.Replace(release.StartMember(1));
+        Write(third.Current, "one");
+        if (version == First)
+        {
+            Waiting.Until(() => first.Current.ErrorText.Contains("runs release 0.1.0", StringComparison.Ordinal), "the new node does not say why it waits");
+        }
+
+        Assert.Equal(ExitCodes.Success, second.Current.Terminate());
+        second.Replace(release.StartMember(2));
+        Write(first.Current, "two");
+
+        third.Current.Kill9();
+        third.Replace(release.StartMember(3));
+        Write(third.Current, "three");
+        foreach (var node in (NodeProcess[])[first.Current, second.Current, third.Current])
+        {
+            using var client = node.Connect(TimeSpan.FromSeconds(60));
+            Assert.Equal(":5", client.Text("EXISTS", "none", "one", "two", "three", "user:1"));
+        }
+
+        RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
+    }
+
+    [Theory(Explicit = true)]
+    [InlineData(First)]
+    [InlineData(Second)]
+    public void EarlierProgramRefusesConvertedFilesAndLeavesThemWhole(string version)
+    {
+        using var release = new RecordedRelease(First);
+        release.Start("killed").Dispose();
+        var refusal = Assert.Throws<NodeStartException>(() => NodeProcess.Start(release.Options("killed") with { Program = ProgramOf(version) }));
+        Assert.NotEqual(ExitCodes.Success, refusal.ExitCode);
+        using var node = release.Start("killed");
+        release.AssertHasAll(node);
+    }
+
+    [Fact(Explicit = true)]
+    public void LargeStoreIsConvertedInBoundedMemory()
+    {
+        const int Keys = 1_000_000;
+        using var directory = new TempDirectory("large");
+        var options = new NodeOptions { DataDirectory = directory.Path, Arguments = ["--durability", "low"], StartTimeout = TimeSpan.FromMinutes(10) };
+        using (var earlier = NodeProcess.Start(options with { Program = ProgramOf(First) }))
+        {
+            using var writer = earlier.Connect(TimeSpan.FromMinutes(2));
+            for (var first = 0; first < Keys; first += 1000)
+            {
+                RespArgument[] command = ["MSET", .. Enumerable.Range(first, 1000).SelectMany(static i => (RespArgument[])[$"key:{i:d7}", ValueOf(i)])];
+                Assert.Equal("+OK", writer.Text(command));
+            }
+
+            Assert.Equal(ExitCodes.Success, earlier.Terminate());
+        }
+
+        using var node = NodeProcess.Spawn(options, Ports.Free());
+        var peakBytes = 0L;
+        Waiting.Until(
+            () =>
+            {
+                peakBytes = Math.Max(peakBytes, node.Process.PrivateMemoryBytes);
+                return node.ErrorText.Contains("Converted", StringComparison.Ordinal);
+            },
+            "the conversion does not end",
+            seconds: 600);
+        node.WaitUntilReady(options.StartTimeout);
+        Console.WriteLine($"{peakBytes >> 20} MiB of memory at most\n{node.ErrorText}");
+        Assert.InRange(peakBytes, 1, 250L << 20);
+        using var client = node.Connect();
+        Assert.Equal($":{Keys}", client.Text("DBSIZE"));
+        Assert.Equal(ValueOf(Keys - 1), client.Call("GET", $"key:{Keys - 1:d7}").Text);
+    }
+
+    private static string ValueOf(int number) => $"{number}".PadRight(500, 'v');
+
+    private static string ProgramOf(string version) =>
+        Environment.GetEnvironmentVariable($"KVNODE_RELEASE_{version.Replace('.', '_')}")
+            ?? throw new InvalidOperationException("tests/soak.sh 1 EarlierProgramTests builds the earlier programs");
+
+    private static void Write(NodeProcess node, string key)
+    {
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
+        Waiting.Until(() => client.Text("SET", key, "1") == "+OK", $"the cluster takes no write with {key} upgraded");
+    }
+}

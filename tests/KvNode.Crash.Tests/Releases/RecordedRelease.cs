@@ -1,0 +1,97 @@
+using System.Net;
+using KvNode.Testing;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary>A private copy of the directories that an earlier release wrote. tests/releases/README.md lists them.</summary>
+internal sealed class RecordedRelease : IDisposable
+{
+    public const string First = "0.1.0";
+    public const string Second = "1.0.0";
+
+    // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
+    private const int MemberPort = 14927;
+
+    private readonly TempDirectory _directory = new("release");
+    private FileStream? _addresses;
+
+    public RecordedRelease(string version) =>
+        _ = Tool.RunOk("tar", ["-xzf", Path.Combine(Repository.Root, "tests", "releases", $"{version}.tar.gz"), "-C", _directory.Path]);
+
+    public string this[string name] => _directory.Sub(name);
+
+    public void Dispose()
+    {
+        _addresses?.Dispose();
+        _directory.Dispose();
+    }
+
+    /// <summary>The flag for the log of this data directory, if it stands apart.</summary>
+    public string[] LogFlags(string name) => Directory.Exists(this[$"{name}-log"]) ? ["--log-dir", this[$"{name}-log"]] : [];
+
+    public NodeOptions Options(string name, params string[] flags) =>
+        new() { DataDirectory = this[name], Arguments = ["--wal-segment-size", "1mb", .. LogFlags(name), .. flags] };
+
+    public NodeProcess Start(string name, params string[] flags) => NodeProcess.Start(Options(name, flags));
+
+    /// <summary>Starts a member of the recorded cluster at its address.</summary>
+    /// <param name="program">Null: today's.</param>
+    public NodeProcess StartMember(int number, string? program = null, params string[] flags)
+    {
+        // Other runs of the tests on this machine need the same addresses.
+        Waiting.Until(() => (_addresses ??= TryLockAddresses()) is not null, "the addresses of the recorded cluster stay in use", seconds: 600);
+        var options = Options($"node{number}", flags) with { Address = IPAddress.Parse($"127.27.0.{number}"), Program = program ?? Repository.NodeBinary };
+        var node = NodeProcess.Spawn(options, MemberPort);
+        try
+        {
+            node.WaitUntilReady(options.StartTimeout);
+            return node;
+        }
+        catch
+        {
+            node.Dispose();
+            throw;
+        }
+    }
+
+    public ToolResult Check(string name) => Tool.Run(Repository.NodeBinary, ["check", this[name], .. LogFlags(name)]);
+
+    public void AssertSound(string name)
+    {
+        var check = Check(name);
+        Assert.True(check.ExitCode == ExitCodes.Success && check.Text.EndsWith("\nsound\n", StringComparison.Ordinal), check.Text + check.Errors);
+    }
+
+    /// <summary>The node answers the recorded reads as the release did.</summary>
+    public void AssertHasAll(NodeProcess node)
+    {
+        using (var client = node.Connect(TimeSpan.FromSeconds(60)))
+        {
+            Waiting.Until(() => !client.Call("DBSIZE").IsError, "the node finds no leader");
+        }
+
+        string[] address = ["-h", node.Options.Address.ToString(), "-p", node.Port.ToString()];
+        Assert.Equal(File.ReadAllText(this["expected"]), Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
+    }
+
+    /// <summary>Names and contents of all files but the locks.</summary>
+    public string[] Listing(string name) =>
+    [
+        .. Directory.EnumerateFiles(this[name], "*", SearchOption.AllDirectories)
+            .Where(static path => Path.GetFileName(path) is not ("LOCK" or "lock.mdb"))
+            .Order(StringComparer.Ordinal)
+            .Select(static path => $"{path} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(path)))}"),
+    ];
+
+    private static FileStream? TryLockAddresses()
+    {
+        try
+        {
+            return File.Open(Path.Combine(Path.GetTempPath(), "kvnode-recorded-cluster.lock"), FileMode.OpenOrCreate, FileAccess.Read, FileShare.None);
+        }
+        catch (IOException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,157 @@
+#!/usr/bin/env bash
+# Lets an earlier release write the directories of tests/releases/VERSION.tar.gz: tests/releases/record.sh VERSION [PROGRAM]
+# Without PROGRAM it builds the release from the git history. README.md beside this file lists the directories.
+set -euo pipefail
+here=$(dirname "$(readlink -f "$0")")
+source "$here/../../build.sh"
+export_dotnet_root
+
+version=${1:?usage: tests/releases/record.sh VERSION [PROGRAM]}
+earlier=$(readlink -f "${2:-$("$here/build.sh" "$version")}")
+work=$(mktemp -d)
+declare -A pids
+trap 'kill -9 "${pids[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
+mkdir "$work/out"
+cd "$work/out"
+
+# The files of a cluster name the addresses of its members, so these are fixed: 127.27.0.NODE.
+port=14927
+cli() { redis-cli -h "127.27.0.$1" -p $port "${@:2}"; }
+
+await() {
+    for _ in $(seq 600); do
+        "$@" >/dev/null 2>&1 && return
+        sleep 0.1
+    done
+    echo "gave up waiting for: $*" >&2
+    cat "$work"/*.log >&2
+    exit 1
+}
+
+start() { # node directory flags...
+    "$earlier" --addr "127.27.0.$1:$port" --data "$2" --wal-segment-size 1mb "${@:3}" 2>>"$work/$1.log" &
+    pids[$1]=$!
+    await cli "$1" PING
+}
+
+stop() { # node signal
+    kill "-$2" "${pids[$1]}"
+    wait "${pids[$1]}" 2>/dev/null || true
+    unset "pids[$1]"
+}
+
+repeat() { head -c "$2" /dev/zero | tr '\0' "$1"; }
+write() { "$@" | cli 1 --no-raw | { ! grep -F '(error)' >&2; }; }
+has_voters() { [ "$(cat "$work"/[23].log | grep -c 'is a voter')" -ge "$1" ]; }
+expect() { cli 1 --csv <reads >"$1"; }
+
+# The lengths are those around the limits of LMDB's keys, and the longest that a key may have.
+first_writes() {
+    echo 'SET flushed 1'
+    echo 'FLUSHALL'
+    echo 'SET "" "the empty key"'
+    echo 'SET "binary\x00\xff\r\n" "\x00\x01\xfe"'
+    echo 'SET empty ""'
+    echo "SET large $(repeat v 20000)"
+    for length in 510 511 512 1013 1014 1015 1517 65536; do
+        echo "SET $(repeat k "$length") $length"
+    done
+    for i in $(seq 200); do
+        echo "SET user:$i value-$i"
+    done
+}
+
+second_writes() {
+    echo 'MSET a 1 b 2 c needle-3 user:1 changed'
+    echo 'SET a 10 NX NX'
+    echo 'SET b 20 XX GET KEEPTTL KEEPTTL'
+    echo 'SET absent 1 XX'
+    echo 'DELIF needle b c'
+    echo "DEL user:2 $(repeat k 1014)"
+    echo 'PDEL user:1[5-9]?'
+    echo "SET $(repeat k 511)z beside"
+}
+
+# They fill more than two segments, so that the log can give up its beginning.
+filler() {
+    for _ in $(seq 25); do
+        echo "SET filler $(repeat f 100000)"
+    done
+    echo 'DEL filler'
+    echo 'RAFTSHRINKLOG'
+}
+
+typed_writes() {
+    echo 'HSET hash f 1 g 2'
+    echo 'RPUSH list a b c'
+    echo 'SADD set x y'
+    echo 'ZADD zset 1.5 m 2 n'
+    echo 'XADD stream 1-1 f v'
+    echo 'XGROUP CREATE stream group 0'
+    echo 'XREADGROUP GROUP group reader STREAMS stream >'
+    echo 'SET expiring 1 PXAT 32503680000000'
+    echo "EVAL \"return redis.call('INCRBY', 'counter', 7)\" 0"
+    printf '%s\n' 'SELECT 3' 'SET other database'
+}
+
+typed_reads() {
+    printf '%s\n' 'HGETALL hash' 'LRANGE list 0 -1' 'SMEMBERS set' 'ZRANGE zset 0 -1 WITHSCORES' 'XRANGE stream - +' 'XPENDING stream group' \
+        'PEXPIRETIME expiring' 'SELECT 3' 'GET other'
+}
+
+later_writes() {
+    second_writes
+    [ "$version" = 0.1.0 ] || typed_writes
+}
+
+record_single_nodes() {
+    start 1 stopped
+    write first_writes && write later_writes && write echo RAFTSNAPSHOT && expect expected
+    stop 1 TERM
+
+    start 1 killed
+    write first_writes
+    stop 1 TERM
+    start 1 killed
+    write later_writes
+    stop 1 KILL
+
+    start 1 unflushed
+    write first_writes && write later_writes
+    stop 1 KILL
+
+    start 1 apart --log-dir apart-log
+    write first_writes && write filler && write later_writes && write echo RAFTSNAPSHOT
+    stop 1 KILL
+
+    start 1 waiting --join wait
+    stop 1 TERM
+}
+
+# Node 1 leads. Node 2 has all that was committed, and has flushed nothing. Node 3 began with a snapshot, and is behind.
+record_cluster() {
+    local slow=(--election-timeout 10000)
+    start 1 node1 "${slow[@]}"
+    start 2 node2 "${slow[@]}" --join "127.27.0.1:$port"
+    await has_voters 1
+    write first_writes && write filler
+    start 3 node3 "${slow[@]}" --join "127.27.0.1:$port"
+    await has_voters 2
+    write echo 'SET user:3 value-3'
+    stop 3 TERM
+    write later_writes
+    stop 2 KILL
+    timeout 2 redis-cli -h 127.27.0.1 -p $port SET uncommitted 1 || true
+    stop 1 KILL
+    grep -rqa uncommitted node1/wal
+}
+
+{
+    echo 'KEYS * WITHVALUES'
+    echo DBSIZE
+    [ "$version" = 0.1.0 ] || typed_reads
+} >reads
+record_single_nodes
+record_cluster
+find . -name lock.mdb -delete
+tar --sort=name --owner=0 --group=0 --numeric-owner --sparse -c . | gzip -9n >"$here/$version.tar.gz"
