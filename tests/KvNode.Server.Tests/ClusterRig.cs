@@ -49,6 +49,7 @@ internal sealed class RigNode : IAsyncDisposable
         Engine = new RaftEngine(
             new RaftOptions
             {
+                Level = ClusterLevel.OfThisProgram,
                 LogDirectory = directory,
                 DataDirectory = directory,
                 Address = Address,
