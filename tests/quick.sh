@@ -27,7 +27,7 @@ compile() {
     local restored=$folder/$(basename "$project").restored
     shift 2
     [ -f "$restored" ] && [ -z "$(find Directory.*.props {src,tests}/*/*.csproj -newer "$restored")" ] || restore=()
-    quietly dotnet build "$project" "${restore[@]}" --configuration Release --nologo --verbosity quiet -clp:NoSummary \
+    DOTNET_TieredPGO=0 quietly dotnet build "$project" "${restore[@]}" --configuration Release --nologo --verbosity quiet -maxCpuCount:1 \
         -p:ArtifactsPath="$folder" -p:NuGetAudit=false "$@" || die 1 "$project failed (see above)"
     touch "$restored"
 }
