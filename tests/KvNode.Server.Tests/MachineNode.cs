@@ -16,11 +16,9 @@ internal sealed class MachineNode : IDisposable
             WriteBufferBytes = 1 << 20,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
-        var executor = new Executor(CommandTable.Default, new ServerStats());
-        State = executor.State;
         Machine = new KvStateMachine(
             Store,
-            executor,
+            Executor,
             static engineState => [$"members {Encoding.ASCII.GetString(engineState.Span)}"])
         {
             SkippedEntry = skippedEntry,
@@ -32,7 +30,22 @@ internal sealed class MachineNode : IDisposable
 
     public KvStateMachine Machine { get; }
 
-    public ClusterState State { get; }
+    public Executor Executor { get; } = new(CommandTable.Default, new ServerStats());
+
+    public ClusterState State => Executor.State;
+
+    /// <summary>The bytes for replicas from an offset on.</summary>
+    public static byte[] Read(ReplicaBacklog stream, long first)
+    {
+        using var cursor = stream.Open(first);
+        var bytes = new byte[stream.End - first];
+        for (var count = 0; count < bytes.Length;)
+        {
+            count += stream.Read(cursor!, bytes.AsSpan(count));
+        }
+
+        return bytes;
+    }
 
     /// <summary>Takes another node's state in place of its own, as a snapshot brings it.</summary>
     public void Install(MachineNode source)

@@ -69,20 +69,8 @@ public sealed class RandomLogTests : IDisposable
         if (expected is not null && actual is not null)
         {
             var first = Math.Max(expected.First, actual.First);
-            Assert.True(Read(expected, first) == Read(actual, first), $"{replica} sends other bytes");
+            Assert.True(MachineNode.Read(expected, first).AsSpan().SequenceEqual(MachineNode.Read(actual, first)), $"{replica} sends other bytes");
         }
-    }
-
-    private static string Read(ReplicaBacklog stream, long first)
-    {
-        using var cursor = stream.Open(first);
-        var bytes = new byte[stream.End - first];
-        for (var count = 0; count < bytes.Length;)
-        {
-            count += stream.Read(cursor!, bytes.AsSpan(count));
-        }
-
-        return Wire.Text(bytes);
     }
 
     private sealed record LogCommand(CommandSpec Row, byte[][] Words, int Database);
@@ -132,7 +120,8 @@ public sealed class RandomLogTests : IDisposable
             }
 
             return new CommittedEntry(
-                new EntryId(1, (ulong)number + 1), EntryKind.Normal, batch.Close(), batch, new EntryStamp(1, _entries[number].ClockMs));
+                new EntryId(1, (ulong)number + 1), EntryKind.Normal, batch.Close(), batch,
+                new EntryStamp(ClusterLevel.OfThisProgram, _entries[number].ClockMs));
         }
 
         public void CheckReplies(int number, string[] replies)

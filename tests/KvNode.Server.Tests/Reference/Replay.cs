@@ -1,0 +1,180 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
+using System.Text;
+using KvNode.Raft;
+using KvNode.Server.Commands;
+using KvNode.Server.Hosting;
+using KvNode.Server.Messages;
+using KvNode.Server.Replication;
+using KvNode.Server.Resp;
+using KvNode.Storage.Snapshots;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>Applies the lines of the reference log to one node, and says of each what clients, replicas and subscribers get.</summary>
+internal sealed class Replay : IDisposable, IReplySink, ISubscriber
+{
+    private const long FirstMs = 1_800_000_000_000;
+    private const int ShownBytesMax = 400;
+    private const int EntriesPerCheckpoint = 1000;
+
+    private static readonly byte[][] Call = [Wire.Bytes("EVAL"), Wire.Bytes("redis.setresp(3) return redis.pcall(unpack(ARGV))"), Wire.Bytes("0")];
+
+    private readonly MachineNode _node;
+    private readonly int _level;
+    private readonly MemoryStream _replies = new();
+    private readonly RespWriter _messages = new();
+    private readonly ConcurrentQueue<string> _delivered = new();
+    private (long History, long End) _stream;
+    private long _clockMs = FirstMs;
+    private ulong _index;
+
+    public Replay(string directory, int level)
+    {
+        _node = new MachineNode(directory);
+        _level = level;
+        Assert.True(new Subscriptions(_node.Executor.Channels, this).TryAdd(TopicKind.Pattern, "*"u8));
+    }
+
+    public int Protocol => 3;
+
+    public int Database { get; private set; }
+
+    public bool HasKept => true;
+
+    private static ReadOnlySpan<byte> EndOfMessages => "end of the reference's entry"u8;
+
+    /// <returns>One line for each line of the log.</returns>
+    public string[] Run(string[] log)
+    {
+        string[] results = [.. log.Select(Run)];
+        Assert.True(SpinWait.SpinUntil(() => _delivered.Count == log.Length, TimeSpan.FromMinutes(2)), "the messages do not arrive");
+        return [.. results.Zip(_delivered, static (result, messages) => $"{result} | messages {messages}")];
+    }
+
+    public void Push(ReadOnlySpan<Delivery> deliveries)
+    {
+        foreach (var delivery in deliveries)
+        {
+            if (delivery.Posting.Body.IndexOf(EndOfMessages) >= 0)
+            {
+                _delivered.Enqueue(Show(_messages.Written.ToArray()));
+                _messages.Reset();
+            }
+            else
+            {
+                _messages.Raw(delivery.Posting.Body);
+            }
+        }
+    }
+
+    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart) => _replies.Write(replies);
+
+    public bool Hold(int bytes) => true;
+
+    public void Release(ReadOnlySpan<byte> replies) => _replies.Write(replies);
+
+    public void CutOff(string reason) => Assert.Fail(reason);
+
+    public void Dispose()
+    {
+        _node.Dispose();
+        _replies.Dispose();
+        _messages.Dispose();
+    }
+
+    private string Run(string line)
+    {
+        var words = line.Split(' ');
+        var result = words[0] == "check" ? $"digest {_node.Store.ComputeDigest()} | commands {Show(ParsedSnapshot())}" : RunEntry(words);
+        _node.Executor.Channels.Announce(EndOfMessages, default);
+        return result;
+    }
+
+    private string RunEntry(string[] words)
+    {
+        _clockMs += long.Parse(words[1], CultureInfo.InvariantCulture);
+        Database = int.Parse(words[2], CultureInfo.InvariantCulture);
+        byte[][][] commands = [.. string.Join(' ', words[3..]).Split(" ; ").Select(static command => command.Split(' ').Select(Unescape).ToArray())];
+        Apply(words[0] switch
+        {
+            "tick" => null,
+            "write" => Wire.Encode(commands[0]).Raw,
+            "multi" => Transaction(commands),
+            "script" => Transaction([[.. Call, .. commands[0]]]),
+            _ => throw new FormatException($"no such form: {words[0]}"),
+        });
+        var used = WritesOf(_node.Executor).ScriptBudget.Writes;
+        var price = words[0] is "multi" or "script" ? $" | steps {used.Steps} walked {used.Walked}" : "";
+        return $"{Show(_replies.ToArray())}{price} | replicas {Show(TakeStream())}";
+    }
+
+    // No reply tells the price of a script, yet it decides where the budget ends.
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_writes")]
+    private static extern ref CommandsAhead WritesOf(Executor executor);
+
+    private static byte[] Transaction(byte[][][] commands)
+    {
+        var count = new byte[4];
+        TransactionHeader.WriteCount(count, commands.Length);
+        return [.. Wire.Encode(Wire.Bytes("EXEC"), count).Raw, .. commands.SelectMany(static command => Wire.Encode(command).Raw)];
+    }
+
+    private static byte[] Unescape(string word) => word == "''" ? [] : System.Web.HttpUtility.UrlDecodeToBytes(word.Replace("+", "%2B", StringComparison.Ordinal));
+
+    private static string Show(byte[] bytes)
+    {
+        var shown = Wire.Text(bytes.AsSpan(0, Math.Min(bytes.Length, ShownBytesMax))).Replace("\r\n", " ", StringComparison.Ordinal);
+        var text = string.Concat(shown.Select(static c => c is >= ' ' and <= '~' and not '%' ? $"{c}" : $"%{(int)c:x2}"));
+        return bytes.Length <= ShownBytesMax ? text : $"{text}... {bytes.Length} bytes, {Convert.ToHexString(SHA256.HashData(bytes), 0, 8)}";
+    }
+
+    /// <param name="write">Null: the entry only moves the clock.</param>
+    private void Apply(byte[]? write)
+    {
+        _replies.SetLength(0);
+        var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
+        batch?.AddWrite(this, write, isLong: false);
+        var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs));
+        _node.Machine.Apply([entry], "reference"u8);
+        batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
+        if (_index % EntriesPerCheckpoint == 0)
+        {
+            _node.Machine.Checkpoint();
+        }
+    }
+
+    private byte[] TakeStream()
+    {
+        if (_node.State.Replicas.Backlog is not { } backlog)
+        {
+            return "none"u8.ToArray();
+        }
+
+        var isNew = backlog.History != _stream.History;
+        var first = isNew ? backlog.First : Math.Max(backlog.First, _stream.End);
+        _stream = (backlog.History, backlog.End);
+        return [.. isNew ? Encoding.ASCII.GetBytes($"history {backlog.History} at {first}: ") : [], .. MachineNode.Read(backlog, first)];
+    }
+
+    private byte[] ParsedSnapshot()
+    {
+        using var file = new MemoryStream();
+        using (var snapshot = _node.Machine.OpenSnapshot())
+        {
+            var chunk = new byte[64 * 1024];
+            for (int count; (count = snapshot.Read(chunk)) > 0;)
+            {
+                file.Write(chunk, 0, count);
+            }
+        }
+
+        file.Position = 0;
+        using var commands = new MemoryStream();
+        Assert.Equal(0, ParseSnapshot.Run(file, commands, TextWriter.Null));
+        return commands.ToArray();
+    }
+}
