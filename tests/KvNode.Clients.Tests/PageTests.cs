@@ -21,8 +21,13 @@ public sealed class PageTests
                 ["SET", "a string", "<img src=x onerror=document.title=1>"], ["HSET", "a hash", "colour", "yellow"],
                 ["RPUSH", "a list", "first", "last"], ["SADD", "a set", "member"], ["ZADD", "a zset", "2.5", "m"],
                 ["XADD", "a stream", "*", "field", "value"], ["SET", "a[b]*", "x", "EX", "1000"],
+                ["SET", "\ufeffmarked", "behind a mark"], ["SET", "long", "x" + new string('\u00e9', 10_000)],
             ];
             Assert.All(commands, command => Assert.False(client.Call([.. command.Select(static word => (RespArgument)word)]).IsError));
+            for (var i = 0; i < 25; i++)
+            {
+                Assert.Equal("+OK", client.Text("SET", (byte[])[.. "raw:"u8, (byte)(0x80 + i)], $"number {i}"));
+            }
         }
 
         using var person = Libraries.Run(port, "node", "page.js", $"127.0.0.1:{joining.Port}");

@@ -129,7 +129,10 @@ internal readonly record struct LogLine(
     {
         foreach (var c in message)
         {
-            _ = char.IsControl(c) ? text.Append("\\x").Append(((int)c).ToString("x2", CultureInfo.InvariantCulture)) : text.Append(c);
+            // Unicode has line separators of its own, and marks that reverse the text behind them.
+            _ = char.IsControl(c) ? text.Append(CultureInfo.InvariantCulture, $"\\x{(int)c:x2}")
+                : c is (>= '\u2028' and <= '\u202e') or (>= '\u2066' and <= '\u2069') ? text.Append(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}")
+                : text.Append(c);
         }
     }
 }

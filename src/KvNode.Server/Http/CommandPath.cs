@@ -10,18 +10,31 @@ namespace KvNode.Server.Http;
 internal readonly struct CommandPath
 {
     private readonly ReadOnlyMemory<byte> _arguments;
+    private readonly bool _isPlusSpace;
 
-    // Words, the command's own among them.
-    private readonly int _count;
-
-    private CommandPath(ReadOnlyMemory<byte> database, ReadOnlyMemory<byte> word, ReadOnlyMemory<byte> arguments, int count, HttpFormat format)
+    private CommandPath(ReadOnlyMemory<byte> text, bool isLiteral)
     {
-        Database = database;
-        Word = word;
-        _arguments = arguments;
-        _count = count;
+        var end = text.Span.IndexOf((byte)'?');
+        text = end < 0 ? text : text[..end];
+        var slash = text.Span.IndexOf((byte)'/');
+        if (slash > 0 && slash < text.Length - 1 && !text.Span[..slash].ContainsAnyExceptInRange((byte)'0', (byte)'9'))
+        {
+            Database = text[..slash];
+            text = text[(slash + 1)..];
+        }
+
+        var format = HttpFormat.Json;
+        text = isLiteral ? text : HttpFormat.Cut(text, out format);
+        slash = text.Span.IndexOf((byte)'/');
+        Word = slash < 0 ? text : text[..slash];
+        Count = 1 + text.Span.Count((byte)'/');
         Format = format;
+        _arguments = slash < 0 ? default : text[(slash + 1)..];
+        _isPlusSpace = !isLiteral;
     }
+
+    /// <summary>Words, the command's own among them.</summary>
+    public int Count { get; }
 
     /// <summary>Digits; empty for the usual one.</summary>
     public ReadOnlyMemory<byte> Database { get; }
@@ -42,48 +55,36 @@ internal readonly struct CommandPath
             }
 
             var decoded = new byte[first.Length];
-            return decoded.AsSpan(0, Decode(first, decoded));
+            return decoded.AsSpan(0, Decode(first, decoded, _isPlusSpace));
         }
     }
 
     public HttpFormat Format { get; }
 
     /// <param name="text">Without the slash in front. A question mark ends the command.</param>
-    public static CommandPath Parse(ReadOnlyMemory<byte> text)
-    {
-        var end = text.Span.IndexOf((byte)'?');
-        text = end < 0 ? text : text[..end];
-        var database = ReadOnlyMemory<byte>.Empty;
-        var slash = text.Span.IndexOf((byte)'/');
-        if (slash > 0 && slash < text.Length - 1 && !text.Span[..slash].ContainsAnyExceptInRange((byte)'0', (byte)'9'))
-        {
-            database = text[..slash];
-            text = text[(slash + 1)..];
-        }
+    public static CommandPath Parse(ReadOnlyMemory<byte> text) => new(text, isLiteral: false);
 
-        text = HttpFormat.Cut(text, out var format);
-        slash = text.Span.IndexOf((byte)'/');
-        return slash < 0
-            ? new CommandPath(database, text, default, 1, format)
-            : new CommandPath(database, text[..slash], text[(slash + 1)..], 1 + text.Span.Count((byte)'/'), format);
-    }
+    /// <summary>Reads a path of Upstash's: a plus sign and an extension belong to their argument.</summary>
+    /// <inheritdoc cref="Parse"/>
+    public static CommandPath ParseLiteral(ReadOnlyMemory<byte> text) => new(text, isLiteral: true);
 
     /// <summary>Writes the command as RESP.</summary>
     /// <param name="further">Arguments that the caller adds.</param>
     public void WriteTo(RespWriter command, int further)
     {
-        command.ArrayHeader(_count + further);
+        command.ArrayHeader(Count + further);
         command.Bulk(Word.Span);
         var rest = _arguments.Span;
-        for (var left = _count - 1; left > 0; left--)
+        for (var left = Count - 1; left > 0; left--)
         {
             var slash = rest.IndexOf((byte)'/');
-            WriteArgument(command, slash < 0 ? rest : rest[..slash]);
+            WriteArgument(command, slash < 0 ? rest : rest[..slash], _isPlusSpace);
             rest = slash < 0 ? [] : rest[(slash + 1)..];
         }
     }
 
-    private static void WriteArgument(RespWriter command, ReadOnlySpan<byte> text)
+    /// <summary>Decodes one percent-encoded argument, and writes it as RESP.</summary>
+    public static void WriteArgument(RespWriter command, ReadOnlySpan<byte> text, bool isPlusSpace)
     {
         if (!text.ContainsAny((byte)'%', (byte)'+'))
         {
@@ -92,19 +93,19 @@ internal readonly struct CommandPath
         }
 
         var buffer = BufferPool.Rent<byte>(text.Length);
-        command.Bulk(buffer.AsSpan(0, Decode(text, buffer)));
+        command.Bulk(buffer.AsSpan(0, Decode(text, buffer, isPlusSpace)));
         BufferPool.Return(buffer);
     }
 
     /// <summary>A percent sign without two digits stays as it is.</summary>
-    private static int Decode(ReadOnlySpan<byte> text, Span<byte> decoded)
+    private static int Decode(ReadOnlySpan<byte> text, Span<byte> decoded, bool isPlusSpace)
     {
         var length = 0;
         while (!text.IsEmpty)
         {
             var (value, taken) = text[0] switch
             {
-                (byte)'+' => ((byte)' ', 1),
+                (byte)'+' when isPlusSpace => ((byte)' ', 1),
                 (byte)'%' when text.Length > 2 && Utf8Parser.TryParse(text[1..3], out byte code, out var digits, 'x') && digits == 2 => (code, 3),
                 var other => (other, 1),
             };

@@ -22,7 +22,7 @@ internal static class Credentials
                 yield return login;
             }
         }
-        else if (header.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase))
+        else if (IsBearer(header))
         {
             var token = Encoding.UTF8.GetBytes(header[Bearer.Length..].Trim());
             if (TrySplit(token, out var login))
@@ -33,6 +33,8 @@ internal static class Credentials
             yield return ("default"u8.ToArray(), token);
         }
     }
+
+    public static bool IsBearer(string header) => header.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>An empty name is that of the user <c>default</c>, as in the address of a Redis.</summary>
     private static bool TrySplit(byte[] text, out (byte[] Name, byte[] Password) login)

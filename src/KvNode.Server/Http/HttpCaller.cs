@@ -188,6 +188,16 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
         return HasSucceededAsync();
     }
 
+    /// <summary>Selects the database of a request.</summary>
+    /// <param name="usual">The database of requests that name none.</param>
+    /// <param name="named">Digits of the request's path, or nothing.</param>
+    /// <returns>False: there is no such database, or the user may not select one.</returns>
+    public ValueTask<bool> TrySelectAsync(int usual, ReadOnlySpan<byte> named)
+    {
+        Session.SelectDatabase(usual);
+        return named.IsEmpty ? new(true) : TryAsync("SELECT"u8, named);
+    }
+
     private async ValueTask<bool> HasSucceededAsync()
     {
         var reply = await RunAsync(1);

@@ -1,10 +1,13 @@
 using System.Text;
+using KvNode.Server.Resp;
 
 namespace KvNode.Server.Http;
 
 /// <summary>Lets a request in: neither for the page of a stranger's web site, nor without a login where one is needed.</summary>
 internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 {
+    private const string UnknownHost = "this server is not known by the name in the Host header";
+
     /// <summary>Answers the request if it is refused.</summary>
     /// <returns>The client, as the user that it may be; null: the request is answered.</returns>
     public ValueTask<HttpCaller?> AdmitAsync(HttpContext context)
@@ -19,7 +22,8 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 
         if (names.IsForeign(context.Request))
         {
-            return RefuseAsync(context, StatusCodes.Status403Forbidden, "the web site of this page is not among the trusted origins");
+            var hint = TrustedNames.IsSilentBrowser(context.Request) ? ". A program must send a Bearer token, or a User-Agent without Mozilla/" : "";
+            return RefuseAsync(context, StatusCodes.Status403Forbidden, "the web site of this page is not among the trusted origins" + hint);
         }
 
         if (context.Request.Headers.Origin is [{ } origin, ..])
@@ -46,14 +50,18 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
         caller.Logout();
         return caller.IsLockedOut && !caller.IsCertified || !caller.Session.IsLoggedIn ? ChallengeAsync(context, "a login is needed")
             : caller.IsCertified || names.IsHost(context.Request.Host.Host) ? new(caller)
-            : RefuseAsync(context, StatusCodes.Status403Forbidden, "this server is not known by the name in the Host header");
+            : RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost);
     }
 
     /// <summary>Answers with a reason as JSON.</summary>
     public static Task RefuseAsync(HttpResponse response, int status, string reason)
     {
         response.StatusCode = status;
-        return HttpBody.WriteAsync(response, "application/json", Encoding.UTF8.GetBytes($$"""{"error":"{{reason}}"}""" + "\n"));
+        using var json = new RespWriter();
+        json.Raw("{\"error\":"u8);
+        JsonText.Write(json, Encoding.UTF8.GetBytes(reason));
+        json.Raw("}\n"u8);
+        return HttpBody.WriteAsync(response, "application/json", json.Written.ToArray());
     }
 
     private static async ValueTask<HttpCaller?> RefuseAsync(HttpContext context, int status, string reason)
@@ -62,10 +70,18 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
         return null;
     }
 
-    private static async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login) =>
-        await caller.TryLoginAsync(login) && !(caller.IsLockedOut && caller.Session.User.Rights.HasNoPassword)
-            ? caller
-            : await ChallengeAsync(context, "the name or the password is wrong");
+    private async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login)
+    {
+        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut && caller.Session.User.Rights.HasNoPassword))
+        {
+            return await ChallengeAsync(context, "the name or the password is wrong");
+        }
+
+        // Any token logs in as a user without a password, so it proves nothing about a page.
+        return caller.Session.User.Rights.HasNoPassword && !caller.IsCertified && names.IsPageAtUnknownHost(context.Request)
+            ? await RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost)
+            : caller;
+    }
 
     private static ValueTask<HttpCaller?> ChallengeAsync(HttpContext context, string reason)
     {

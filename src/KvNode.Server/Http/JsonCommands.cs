@@ -6,12 +6,14 @@ namespace KvNode.Server.Http;
 
 /// <summary>
 /// Commands as JSON arrays: one to any path, several to <c>/pipeline</c>, a transaction to <c>/multi-exec</c>. Clients of Upstash's REST
-/// interface speak so.
+/// interface speak so. An <see cref="UpstashCommand"/> gets the same answer.
 /// </summary>
 internal sealed class JsonCommands(HttpSettings settings)
 {
+    private const string NotAllowed = "ERR this command is not allowed over HTTP";
+
     /// <summary>No command of Webdis begins so.</summary>
-    public static bool IsJson(ReadOnlySpan<byte> body) => body.TrimStart(" \t\r\n"u8).StartsWith("["u8);
+    public static bool IsJson(ReadOnlySpan<byte> body) => WithoutMark(body).TrimStart(" \t\r\n"u8).StartsWith("["u8);
 
     /// <summary>Translates one command.</summary>
     /// <returns>False: it is none.</returns>
@@ -20,7 +22,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         try
         {
             var reader = new Utf8JsonReader(json);
-            return reader.Read() && reader.TokenType == JsonTokenType.StartArray && AddWords(ref reader, command) > 0 && !reader.Read();
+            return reader.Read() && reader.TokenType == JsonTokenType.StartArray && AddWords(ref reader, command, isBase64: false) > 0 && !reader.Read();
         }
         catch (Exception e) when (IsWrong(e))
         {
@@ -34,13 +36,35 @@ internal sealed class JsonCommands(HttpSettings settings)
         var isTransaction = path.EndsWith("/multi-exec", StringComparison.Ordinal);
         var isList = isTransaction || path.EndsWith("/pipeline", StringComparison.Ordinal);
         using var text = new RespWriter();
-        if (TryTranslate(body.Span, isList, context, text, out var count) is { } problem)
+        if (TryTranslate(WithoutMark(body.Span), isList, context, text, out var count) is { } problem)
         {
             await HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, problem);
             return;
         }
 
         caller.Session.SelectDatabase(settings.Database);
+        await RunAsync(context, caller, text, count, isTransaction, isList);
+    }
+
+    /// <summary>Runs the command in the path of a POST.</summary>
+    public async Task AnswerAsync(HttpContext context, HttpCaller caller, CommandPath path, ReadOnlyMemory<byte> body)
+    {
+        using var text = new RespWriter();
+        UpstashCommand.Write(text, path, body.Span, context.Request.QueryString.Value);
+        var problem = !IsAllowed(CommandReader.Parse(text.Written), context) ? NotAllowed
+            : !await caller.TrySelectAsync(settings.Database, path.Database.Span) ? "ERR DB index is out of range"
+            : null;
+        await (problem is null
+            ? RunAsync(context, caller, text, count: 1, isTransaction: false, isList: false)
+            : HttpGate.RefuseAsync(context.Response, StatusCodes.Status400BadRequest, problem));
+    }
+
+    /// <summary>Files that were saved on Windows may begin with a byte order mark.</summary>
+    private static ReadOnlySpan<byte> WithoutMark(ReadOnlySpan<byte> body) => body is [0xEF, 0xBB, 0xBF, .. var rest] ? rest : body;
+
+    /// <param name="text">The commands as RESP. It then takes the answer.</param>
+    private static async Task RunAsync(HttpContext context, HttpCaller caller, RespWriter text, int count, bool isTransaction, bool isList)
+    {
         caller.Add(isTransaction ? "*1\r\n$5\r\nMULTI\r\n"u8 : text.Written);
         var replies = await caller.RunAsync(isTransaction ? 1 : count);
         if (isTransaction && replies.FirstSpan[0] != (byte)'-')
@@ -53,7 +77,7 @@ internal sealed class JsonCommands(HttpSettings settings)
         }
 
         text.Reset();
-        var isBase64 = context.Request.Headers["Upstash-Encoding"] == "base64";
+        var isBase64 = "base64".Equals(context.Request.Headers["Upstash-Encoding"], StringComparison.OrdinalIgnoreCase);
         var status = Write(
             text, replies.IsSingleSegment ? replies.FirstSpan : replies.ToArray(), isTransaction, isList, isBase64 ? JsonStrings.Base64 : JsonStrings.Whole);
         context.Response.StatusCode = status;
@@ -117,7 +141,7 @@ internal sealed class JsonCommands(HttpSettings settings)
             if (!isList)
             {
                 count = 1;
-                return Translate(ref reader, context, commands);
+                return Translate(ref reader, context, commands) ?? ProblemOfRest(body, reader.BytesConsumed);
             }
 
             while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
@@ -129,13 +153,21 @@ internal sealed class JsonCommands(HttpSettings settings)
                 }
             }
 
-            return count == 0 ? "ERR empty pipeline request" : null;
+            return count == 0 ? "ERR empty pipeline request" : ProblemOfRest(body, reader.BytesConsumed);
         }
         catch (Exception e) when (IsWrong(e))
         {
             return "ERR failed to parse the body: it is no JSON array of commands";
         }
+        catch (FormatException)
+        {
+            return "ERR with arguments=base64 each string must be in base64";
+        }
     }
+
+    /// <summary>Text behind the array would be commands that never run.</summary>
+    private static string? ProblemOfRest(ReadOnlySpan<byte> body, long end) =>
+        body[(int)end..].ContainsAnyExcept(" \t\r\n"u8) ? "ERR the body has text behind its array" : null;
 
     /// <summary>The bytes are no JSON, or an escape in a text stands for half a character.</summary>
     private static bool IsWrong(Exception e) => e is JsonException or InvalidOperationException;
@@ -149,9 +181,10 @@ internal sealed class JsonCommands(HttpSettings settings)
         }
 
         var start = commands.Length;
-        return AddWords(ref reader, commands) == 0 ? "ERR empty command"
+        var isBase64 = context.Request.QueryString.HasValue && context.Request.Query["arguments"] == "base64";
+        return AddWords(ref reader, commands, isBase64) == 0 ? "ERR empty command"
             : IsAllowed(CommandReader.Parse(commands.Written[start..]), context) ? null
-            : "ERR this command is not allowed over HTTP";
+            : NotAllowed;
     }
 
     /// <summary>A subscription has no end, and so no place among JSON replies.</summary>
@@ -159,12 +192,19 @@ internal sealed class JsonCommands(HttpSettings settings)
         !Subscription.IsFor(args[0]) && settings.Allow(args[0], args.Count > 1 ? args[1] : [], context);
 
     /// <returns>The number of words.</returns>
-    private static int AddWords(ref Utf8JsonReader reader, RespWriter commands)
+    private static int AddWords(ref Utf8JsonReader reader, RespWriter commands, bool isBase64)
     {
         var (start, words) = (commands.Length, 0);
         for (; reader.Read() && reader.TokenType != JsonTokenType.EndArray; words++)
         {
-            AddWord(ref reader, commands);
+            if (isBase64 && reader.TokenType == JsonTokenType.String)
+            {
+                commands.Bulk(reader.GetBytesFromBase64());
+            }
+            else
+            {
+                AddWord(ref reader, commands);
+            }
         }
 
         if (words > 0)

@@ -90,7 +90,7 @@ internal static class Metrics
         }
     }
 
-    private static string LabelsOf(RaftMember member) => $"member=\"{member.Address}\",voter=\"{(member.Voter ? 1 : 0)}\"";
+    private static string LabelsOf(RaftMember member) => $"{MetricsText.Label("member", member.Address)},voter=\"{(member.Voter ? 1 : 0)}\"";
 
     private static void WriteLog(MetricsText text, INodeControl node)
     {
@@ -137,7 +137,7 @@ internal static class Metrics
 
             foreach (var mirror in mirrors)
             {
-                text.Add($"prefix=\"{mirror.PrefixText}\",site=\"{mirror.Mirror.OtherSite}\"", figure(mirror));
+                text.Add($"{MetricsText.Label("prefix", mirror.PrefixText)},{MetricsText.Label("site", mirror.Mirror.OtherSite)}", figure(mirror));
             }
         }
     }

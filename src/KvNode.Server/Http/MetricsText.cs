@@ -30,7 +30,11 @@ internal sealed class MetricsText
         _ = _text.Append("# HELP ").Append(name).Append(' ').Append(meaning).Append("\n# TYPE ").Append(name).Append(' ').Append(type).Append('\n');
     }
 
-    /// <param name="labels">As <c>name="value",...</c>; empty for none.</param>
+    /// <summary>A label whose value is any text.</summary>
+    public static string Label(string name, string value) =>
+        $"{name}=\"{new StringBuilder(value).Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n").Replace('\r', ' ')}\"";
+
+    /// <param name="labels">As <c>name="value",...</c>; empty for none. Text from outside the program needs <see cref="Label"/>.</param>
     /// <param name="suffix">Behind the family's name, as histograms have them.</param>
     public void Add(string labels, double value, string suffix = "")
     {

@@ -13,7 +13,7 @@ internal static class Subscription
     private const int GatheredBytesMax = 16 * 1024;
 
     /// <summary>Whether the client wants server-sent events.</summary>
-    public static bool IsAskedFor(HttpRequest request) => request.Headers.Accept == EventStream;
+    public static bool IsAskedFor(HttpRequest request) => EventStream.Equals(request.Headers.Accept, StringComparison.OrdinalIgnoreCase);
 
     public static bool IsFor(ReadOnlySpan<byte> word) =>
         Ascii.EqualsIgnoreCase(word, "SUBSCRIBE"u8) || Ascii.EqualsIgnoreCase(word, "PSUBSCRIBE"u8) || Ascii.EqualsIgnoreCase(word, "SSUBSCRIBE"u8);
@@ -95,16 +95,37 @@ internal static class Subscription
             return;
         }
 
-        // The words with commas between, as Upstash's clients read them. A line break in a message would end the line.
+        // The words with commas between, as Upstash's clients read them.
         using var words = new RespWriter();
         _ = PlainReply.TryWrite(words, bytes, ","u8);
-        foreach (var line in words.Written.Split((byte)'\n'))
-        {
-            text.Raw("data: "u8);
-            text.Raw(words.Written[line]);
-            text.Raw("\n"u8);
-        }
+        WriteEvent(text, words.Written);
+    }
 
-        text.Raw("\n"u8);
+    /// <summary>CR, LF and CRLF each end a line of an event stream. So each line of the text is a data field of its own, and all are one event.</summary>
+    private static void WriteEvent(RespWriter text, ReadOnlySpan<byte> rest)
+    {
+        for (var isFirst = true; ; isFirst = false)
+        {
+            var end = rest.IndexOfAny((byte)'\r', (byte)'\n');
+            var line = end < 0 ? rest : rest[..end];
+
+            // Upstash's client takes each line behind "data: " for an event. The space is optional for all others.
+            text.Raw(isFirst || !LooksLikeEvent(line) ? "data: "u8 : "data:"u8);
+            text.Raw(line);
+            text.Raw("\n"u8);
+            if (end < 0)
+            {
+                text.Raw("\n"u8);
+                return;
+            }
+
+            rest = rest[(end + (rest[end..].StartsWith("\r\n"u8) ? 2 : 1))..];
+        }
+    }
+
+    private static bool LooksLikeEvent(ReadOnlySpan<byte> line)
+    {
+        var kind = line[..Math.Max(0, line.IndexOf((byte)','))];
+        return kind.SequenceEqual("message"u8) || kind.SequenceEqual("pmessage"u8) || IsFor(kind) || IsEnd(kind);
     }
 }

@@ -147,11 +147,9 @@ internal sealed class SyncRoutes(HttpGate gate, Store store, IConsensusEngine en
         if (isError)
         {
             var isForbidden = text.StartsWith("NOPERM", StringComparison.Ordinal);
-            await HttpGate.RefuseAsync(response, isForbidden ? StatusCodes.Status403Forbidden : StatusCodes.Status500InternalServerError, JsonEncoded(text));
+            await HttpGate.RefuseAsync(response, isForbidden ? StatusCodes.Status403Forbidden : StatusCodes.Status500InternalServerError, text);
         }
 
         return !isError;
     }
-
-    private static string JsonEncoded(string text) => System.Text.Json.JsonEncodedText.Encode(text).ToString();
 }

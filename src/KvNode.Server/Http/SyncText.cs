@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using KvNode.Server.Commands;
 using KvNode.Server.Sync;
 
 namespace KvNode.Server.Http;
@@ -66,7 +67,7 @@ internal static class SyncText
         foreach (var (name, addresses) in Sides(inputs))
         {
             _ = text.Append(CultureInfo.InvariantCulture, $"{name.ToLowerInvariant()}:\n  redis:\n    addresses:{(addresses.Count == 0 ? " []" : "")}\n");
-            addresses.ForEach(address => text.Append(CultureInfo.InvariantCulture, $"    - {address}\n"));
+            addresses.ForEach(address => text.Append(CultureInfo.InvariantCulture, $"    - {YamlScalar(address)}\n"));
             _ = text.Append("    userName: \"***\"\n    password: \"***\"\n");
         }
 
@@ -83,16 +84,16 @@ internal static class SyncText
                 add($",state=\"{state}\"", input.State == state ? 1 : 0);
             }
         });
-        AddOfRuns("input_input_sync", "gauge", static (progress, add) => add("", (int)progress.Phase));
+        AddOfBoth("input_input_sync", static run => (int)run.Phase, static (source, link) => link.IsConnected ? (int)source.Phase : 0);
         AddOfRuns("input_sync_type", "counter", static (progress, add) =>
         {
             add(",sync_type=\"full\"", progress.Copies);
             add(",sync_type=\"incr\"", progress.Continuations);
         });
-        AddOfRuns("input_offset", "gauge", static (progress, add) => add("", progress.Offset + progress.Behind));
-        AddOfRuns("output_send_offset", "gauge", static (progress, add) => add("", progress.Offset == 0 ? -1 : progress.Offset));
-        AddOfRuns("output_ack_offset", "gauge", static (progress, add) => add("", progress.Offset == 0 ? -1 : progress.Offset));
-        AddOfRuns("output_full_sync", "gauge", static (progress, add) => add("", progress.CopyPercent));
+        AddOfBoth("input_offset", static run => run.Offset + run.Behind, static (source, _) => source.Offset);
+        AddOfBoth("output_send_offset", static run => OrNone(run.Offset), static (source, _) => OrNone(source.Offset));
+        AddOfBoth("output_ack_offset", static run => OrNone(run.Offset), static (source, _) => OrNone(source.Offset));
+        AddOfBoth("output_full_sync", static run => run.CopyPercent, CopyPercent);
         AddOfRuns("output_rdb_key_send", "counter", static (progress, add) => add("", progress.Keys));
         AddOfRuns("output_rdb_key_filter", "counter", static (progress, add) => add("", progress.KeysLeftOut));
         AddOfRuns("output_received_cmd", "counter", static (progress, add) => add("", progress.Commands));
@@ -103,9 +104,23 @@ internal static class SyncText
             _ = text.Append(CultureInfo.InvariantCulture, $"# TYPE {Prefix}{name} {kind}\n");
             foreach (var input in inputs)
             {
-                write(input, (labels, value) => text.Append(CultureInfo.InvariantCulture, $"{Prefix}{name}{{input=\"{input.Address}\"{labels}}} {value}\n"));
+                var source = MetricsText.Label("input", input.Address);
+                write(input, (labels, value) => text.Append(CultureInfo.InvariantCulture, $"{Prefix}{name}{{{source}{labels}}} {value}\n"));
             }
         }
+
+        // The cluster's own copy stores what it receives, so it has one offset for all three.
+        void AddOfBoth(string name, Func<SyncProgress, long> ofRun, Func<Source, SourceProgress, long> ofOwn) => Add(name, "gauge", (input, add) =>
+        {
+            if (input.Run is { } run)
+            {
+                add("", ofRun(run.Progress));
+            }
+            else if (input.Own is var (source, link))
+            {
+                add("", ofOwn(source, link));
+            }
+        });
 
         void AddOfRuns(string name, string kind, Action<SyncProgress, Action<string, long>> write) => Add(name, kind, (input, add) =>
         {
@@ -115,6 +130,15 @@ internal static class SyncText
             }
         });
     }
+
+    private static long OrNone(long offset) => offset == 0 ? -1 : offset;
+
+    private static long CopyPercent(Source source, SourceProgress link) =>
+        source.Phase == SourcePhase.Follow ? 100 : link.Copy is { BytesInAll: > 0 } copy ? 100 * copy.Bytes / copy.BytesInAll : 0;
+
+    /// <summary>A string of JSON is one of YAML too.</summary>
+    private static string YamlScalar(string text) =>
+        text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or ':' or '-' or '_') ? text : $"\"{JsonEncodedText.Encode(text)}\"";
 
     private static void WriteProgress(Utf8JsonWriter json, SyncRun run)
     {

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Frozen;
 using System.Net;
 
@@ -11,6 +12,12 @@ namespace KvNode.Server.Http;
 /// <param name="origins">Web sites whose pages may use the node, such as <c>https://app.example</c>; <c>*</c> is all.</param>
 internal sealed class TrustedNames(IEnumerable<string> hosts, IEnumerable<string> origins)
 {
+    // Their User-Agent begins with "Mozilla/", and they are no browsers: PowerShell, and the HTTP clients of VBA and Delphi.
+    private static readonly SearchValues<string> Programs = SearchValues.Create(["PowerShell/", "WinHttp", "Indy Library"], StringComparison.Ordinal);
+
+    // Every browser names one of these.
+    private static readonly SearchValues<string> Engines = SearchValues.Create(["Gecko", "WebKit", "MSIE", "Trident"], StringComparison.Ordinal);
+
     private readonly FrozenSet<string> _hosts = hosts.Append("localhost").ToFrozenSet(StringComparer.OrdinalIgnoreCase);
     private readonly FrozenSet<string> _origins = origins.ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
@@ -39,11 +46,28 @@ internal sealed class TrustedNames(IEnumerable<string> hosts, IEnumerable<string
         // Without encryption they say neither if the page does not want it. So a browser that is silent may do a stranger's will.
         return headers.Referer is [{ Length: > 0 } page, ..]
             ? IsForeignPage(page, request)
-            : headers.UserAgent.ToString().Contains("Mozilla/", StringComparison.Ordinal) && !IsHarmless(request.Path) && !_origins.Contains("*");
+            : IsSilentBrowser(request) && !IsHarmless(request.Path) && !_origins.Contains("*");
     }
+
+    /// <summary>Whether a browser calls this server by a name that it does not know, and not for a trusted site.</summary>
+    public bool IsPageAtUnknownHost(HttpRequest request) =>
+        !IsHost(request.Host.Host) && (request.Headers.Origin is [{ Length: > 0 } origin, ..] ? !IsOrigin(origin) : IsBrowser(request));
+
+    /// <summary>Whether a browser has sent the request without saying for which page. A browser never adds a Bearer token by itself, and
+    /// names the origin of another site's page that does.</summary>
+    public static bool IsSilentBrowser(HttpRequest request) =>
+        IsBrowser(request) && !Credentials.IsBearer(request.Headers.Authorization.ToString())
+        && request.Headers is { Origin: [] or [""], Referer: [] or [""] } && !request.Headers.ContainsKey("Sec-Fetch-Site");
 
     /// <summary>Whether a browser opens an address that no web page has named. Somebody has typed it, or has followed a link in a mail.</summary>
     public static bool IsLink(HttpRequest request) => request.Headers.TryGetValue("Sec-Fetch-Site", out var site) && site == "none";
+
+    /// <summary>A page of another site cannot change the User-Agent without naming its origin.</summary>
+    private static bool IsBrowser(HttpRequest request)
+    {
+        var agent = request.Headers.UserAgent.ToString().AsSpan();
+        return agent.Contains("Mozilla/", StringComparison.Ordinal) && (agent.ContainsAny(Engines) || !agent.ContainsAny(Programs));
+    }
 
     /// <summary>People open these by their address, and they run no command that a stranger could choose.</summary>
     private static bool IsHarmless(string? path) => path is "/" or "/metrics";

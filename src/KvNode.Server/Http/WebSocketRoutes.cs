@@ -24,7 +24,8 @@ internal sealed class WebSocketRoutes
         _handshake = new WebSocketMiddleware(ServeAsync, Options.Create(new WebSocketOptions()), NullLoggerFactory.Instance);
     }
 
-    public bool IsFor(HttpRequest request) => _settings.HasWebSockets && request.Headers.Upgrade == "websocket";
+    public bool IsFor(HttpRequest request) =>
+        _settings.HasWebSockets && request.Headers.GetCommaSeparatedValues("Upgrade").Contains("websocket", StringComparer.OrdinalIgnoreCase);
 
     public Task AnswerAsync(HttpContext context) => _handshake.Invoke(context);
 

@@ -45,7 +45,8 @@ internal readonly struct WebdisAnswer(ReadOnlyMemory<byte> word, HttpFormat form
 
         if (options.FileName is { } name)
         {
-            response.Headers.ContentDisposition = $"attachment; filename=\"{name}\"";
+            var quoted = name.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal);
+            response.Headers.ContentDisposition = $"attachment; filename=\"{quoted}\"";
         }
 
         return HttpBody.WriteAsync(response, body);

@@ -23,7 +23,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
             case "GET" when settings.DefaultRoot.Length == 0 && Page.IsAskedFor(request):
                 return Page.AnswerAsync(response);
             case "GET":
-                return RunAsync(context, caller, CommandPath.Parse(Target(context)));
+                return RunAsync(context, caller, PathOf(context));
             case "PUT":
                 return PutAsync(context, caller);
             case "POST":
@@ -39,8 +39,15 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         }
     }
 
-    /// <summary>The path as it came, without its first slash. <see cref="HttpRequest.Path"/> is decoded already.</summary>
-    private ReadOnlyMemory<byte> Target(HttpContext context)
+    /// <summary>The command of a GET or a PUT.</summary>
+    private CommandPath PathOf(HttpContext context)
+    {
+        var target = Target(context);
+        return CommandPath.Parse(Encoding.UTF8.GetBytes(target is [] or ['?', ..] ? settings.DefaultRoot : target.ToString()));
+    }
+
+    /// <summary>The path as it came, without the prefix. <see cref="HttpRequest.Path"/> is decoded already.</summary>
+    private ReadOnlySpan<char> Target(HttpContext context)
     {
         var target = context.Features.Get<IHttpRequestFeature>()!.RawTarget.AsSpan();
         if (!target.StartsWith('/'))
@@ -50,14 +57,19 @@ internal sealed class WebdisRoutes(HttpSettings settings)
             target = path.IndexOf('/') is >= 0 and var slash ? path[slash..] : "/";
         }
 
-        target = target.StartsWith(settings.PathPrefix) ? target[settings.PathPrefix.Length..] : target[1..];
-        return Encoding.UTF8.GetBytes(target.IsEmpty || target[0] == '?' ? settings.DefaultRoot : target.ToString());
+        var prefix = settings.PathPrefix.AsSpan(..^1);
+        return !target.StartsWith(prefix) ? target[1..] : target[prefix.Length..] switch
+        {
+            ['/', .. var rest] => rest,
+            [] or ['?', ..] => [],
+            _ => target[1..],
+        };
     }
 
     /// <summary>The body is the last argument. If its length is known, it goes to the session as it arrives.</summary>
     private async Task PutAsync(HttpContext context, HttpCaller caller)
     {
-        var path = CommandPath.Parse(Target(context));
+        var path = PathOf(context);
         var body = context.Request.BodyReader;
         if (context.Request.ContentLength is not { } length)
         {
@@ -76,11 +88,24 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         var body = await ReadAllAsync(context.Request.BodyReader, caller);
         var text = body.ToArray().AsMemory();
         context.Request.BodyReader.AdvanceTo(body.End);
-        await (Subscription.IsAskedFor(context.Request)
-            ? RunAsync(context, caller, CommandPath.Parse(Target(context))) // Upstash's clients name the channel in the path.
-            : JsonCommands.IsJson(text.Span) ? _json.AnswerAsync(context, caller, text)
-            : RunAsync(context, caller, CommandPath.Parse(text.Span.StartsWith("/"u8) ? text[1..] : text)));
+        await PostAsync(context, caller, text);
         caller.Hold(0);
+    }
+
+    /// <summary>If the path names a command, the body is a value, and it must never run as a command. Otherwise the body is the command.</summary>
+    private Task PostAsync(HttpContext context, HttpCaller caller, ReadOnlyMemory<byte> body)
+    {
+        // A base address that ends in a slash doubles it.
+        var path = CommandPath.ParseLiteral(Encoding.UTF8.GetBytes(Target(context).TrimStart('/').ToString()));
+        if (Subscription.IsFor(path.Word.Span))
+        {
+            // Upstash's clients ask for events, and send an empty array as the body.
+            return RunAsync(context, caller, path, Subscription.IsAskedFor(context.Request) ? 0 : body.Length, new ReadOnlySequence<byte>(body));
+        }
+
+        return UpstashCommand.IsNamedBy(path) ? _json.AnswerAsync(context, caller, path, body)
+            : JsonCommands.IsJson(body.Span) ? _json.AnswerAsync(context, caller, body)
+            : RunAsync(context, caller, CommandPath.Parse(body.Span.StartsWith("/"u8) ? body[1..] : body));
     }
 
     private async Task RunAsync(
@@ -101,8 +126,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
 
         var options = QueryOptions.Parse(context.Request.QueryString.Value);
         var answer = new WebdisAnswer(path.Word, path.Format, options, options.IsStrict ?? settings.IsStrict);
-        caller.Session.SelectDatabase(settings.Database);
-        if (!path.Database.IsEmpty && !await caller.TryAsync("SELECT"u8, path.Database.Span))
+        if (!await caller.TrySelectAsync(settings.Database, path.Database.Span))
         {
             await answer.WriteAsync(context, new ReadOnlySequence<byte>("-ERR DB index is out of range\r\n"u8.ToArray()));
             return;

@@ -44,6 +44,17 @@ async function main() {
   await show('a stream', 'field: value');
   await show('a[b]*', 'expires');
 
+  // Keys that are not UTF-8, on both sides of the end of a page. A byte order mark belongs to its key.
+  await show('raw:', 'number 0');
+  await page.getByRole('button', { name: 'More keys' }).click();
+  await page.getByRole('button', { name: 'raw:\\x98 string' }).click();
+  await page.locator('#value').getByText('number 24').waitFor();
+  assert.equal(await page.locator('#keys li').count(), 25);
+  await show('\ufeffmarked', 'behind a mark');
+
+  // The first part of a long text ends within a character.
+  await show('long', 'x\u00e9\u00e9');
+
   // Another member joins, leads, and is removed.
   await page.getByLabel('Address of an empty node').fill(joining);
   await page.getByRole('button', { name: 'Add a member' }).click();

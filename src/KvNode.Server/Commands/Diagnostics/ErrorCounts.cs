@@ -9,6 +9,9 @@ internal sealed class ErrorCounts
     /// <summary>Scripts can make up codes. Further codes are counted, but not by name.</summary>
     private const int CodesMax = 128;
 
+    /// <summary>As in Redis, an error counts as ERR unless a blank ends its first word within so many bytes.</summary>
+    private const int CodeBytesMax = 32;
+
     private readonly Lock _lock = new();
     private Entry[] _entries = [];
     private long _total;
@@ -19,8 +22,7 @@ internal sealed class ErrorCounts
     public void Count(ReadOnlySpan<byte> text)
     {
         _ = Interlocked.Increment(ref _total);
-        var blank = text.IndexOf((byte)' ');
-        var code = blank < 0 ? text : text[..blank];
+        var code = CodeOf(text, stackalloc byte[CodeBytesMax]);
         if (!TryCount(code))
         {
             lock (_lock)
@@ -53,6 +55,18 @@ internal sealed class ErrorCounts
             Volatile.Write(ref _entries, []);
             _ = Interlocked.Exchange(ref _total, 0);
         }
+    }
+
+    /// <summary>The code becomes a part of a field's name. A byte that has a meaning in INFO, or cannot be printed, is an underscore.</summary>
+    private static ReadOnlySpan<byte> CodeOf(ReadOnlySpan<byte> text, Span<byte> code)
+    {
+        var length = text[..Math.Min(text.Length, CodeBytesMax)].IndexOf((byte)' ');
+        for (var i = 0; i < length; i++)
+        {
+            code[i] = text[i] is < (byte)'!' or > (byte)'~' or (byte)':' or (byte)'#' ? (byte)'_' : text[i];
+        }
+
+        return length > 0 ? code[..length] : "ERR"u8;
     }
 
     private bool TryCount(ReadOnlySpan<byte> code)

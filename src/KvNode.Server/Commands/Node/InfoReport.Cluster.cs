@@ -116,7 +116,7 @@ internal static partial class InfoReport
             var state = replica.IsOnline ? "online" : "send_bulk";
             to.Add($"slave{number++}", string.Create(
                 CultureInfo.InvariantCulture,
-                $"ip={HostOf(replica)},port={replica.Port},state={state},offset={replica.Offset},lag={replica.LagSeconds}"));
+                $"ip={InList(HostOf(replica))},port={replica.Port},state={state},offset={replica.Offset},lag={replica.LagSeconds}"));
         }
     }
 
@@ -132,7 +132,7 @@ internal static partial class InfoReport
             var state = replicas[i].Role is null ? "offline" : "online";
             var behind = LagOf(status, replicas[i].Match ?? 0);
             to.Add($"slave{i}", string.Create(
-                CultureInfo.InvariantCulture, $"ip={host},port={port},state={state},offset={OffsetOf(node, replicas[i])},entries_behind={behind}"));
+                CultureInfo.InvariantCulture, $"ip={InList(host)},port={port},state={state},offset={OffsetOf(node, replicas[i])},entries_behind={behind}"));
         }
 
         PlainReplicas(to, node, replicas.Count);
@@ -175,7 +175,7 @@ internal static partial class InfoReport
             var match = member.Match is { } index ? string.Create(CultureInfo.InvariantCulture, $",match={index},lag={LagOf(status, index)}") : "";
             to.Add(
                 $"raft_member{number++}",
-                $"id={MemberCommands.IdOf(member.Id)},addr={member.Address},voter={voter},role={role}{match},level={member.Level}");
+                $"id={MemberCommands.IdOf(member.Id)},addr={InList(member.Address)},voter={voter},role={role}{match},level={member.Level}");
         }
     }
 
@@ -188,7 +188,7 @@ internal static partial class InfoReport
         {
             // The rest is text of any length.
             var fields = reports[i].Fields.Where(static field => field.Name is not ("url" or "last_conflict" or "problem"));
-            to.Add($"mirror{i}", $"prefix={reports[i].PrefixText},{string.Join(',', fields.Select(static field => $"{field.Name}={field.Value}"))}");
+            to.Add($"mirror{i}", $"prefix={reports[i].PrefixText},{string.Join(',', fields.Select(static field => $"{field.Name}={InList(field.Value)}"))}");
         }
     }
 

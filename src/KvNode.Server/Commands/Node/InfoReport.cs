@@ -305,14 +305,25 @@ internal static partial class InfoReport
         return string.Create(CultureInfo.InvariantCulture, $"{value:F2}{units[unit]}");
     }
 
+    /// <summary>Text from outside as a value in a list of <c>name=value,...</c>, to which it must add no member.</summary>
+    private static string InList(string value) => value.Replace(',', '_').Replace('=', '_');
+
     private sealed record Section(string Name, bool InDefault, Action<Fields, INodeControl> Write);
 
     /// <summary>Writes <c>name:value</c> lines.</summary>
     private readonly struct Fields(StringBuilder text)
     {
-        /// <summary>The value's line breaks become blanks: one field is one line.</summary>
-        public void Add(string name, string value) =>
-            text.Append(name).Append(':').Append(value.ReplaceLineEndings(" ")).Append("\r\n");
+        /// <summary>One field is one line. So all characters at which some client splits lines become blanks.</summary>
+        public void Add(string name, string value)
+        {
+            _ = text.Append(name).Append(':');
+            foreach (var letter in value)
+            {
+                _ = text.Append(char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter);
+            }
+
+            _ = text.Append("\r\n");
+        }
 
         public void Add(string name, long value) =>
             text.Append(CultureInfo.InvariantCulture, $"{name}:{value}\r\n");
