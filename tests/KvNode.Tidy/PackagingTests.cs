@@ -38,6 +38,20 @@ public sealed partial class PackagingTests
         Assert.Contains("\nKVNODE_ADDR=127.0.0.1:", SourceTree.Read(Packaging + "kvnode.default"), StringComparison.Ordinal);
     }
 
+    /// <summary>Without a tag Kubernetes pulls "latest" from a public registry, and not the image that was built.</summary>
+    [Fact]
+    public void TheExampleRunsTheImageOfThisVersion()
+    {
+        var image = $"kvnode:{typeof(ExitCodes).Assembly.GetName().Version!.ToString(3)}";
+        Assert.Contains($"--tag {image} ", SourceTree.Read(Packaging + "container/Dockerfile"), StringComparison.Ordinal);
+        Assert.Contains($" image: {image}\n", SourceTree.Read(Packaging + "container/kubernetes.yaml"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheImageKnowsThePublicAuthorities() => Assert.Contains(
+        SourceTree.Read(Packaging + "container/Dockerfile").Split('\n'),
+        static line => line.StartsWith("RUN apt-get ", StringComparison.Ordinal) && line.Contains(" ca-certificates", StringComparison.Ordinal));
+
     [GeneratedRegex(@"\bKVNODE_[A-Z_]+\b")]
     private static partial Regex Variable();
 }

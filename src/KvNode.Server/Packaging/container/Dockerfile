@@ -1,7 +1,9 @@
 # A container image of KvNode, from the native program:
 #   ./build.sh release
-#   docker build --tag kvnode --file src/KvNode.Server/Packaging/container/Dockerfile artifacts/release
+#   docker build --tag kvnode:1.0.0 --file src/KvNode.Server/Packaging/container/Dockerfile artifacts/release
 FROM debian:bookworm-slim
+# The authorities that sign the certificates of rediss:// sources and https:// mirrors.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
 COPY kvnode /usr/bin/kvnode
 RUN useradd --system --uid 4920 --home-dir /data --create-home kvnode
 USER 4920

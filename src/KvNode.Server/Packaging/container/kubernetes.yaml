@@ -1,5 +1,6 @@
 # Three KvNodes in Kubernetes. Members know each other by name, so a pod may come back with another address. One that has lost its disk
 # says which old member to remove, and joins as a new one after that.
+# Build the image as the Dockerfile says, and load it into the cluster or put your registry in front of its name below.
 #   kubectl create secret generic kvnode --from-literal=password=... --from-literal=cluster-secret=...
 #   kubectl apply -f kubernetes.yaml
 # Clients connect to kvnode-clients:4920. Every member serves them.
@@ -60,7 +61,7 @@ spec:
                   matchLabels: { app: kvnode }
       containers:
         - name: kvnode
-          image: kvnode
+          image: kvnode:1.0.0
           # The first pod begins the cluster when both others wait for one. If it has lost its disk, it finds out that they have a cluster,
           # and joins it.
           command:
