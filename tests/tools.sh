@@ -13,6 +13,14 @@ need_peers() {
     command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
 }
 
+# A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.
+need_headers() {
+    local other=arm64 folder=/usr/aarch64-linux-gnu/include
+    [ "$(uname -m)" != aarch64 ] || other=amd64 folder=/usr/x86_64-linux-gnu/include
+    [ -f /usr/include/lmdb.h ] || install_packages lmdb.h liblmdb-dev
+    [ -f $folder/fcntl.h ] || install_packages "the C library of $other" linux-libc-dev-$other-cross libc6-dev-$other-cross
+}
+
 need_test_tools() {
     need_library liblmdb.so.0 liblmdb0
     need_dotnet
@@ -20,6 +28,7 @@ need_test_tools() {
     need_command lz4 lz4
     need_command gcc gcc libc6-dev
     need_library liblua5.1.so.0 liblua5.1-0
+    need_headers
     need_peers || true
     export_dotnet_root
 }

@@ -4,6 +4,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
+using static KvNode.Native.Linux;
 
 namespace KvNode.Storage;
 
@@ -30,13 +31,6 @@ public sealed class DirectoryLockedException(string directory, int? processId)
 public sealed class DirectoryLock : IDisposable
 {
     private const string FileName = "LOCK";
-    private const int ReadWrite = 2;
-    private const int Create = 0x40;
-    private const int CloseOnExec = 0x80000;
-    private const uint OwnerReadWriteOthersRead = 0x1A4; // rw-r--r--
-    private const int NotPermitted = 1;
-    private const int AccessDenied = 13;
-    private const int ReadOnlyFileSystem = 30;
     private const int ProcessIdBytesMax = 16;
 
     private readonly SafeFileHandle _file;
@@ -102,7 +96,7 @@ public sealed class DirectoryLock : IDisposable
             NativeLibrary.GetMainProgramHandle(), "open");
         fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
         {
-            var descriptor = open(name, ReadWrite | Create | CloseOnExec, OwnerReadWriteOthersRead);
+            var descriptor = open(name, O_RDWR | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
             if (descriptor >= 0)
             {
                 return new SafeFileHandle(descriptor, ownsHandle: true);
@@ -110,7 +104,7 @@ public sealed class DirectoryLock : IDisposable
 
             var error = Marshal.GetLastSystemError();
             var message = $"cannot open the lock file '{path}': {new Win32Exception(error).Message}";
-            throw error is NotPermitted or AccessDenied or ReadOnlyFileSystem
+            throw error is EPERM or EACCES or EROFS
                 ? new UnauthorizedAccessException(message)
                 : new IOException(message);
         }

@@ -1,18 +1,16 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
 /// <summary>Events of file descriptors, each told once when it happens: epoll(7), edge triggered. Any thread.</summary>
 internal sealed unsafe class Epoll
 {
-    private const int CloseOnExec = 0x80000;
-    private const int ControlAdd = 1;
     private const int EventsMax = 256;
 
-    // The kernel packs its structure on x64 only.
-    private static readonly int DataOffset = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 4 : 8;
-    private static readonly int EventBytes = DataOffset + 8;
+    private static readonly int DataOffset = LinuxAbi.Current.offsetof_epoll_event__data;
+    private static readonly int EventBytes = LinuxAbi.Current.sizeof_epoll_event;
 
     private static readonly delegate* unmanaged<int, int> CreatePointer = (delegate* unmanaged<int, int>)Libc.Export("epoll_create1");
 
@@ -22,28 +20,28 @@ internal sealed unsafe class Epoll
     private static readonly delegate* unmanaged<int, byte*, int, int, int> WaitPointer =
         (delegate* unmanaged<int, byte*, int, int, int>)Libc.Export("epoll_wait");
 
-    private readonly int _file = CreatePointer(CloseOnExec);
+    private readonly int _file = CreatePointer(EPOLL_CLOEXEC);
 
     [Flags]
     public enum Events : uint
     {
         None = 0,
-        Readable = 1,
-        Writable = 4,
-        Failed = 8,
-        Ended = 0x10,
-        PeerEnded = 0x2000,
-        EdgeTriggered = 1u << 31,
+        Readable = EPOLLIN,
+        Writable = EPOLLOUT,
+        Failed = EPOLLERR,
+        Ended = EPOLLHUP,
+        PeerEnded = EPOLLRDHUP,
+        EdgeTriggered = EPOLLET,
     }
 
     /// <summary>Tells the events of a descriptor until it is closed, beginning with those that have happened already.</summary>
     /// <exception cref="IOException">The kernel has no memory for it.</exception>
     public void Add(int file, long key)
     {
-        var item = stackalloc byte[16];
+        var item = stackalloc byte[EventBytes];
         *(Events*)item = Events.Readable | Events.Writable | Events.PeerEnded | Events.EdgeTriggered;
         *(long*)(item + DataOffset) = key;
-        if (ControlPointer(_file, ControlAdd, file, item) != 0)
+        if (ControlPointer(_file, EPOLL_CTL_ADD, file, item) != 0)
         {
             throw new IOException("the socket cannot be polled", new Win32Exception(Marshal.GetLastSystemError()));
         }

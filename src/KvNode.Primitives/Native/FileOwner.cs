@@ -1,20 +1,13 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 using System.Text;
+using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
 /// <summary>The owner of a file, which .NET does not tell.</summary>
 public static unsafe class FileOwner
 {
-    private const int CurrentDirectory = -100; // AT_FDCWD
-    private const uint UserAndGroup = 0x8 | 0x10; // STATX_UID | STATX_GID
-
-    // struct statx is the same on all processors.
-    private const int StatusBytes = 256;
-    private const int UserAt = 20;
-    private const int GroupAt = 24;
-
     private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
         (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
 
@@ -30,17 +23,17 @@ public static unsafe class FileOwner
     /// <exception cref="IOException">The system refused.</exception>
     public static void Become(string path)
     {
-        var status = stackalloc byte[StatusBytes];
+        var status = stackalloc byte[sizeof_statx];
         fixed (byte* name = Encoding.UTF8.GetBytes(path + '\0'))
         {
-            Check(StatusPointer(CurrentDirectory, name, 0, UserAndGroup, status), path);
+            Check(StatusPointer(AT_FDCWD, name, 0, STATX_UID | STATX_GID, status), path);
         }
 
-        if (Libc.UserId == 0 && *(uint*)(status + UserAt) is not 0 and var user)
+        if (Libc.UserId == 0 && *(uint*)(status + offsetof_statx__stx_uid) is not 0 and var user)
         {
             // The user last: only root may change the others.
             Check(SetGroupsPointer(0, null), path);
-            Check(SetGroupPointer(*(uint*)(status + GroupAt)), path);
+            Check(SetGroupPointer(*(uint*)(status + offsetof_statx__stx_gid)), path);
             Check(SetUserPointer(user), path);
         }
     }

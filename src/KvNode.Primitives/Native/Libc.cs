@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using static KvNode.Native.Linux;
 
 namespace KvNode.Native;
 
@@ -15,22 +16,12 @@ namespace KvNode.Native;
 /// </remarks>
 public static unsafe class Libc
 {
-    private const int Eintr = 4;
-    private const int OpenReadOnlyDirectory = 0x10000 | 0x80000; // O_RDONLY | O_DIRECTORY | O_CLOEXEC
-    private const int ProtReadWrite = 3;
-    private const int MapPrivateAnonymous = 0x22;
-    private const int AdviceHugePage = 14;
+    // A multiple of every page size. A kernel with larger huge pages gives us none.
     private const nuint HugePageBytes = 2 << 20;
-    private const int LockExclusiveNonBlocking = 2 | 4;
-    private const int FutexWaitPrivate = 0 | 128;
-    private const int FutexWakePrivate = 1 | 128;
 
-    private static readonly nint FutexCall = RuntimeInformation.ProcessArchitecture switch
-    {
-        Architecture.X64 => 202,
-        Architecture.Arm64 => 98,
-        var other => throw new PlatformNotSupportedException($"the number of futex(2) on {other} is not known"),
-    };
+    private const long NanosecondsPerMillisecond = 1_000_000;
+
+    private static readonly LinuxAbi Abi = LinuxAbi.Current;
 
     private static readonly delegate* unmanaged<int, int> FdatasyncPointer =
         (delegate* unmanaged<int, int>)Export("fdatasync");
@@ -75,22 +66,20 @@ public static unsafe class Libc
     public static uint UserId => GeteuidPointer();
 
     /// <summary>Files that this process makes from now on are closed to everybody but its user and its group: umask(2).</summary>
-    public static void CloseFilesToOthers()
-    {
-        const uint rightsOfOthers = 7;
-        _ = UmaskPointer(UmaskPointer(rightsOfOthers) | rightsOfOthers);
-    }
+    public static void CloseFilesToOthers() => _ = UmaskPointer(UmaskPointer(S_IRWXO) | S_IRWXO);
 
     /// <summary>Sleeps while the word has a value, until woken or the time is up; -1: no limit. Returns without a reason, too:
     /// futex(2), FUTEX_WAIT.</summary>
     public static void FutexWait(int* word, int whileIs, int milliseconds)
     {
-        var time = stackalloc long[] { milliseconds / 1000, milliseconds % 1000 * 1_000_000L };
-        _ = SyscallPointer(FutexCall, word, FutexWaitPrivate, whileIs, milliseconds < 0 ? null : time);
+        var time = stackalloc byte[sizeof_timespec];
+        *(long*)time = milliseconds / TimeSpan.MillisecondsPerSecond;
+        *(long*)(time + offsetof_timespec__tv_nsec) = milliseconds % TimeSpan.MillisecondsPerSecond * NanosecondsPerMillisecond;
+        _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAIT_PRIVATE, whileIs, milliseconds < 0 ? null : time);
     }
 
     /// <summary>Wakes one who sleeps on the word: futex(2), FUTEX_WAKE.</summary>
-    public static void FutexWake(int* word) => _ = SyscallPointer(FutexCall, word, FutexWakePrivate, 1, null);
+    public static void FutexWake(int* word) => _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, null);
 
     /// <summary>Makes the file's data (and the metadata needed to read it) durable: fdatasync(2).</summary>
     /// <exception cref="SyncFailedException">The kernel reported an error. Written data may be lost; the caller must
@@ -108,10 +97,10 @@ public static unsafe class Libc
         int fd;
         fixed (byte* name = PathBytes(path))
         {
-            while ((fd = OpenPointer(name, OpenReadOnlyDirectory)) < 0)
+            while ((fd = OpenPointer(name, O_RDONLY | Abi.O_DIRECTORY | O_CLOEXEC)) < 0)
             {
                 var error = *ErrnoPointer();
-                if (error != Eintr)
+                if (error != EINTR)
                 {
                     throw new SyncFailedException("open", path, error);
                 }
@@ -132,9 +121,9 @@ public static unsafe class Libc
     /// <returns>False when another open file holds the lock.</returns>
     public static bool TryLockExclusive(SafeFileHandle file)
     {
-        while (FlockPointer((int)file.DangerousGetHandle(), LockExclusiveNonBlocking) < 0)
+        while (FlockPointer((int)file.DangerousGetHandle(), LOCK_EX | LOCK_NB) < 0)
         {
-            if (*ErrnoPointer() != Eintr)
+            if (*ErrnoPointer() != EINTR)
             {
                 return false;
             }
@@ -169,7 +158,7 @@ public static unsafe class Libc
         }
 
         // A kernel without huge pages refuses. The memory is as good.
-        _ = MadvisePointer(memory, bytes, AdviceHugePage);
+        _ = MadvisePointer(memory, bytes, MADV_HUGEPAGE);
         return memory;
     }
 
@@ -187,7 +176,7 @@ public static unsafe class Libc
 
     private static byte* Map(nuint bytes)
     {
-        var memory = MmapPointer(null, bytes, ProtReadWrite, MapPrivateAnonymous, -1, 0);
+        var memory = MmapPointer(null, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         return (nint)memory == -1 ? throw new Win32Exception(*ErrnoPointer(), $"mmap of {bytes} bytes failed") : (byte*)memory;
     }
 
@@ -215,7 +204,7 @@ public static unsafe class Libc
         while (call(fd) != 0)
         {
             var error = *ErrnoPointer();
-            if (error != Eintr)
+            if (error != EINTR)
             {
                 throw new SyncFailedException(name, path, error);
             }

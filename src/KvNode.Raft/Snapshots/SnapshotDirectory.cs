@@ -26,9 +26,6 @@ public sealed class SnapshotDirectory
     /// hold up the log's syncs on the same disk.</summary>
     private const long UnsyncedBytesMax = 32 * 1024 * 1024;
 
-    /// <summary>ENOSPC and EDQUOT, as .NET reports them.</summary>
-    private static readonly int[] DiskFullCodes = [28, 122];
-
     private readonly string _root;
     private readonly int _keep;
     private readonly TimeProvider _time;
@@ -115,7 +112,7 @@ public sealed class SnapshotDirectory
             catch (Exception e)
             {
                 RemoveLeftover(temporary);
-                var isFull = e is IOException && DiskFullCodes.Contains(e.HResult & 0xFFFF);
+                var isFull = e is IOException { HResult: Linux.ENOSPC or Linux.EDQUOT };
                 if (isFull || e is SyncFailedException)
                 {
                     // Nothing depends on files that are gone, so the failed sync is no more than a failed backup.
@@ -223,7 +220,7 @@ public sealed class SnapshotDirectory
             end.ThrowIfCancellationRequested();
             if (_room.SpareBytes < count)
             {
-                throw new IOException("the log and the store need the rest of the disk", DiskFullCodes[0]);
+                throw new IOException("the log and the store need the rest of the disk", Linux.ENOSPC);
             }
 
             var bytes = buffer.AsSpan(0, count);

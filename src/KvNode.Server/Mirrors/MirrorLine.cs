@@ -1,9 +1,11 @@
 using System.Net;
 using System.Net.Http.Headers;
+using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
 using KvNode.Raft.Transport;
 using KvNode.Server.Commands;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Mirrors;
 
@@ -87,6 +89,8 @@ internal sealed class MirrorLine : IDisposable
         var handler = new SocketsHttpHandler
         {
             ConnectTimeout = TimeSpan.FromMilliseconds(ConnectMilliseconds),
+            ConnectCallback = static async (call, cancellation) =>
+                new NetworkStream(await Dialer.ConnectAsync(call.DnsEndPoint.Host, call.DnsEndPoint.Port, cancellation), ownsSocket: true),
             AllowAutoRedirect = false,
             UseCookies = false,
             UseProxy = false,

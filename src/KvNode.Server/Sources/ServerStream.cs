@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using KvNode.Server.Commands;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Sources;
 
@@ -14,14 +15,10 @@ internal static class ServerStream
     /// <exception cref="IOException">There is no such server, or this machine does not trust its certificate.</exception>
     public static Stream Open(ServerAddress address, int silenceMilliseconds)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, ReceiveTimeout = silenceMilliseconds, SendTimeout = silenceMilliseconds };
+        var socket = Connect(address);
         try
         {
-            if (!socket.ConnectAsync(address.Host, address.Port).Wait(ConnectMilliseconds))
-            {
-                throw new IOException("no connection in time");
-            }
-
+            socket.ReceiveTimeout = socket.SendTimeout = silenceMilliseconds;
             var stream = new NetworkStream(socket, ownsSocket: true);
             if (!address.HasTls)
             {
@@ -37,15 +34,27 @@ internal static class ServerStream
             socket.Dispose();
             throw new IOException($"{e.Message}. If the authority is your own, name its certificate in the variable SSL_CERT_FILE", e);
         }
-        catch (AggregateException e)
-        {
-            socket.Dispose();
-            throw new IOException(e.GetBaseException().Message, e.GetBaseException());
-        }
         catch
         {
             socket.Dispose();
             throw;
+        }
+    }
+
+    private static Socket Connect(ServerAddress address)
+    {
+        using var time = new CancellationTokenSource(ConnectMilliseconds);
+        try
+        {
+            return Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
+        }
+        catch (OperationCanceledException)
+        {
+            throw new IOException("no connection in time");
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException)
+        {
+            throw new IOException(e.Message, e);
         }
     }
 }

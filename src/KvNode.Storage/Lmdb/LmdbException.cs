@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using System.Text;
+using KvNode.Native;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -12,12 +13,6 @@ namespace KvNode.Storage.Lmdb;
 public class LmdbException(int code, string operation, string meaning)
     : IOException($"LMDB: {operation}: {meaning} (code {code})")
 {
-    private const int NoSuchFile = 2;
-    private const int InputOutput = 5;
-    private const int NoMemory = 12;
-    private const int AccessDenied = 13;
-    private const int Invalid = 22;
-
     /// <summary>A negative MDB_* code or a positive errno.</summary>
     public int Code { get; } = code;
 
@@ -26,10 +21,10 @@ public class LmdbException(int code, string operation, string meaning)
         or LmdbNative.MDB_VERSION_MISMATCH or LmdbNative.MDB_INVALID;
 
     /// <summary>The disk failed under a write or a sync (LMDB reads through the map), so what was written may be gone.</summary>
-    public bool IsDiskFailure => Code == InputOutput;
+    public bool IsDiskFailure => Code == Linux.EIO;
 
     /// <summary>The system does not let this user.</summary>
-    public bool IsPermission => Code == AccessDenied;
+    public bool IsPermission => Code == Linux.EACCES;
 
     /// <summary>Explains a return code to the person who reads the log.</summary>
     internal static string Describe(int code) => code switch
@@ -42,11 +37,11 @@ public class LmdbException(int code, string operation, string meaning)
         LmdbNative.MDB_READERS_FULL => "all reader slots are taken",
         LmdbNative.MDB_TXN_FULL => "the transaction holds too many changed pages",
         LmdbNative.MDB_BAD_TXN => "the transaction failed earlier and can only be aborted",
-        NoSuchFile => "no such file or directory",
-        InputOutput => "input/output error or short write",
-        NoMemory => "the address space or memory is exhausted",
-        AccessDenied => "permission denied",
-        Invalid => "invalid argument or handle",
+        Linux.ENOENT => "no such file or directory",
+        Linux.EIO => "input/output error or short write",
+        Linux.ENOMEM => "the address space or memory is exhausted",
+        Linux.EACCES => "permission denied",
+        Linux.EINVAL => "invalid argument or handle",
         _ => Text(code),
     };
 

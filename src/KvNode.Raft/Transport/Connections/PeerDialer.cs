@@ -1,8 +1,10 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using KvNode.Native;
 using KvNode.Sockets;
 
 namespace KvNode.Raft.Transport;
@@ -10,11 +12,13 @@ namespace KvNode.Raft.Transport;
 /// <summary>Calls a node: connects, with TLS where that is on, and goes through the handshake.</summary>
 internal sealed class PeerDialer(TransportOptions options)
 {
-    // Linux: TCP_USER_TIMEOUT, in milliseconds: how long sent bytes may stay unacknowledged.
-    private const int TcpUserTimeout = 18;
+    // How long sent bytes may stay unacknowledged.
     private const int UnacknowledgedMilliseconds = 10_000;
     private const int KeepAliveSeconds = 5;
     private const int KeepAliveProbes = 3;
+
+    // For a peer, the IP address that last took a connection and then did not answer. The next call begins with the address after it.
+    private readonly ConcurrentDictionary<string, IPAddress> _mute = new(StringComparer.Ordinal);
 
     /// <exception cref="IOException">Not connected; nothing is left open.</exception>
     /// <exception cref="OperationCanceledException">The caller's token was cancelled.</exception>
@@ -39,13 +43,15 @@ internal sealed class PeerDialer(TransportOptions options)
         }
 
         PeerChannel? channel = null;
+        IPAddress? reached = null;
         using var connectTime = new CancellationTokenSource(options.ConnectTimeout, options.Time);
         using var handshakeTime = new CancellationTokenSource(options.ConnectTimeout + options.HandshakeTimeout, options.Time);
         using var connecting = CancellationTokenSource.CreateLinkedTokenSource(cancellation, connectTime.Token);
         using var shaking = CancellationTokenSource.CreateLinkedTokenSource(cancellation, handshakeTime.Token);
         try
         {
-            var socket = await ConnectAsync(host, port, connecting.Token);
+            var socket = await ConnectAsync(address, host, port, connecting.Token);
+            reached = (socket.RemoteEndPoint as IPEndPoint)?.Address;
             channel = options.Security.Tls is { } tls
                 ? await SecureAsync(socket, tls, host, shaking.Token)
                 : new SocketChannel(socket);
@@ -56,6 +62,11 @@ internal sealed class PeerDialer(TransportOptions options)
         {
             channel?.Close();
             cancellation.ThrowIfCancellationRequested();
+            if (reached is not null && failure is OperationCanceledException)
+            {
+                _mute[address] = reached;
+            }
+
             throw failure switch
             {
                 IOException => failure,
@@ -85,31 +96,22 @@ internal sealed class PeerDialer(TransportOptions options)
             && port is > 0 and <= ushort.MaxValue;
     }
 
-    private async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellation)
+    private async Task<Socket> ConnectAsync(string address, string host, int port, CancellationToken cancellation)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        var found = await Dns.GetHostAddressesAsync(host, cancellation);
+        var first = _mute.TryGetValue(address, out var mute) ? Array.IndexOf(found, mute) + 1 : 0;
+        var isUnseen = PolledSocket.HasLoop && options.Security.Tls is null;
+        var socket = await Dialer.ConnectAsync([.. found[first..], .. found[..first]], port, isUnseen, cancellation);
         try
         {
             // A machine that vanishes is noticed with something on the way to it as well as with nothing.
-            socket.NoDelay = true;
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, KeepAliveProbes);
-            if (PolledSocket.HasLoop && options.Security.Tls is null)
-            {
-                await ConnectUnseenAsync(socket, host, port, cancellation);
-            }
-            else
-            {
-                await socket.ConnectAsync(host, port, cancellation);
-            }
-
             if (OperatingSystem.IsLinux())
             {
-                // Not before: .NET would then try only the first address of a name.
-                socket.SetRawSocketOption(
-                    (int)SocketOptionLevel.Tcp, TcpUserTimeout, BitConverter.GetBytes(UnacknowledgedMilliseconds));
+                socket.SetRawSocketOption(Linux.IPPROTO_TCP, Linux.TCP_USER_TIMEOUT, BitConverter.GetBytes(UnacknowledgedMilliseconds));
             }
 
             return socket;
@@ -119,17 +121,6 @@ internal sealed class PeerDialer(TransportOptions options)
             socket.Dispose();
             throw;
         }
-    }
-
-    /// <summary>An asynchronous connect would show the socket to .NET's poller, which is woken for each of its messages from then
-    /// on.</summary>
-    private async Task ConnectUnseenAsync(Socket socket, string host, int port, CancellationToken cancellation)
-    {
-        var addresses = await Dns.GetHostAddressesAsync(host, cancellation);
-        socket.SendTimeout = (int)options.ConnectTimeout.TotalMilliseconds;
-        var connecting = Task.Factory.StartNew(
-            () => socket.Connect(addresses, port), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
-        await connecting.WaitAsync(cancellation);
     }
 
     private static async Task<StreamChannel> SecureAsync(

@@ -7,9 +7,6 @@ namespace KvNode.Raft.Wal;
 /// </summary>
 internal sealed class DiskFullException(string message, Exception? cause = null) : IOException(message, cause)
 {
-    private const int Enospc = 28;
-    private const int Edquot = 122;
-
     /// <summary>Said before trying, so that a full disk is not filled to the last byte first.</summary>
     public static DiskFullException ForSegment(long neededBytes, long freeBytes) =>
         new($"No space left on device: a log segment needs {neededBytes} bytes, {freeBytes} are left");
@@ -24,5 +21,5 @@ internal sealed class DiskFullException(string message, Exception? cause = null)
     /// <summary>The same for a file that holds nothing yet, where a failed sync has lost nothing either.</summary>
     public static bool ExplainsDraft(IOException error) => error is DiskFullException || LacksSpace(error);
 
-    private static bool LacksSpace(IOException error) => error.HResult is Enospc or Edquot;
+    private static bool LacksSpace(IOException error) => error.HResult is Linux.ENOSPC or Linux.EDQUOT;
 }

@@ -112,7 +112,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
 
         kept?.Dispose();
         var (addresses, unknown) = await MoveAddress.FindAsync(target.Host, _canceled.Token);
-        if (unknown is null && MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses[0]))
+        if (unknown is null && MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses))
         {
             return (null, "the target is this cluster itself");
         }

@@ -161,7 +161,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
             return (null, Connecting);
         }
 
-        if (order.Database == cx.Client.Database && MoveAddress.IsOwn(cx.Node, cx.Client, order.Target, addresses[0]))
+        if (order.Database == cx.Client.Database && MoveAddress.IsOwn(cx.Node, cx.Client, order.Target, addresses))
         {
             // The key would be written here while it leaves, again and again.
             return (null, Itself);

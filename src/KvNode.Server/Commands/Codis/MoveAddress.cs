@@ -42,10 +42,10 @@ internal static class MoveAddress
     }
 
     /// <summary>Keys cannot move to the cluster in which they are.</summary>
-    public static bool IsOwn(INodeControl node, ClientInfo client, MoveTarget target, IPAddress address)
+    public static bool IsOwn(INodeControl node, ClientInfo client, MoveTarget target, IPAddress[] addresses)
     {
-        var byNumber = new IPEndPoint(address, target.Port).ToString();
-        return node.Status.Members.Any(member => member.Address == target.Name || member.Address == byNumber)
-            || client.LocalAddress == byNumber;
+        var byNumber = Array.ConvertAll(addresses, address => new IPEndPoint(address, target.Port).ToString());
+        return node.Status.Members.Any(member => member.Address == target.Name || byNumber.Contains(member.Address))
+            || byNumber.Contains(client.LocalAddress);
     }
 }

@@ -60,7 +60,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
             return (null, $"ERR Can't connect to target node: {unknown}");
         }
 
-        if (MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses[0]))
+        if (MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses))
         {
             return (null, "ERR the target is this cluster itself");
         }

@@ -4,6 +4,7 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Commands;
 
@@ -40,20 +41,11 @@ internal sealed class TargetConnection(string name, Socket socket) : IDisposable
     /// <exception cref="OperationCanceledException">It took too long, or nobody waits any more.</exception>
     public static async Task<TargetConnection> OpenAsync(string name, IPAddress[] addresses, int port, CancellationToken cancellation)
     {
-        var socket = new Socket(addresses[0].AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(new IPEndPoint(addresses[0], port), cancellation);
+        var socket = await Dialer.ConnectAsync(addresses, port, isUnseen: false, cancellation);
 
-            // This may be the thread that serves the clients. The caller has much to do.
-            await Task.Yield();
-            return new TargetConnection(name, socket);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
+        // This may be the thread that serves the clients. The caller has much to do.
+        await Task.Yield();
+        return new TargetConnection(name, socket);
     }
 
     public ValueTask SendAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation) => _stream.WriteAsync(bytes, cancellation);

@@ -22,11 +22,6 @@ internal sealed class DiskKeyspace : IDisposable
     private const string DataFile = "data.mdb";
     private const string LockFile = "lock.mdb";
 
-    private const int InputOutput = 5;
-    private const int NoMemory = 12;
-    private const int NoSpace = 28;
-    private const int QuotaExceeded = 122;
-
     // LMDB writes at most 64 pages at once, or one long value: after a short write less than that is free. The margin
     // is for what others free or take meanwhile.
     private const long FreeBytesWhenFull = 16L << 20;
@@ -158,7 +153,7 @@ internal sealed class DiskKeyspace : IDisposable
         _pool.Reopen();
         if (_environment.MapBytes <= before)
         {
-            throw new DiskFullException(NoMemory, "growing the map",
+            throw new DiskFullException(Linux.ENOMEM, "growing the map",
                 $"the address space allows no more than {before} bytes (ulimit -v)");
         }
     }
@@ -296,7 +291,7 @@ internal sealed class DiskKeyspace : IDisposable
     internal void ThrowWriteFailed(int error, string operation)
     {
         var isFull = IsDiskFull(error);
-        if (isFull || (error == InputOutput && !_isUnexplained))
+        if (isFull || (error == Linux.EIO && !_isUnexplained))
         {
             _isUnexplained = !isFull;
             throw new DiskFullException(error, operation, isFull ? "no space left for the data file" : "a write to the data file was cut short");
@@ -391,8 +386,8 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
-    private bool IsDiskFull(int error) => error is NoSpace or QuotaExceeded ||
-        (error == InputOutput && new DriveInfo(_directory).AvailableFreeSpace < FreeBytesWhenFull);
+    private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||
+        (error == Linux.EIO && new DriveInfo(_directory).AvailableFreeSpace < FreeBytesWhenFull);
 
     private LeafIndex NewLeaves() => new(NewestTransaction, _environment.UsedBytes);
 

@@ -1,0 +1,82 @@
+using System.Runtime.InteropServices;
+
+namespace KvNode.Native;
+
+// The names are those of the C headers, so that the manuals can be searched. sizeof_S is the size of struct S, and offsetof_S__F the offset of
+// its field F. A test compares each number with the headers of both processors (NativeConstantTests).
+#pragma warning disable IDE1006, CA1707
+
+/// <summary>The numbers of Linux and glibc that are the same on x86-64 and arm64. The others are in <see cref="LinuxAbi"/>.</summary>
+public static class Linux
+{
+    public const int EPERM = 1;
+    public const int ENOENT = 2;
+    public const int EINTR = 4;
+    public const int EIO = 5;
+    public const int ENOMEM = 12;
+    public const int EACCES = 13;
+    public const int EINVAL = 22;
+    public const int ENOSPC = 28;
+    public const int EROFS = 30;
+    public const int EDQUOT = 122;
+
+    public const int O_RDONLY = 0;
+    public const int O_RDWR = 2;
+    public const int O_CREAT = 0x40;
+    public const int O_CLOEXEC = 0x80000;
+    public const int AT_FDCWD = -100;
+    public const int LOCK_EX = 2;
+    public const int LOCK_NB = 4;
+
+    public const uint S_IRUSR = 0x100;
+    public const uint S_IWUSR = 0x80;
+    public const uint S_IRGRP = 0x20;
+    public const uint S_IROTH = 4;
+    public const uint S_IRWXO = 7;
+
+    public const uint STATX_UID = 8;
+    public const uint STATX_GID = 0x10;
+    public const int sizeof_statx = 256;
+    public const int offsetof_statx__stx_uid = 20;
+    public const int offsetof_statx__stx_gid = 24;
+
+    public const int PROT_READ = 1;
+    public const int PROT_WRITE = 2;
+    public const int MAP_PRIVATE = 2;
+    public const int MAP_ANONYMOUS = 0x20;
+    public const int MADV_HUGEPAGE = 14;
+
+    public const int FUTEX_WAIT_PRIVATE = 128;
+    public const int FUTEX_WAKE_PRIVATE = 129;
+    public const int sizeof_timespec = 16;
+    public const int offsetof_timespec__tv_nsec = 8;
+
+    public const int EPOLL_CLOEXEC = 0x80000;
+    public const int EPOLL_CTL_ADD = 1;
+    public const uint EPOLLIN = 1;
+    public const uint EPOLLOUT = 4;
+    public const uint EPOLLERR = 8;
+    public const uint EPOLLHUP = 0x10;
+    public const uint EPOLLRDHUP = 0x2000;
+    public const uint EPOLLET = 1u << 31;
+
+    public const int IPPROTO_TCP = 6;
+    public const int TCP_USER_TIMEOUT = 18;
+}
+
+/// <summary>The numbers of Linux that depend on the processor.</summary>
+public sealed record LinuxAbi(int O_DIRECTORY, int SYS_futex, int sizeof_epoll_event, int offsetof_epoll_event__data)
+{
+    /// <summary>Only here does the kernel pack <c>struct epoll_event</c>.</summary>
+    public static LinuxAbi X64 { get; } = new(O_DIRECTORY: 0x10000, SYS_futex: 202, sizeof_epoll_event: 12, offsetof_epoll_event__data: 4);
+
+    public static LinuxAbi Arm64 { get; } = new(O_DIRECTORY: 0x4000, SYS_futex: 98, sizeof_epoll_event: 16, offsetof_epoll_event__data: 8);
+
+    /// <exception cref="PlatformNotSupportedException">The process runs on another processor.</exception>
+    public static LinuxAbi Current => RuntimeInformation.ProcessArchitecture switch
+    {
+        Architecture.X64 => X64,
+        Architecture.Arm64 => Arm64,
+        var other => throw new PlatformNotSupportedException($"KvNode runs on x86-64 and arm64, and this is {other}"),
+    };
+}
