@@ -92,6 +92,24 @@ public sealed class ReplicaStreamTests : IDisposable
         Assert.True(Assert.Single(streams).Length < 100_000);
     }
 
+    /// <summary>The leader deletes expired keys at the replicas a moment later, in the database that has them then.</summary>
+    [Theory]
+    [InlineData("SWAPDB 0 1", "1:soon")]
+    [InlineData("SWAPDB 0 1|SWAPDB 1 2", "2:soon")]
+    [InlineData("SWAPDB 0 1|EXPIRED soon", "1:soon")]
+    [InlineData("SWAPDB 0 1|SWAPDB 1 0|EXPIRED soon", "")]
+    [InlineData("EVAL redis.call('SWAPDB',0,3) 0", "3:soon")]
+    [InlineData("SWAPDB 0 1|EVAL redis.call('SWAPDB',1,2)redis.call('SWAPDB',2,3)string.rep('x',2^28) 0", "1:soon")]
+    public void AnExpiredKeyIsDeletedInTheDatabaseThatItWasSwappedTo(string commands, string expected)
+    {
+        using var node = new MachineNode(_directory.Sub("a"));
+        Apply(node, 1, 1000, "REPLICAS");
+        node.Machine.Checkpoint();
+        Apply(node, 2, 1000, "SET soon 1 PXAT 2000");
+        Apply(node, 3, 2000, commands.Split('|'));
+        Assert.Equal(expected, string.Join(' ', node.State.Replicas.Expired.Some(10).Select(static key => $"{key.Database}:{Wire.Text(key.Key)}")));
+    }
+
     /// <summary>What no command can say ends the history, so that replicas take a new copy.</summary>
     [Fact]
     public void KeysThatTakeThePlaceOfAllOthersBeginANewHistory()

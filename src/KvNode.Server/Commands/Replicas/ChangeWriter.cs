@@ -14,6 +14,9 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
 
     private readonly RespWriter _written = new() { BytesMax = int.MaxValue };
 
+    // Each SWAPDB that is written, and its position.
+    private readonly Stack<(int At, int First, int Second)> _swaps = new();
+
     // Of the database that the reader has selected; -1: nobody knows.
     private int _database;
 
@@ -27,6 +30,9 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
     /// <summary>Takes what was written as soon as it is a piece worth sending; null: all is kept.</summary>
     public CopyPiece? Sent { get; init; }
 
+    /// <summary>Called when a SWAPDB is written, and again when it is taken back.</summary>
+    public Action<int, int>? Swapped { get; init; }
+
     /// <summary>Something has happened that commands cannot say, or too much. All that was written is void.</summary>
     public bool IsBroken { get; private set; }
 
@@ -39,6 +45,7 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
     public void Reset()
     {
         _written.Reset();
+        _swaps.Clear();
         (_database, _openWords, _firstEnd, IsBroken) = (0, 0, 0, false);
     }
 
@@ -83,6 +90,12 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
     {
         if (!IsBroken)
         {
+            while (_swaps.TryPeek(out var swap) && swap.At >= mark)
+            {
+                _ = _swaps.Pop();
+                Swapped?.Invoke(swap.First, swap.Second);
+            }
+
             _written.Truncate(mark);
             (_database, _openWords) = (-1, 0);
             _firstEnd = mark == 0 ? 0 : _firstEnd;
@@ -179,6 +192,8 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
         Close();
         if (HasRoom(0))
         {
+            _swaps.Push((_written.Length, first, second));
+            Swapped?.Invoke(first, second);
             _written.ArrayHeader(3);
             _written.Bulk("SWAPDB"u8);
             _written.Bulk(Text(stackalloc byte[20], first));

@@ -7,25 +7,22 @@ namespace KvNode.Server.Commands;
 internal sealed class ExpiredForReplicas
 {
     private readonly Lock _lock = new();
-    private readonly HashSet<ExpiredKey> _keys = new(Comparer.Instance);
+
+    // By the database in which replicas have them.
+    private readonly HashSet<byte[]>[] _keys = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static _ => new HashSet<byte[]>(KeyComparer.Instance))];
+    private volatile int _count;
 
     /// <summary>Further keys have to wait in the store.</summary>
-    public bool IsFull
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _keys.Count >= Limits.ReplicaExpiredKeysMax;
-            }
-        }
-    }
+    public bool IsFull => _count >= Limits.ReplicaExpiredKeysMax;
 
     public void Add(IReadOnlyList<ExpiredKey> keys)
     {
         lock (_lock)
         {
-            _keys.UnionWith(keys);
+            for (var i = 0; i < keys.Count; i++)
+            {
+                _count += _keys[keys[i].Database].Add(keys[i].Key) ? 1 : 0;
+            }
         }
     }
 
@@ -33,10 +30,16 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            if (_keys.Count > 0)
-            {
-                _ = _keys.Remove(new ExpiredKey(database, key.ToArray()));
-            }
+            _count -= _count > 0 && _keys[database].Remove(key.ToArray()) ? 1 : 0;
+        }
+    }
+
+    /// <summary>Replicas swap two databases, with the expired keys in them. A deletion that is in flight then misses its key, which stays noted.</summary>
+    public void Swap(int first, int second)
+    {
+        lock (_lock)
+        {
+            (_keys[first], _keys[second]) = (_keys[second], _keys[first]);
         }
     }
 
@@ -44,7 +47,8 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            _keys.Clear();
+            Array.ForEach(_keys, static keys => keys.Clear());
+            _count = 0;
         }
     }
 
@@ -52,22 +56,7 @@ internal sealed class ExpiredForReplicas
     {
         lock (_lock)
         {
-            return [.. _keys.Take(most)];
-        }
-    }
-
-    private sealed class Comparer : IEqualityComparer<ExpiredKey>
-    {
-        public static Comparer Instance { get; } = new();
-
-        public bool Equals(ExpiredKey left, ExpiredKey right) => left.Database == right.Database && left.Key.AsSpan().SequenceEqual(right.Key);
-
-        public int GetHashCode(ExpiredKey key)
-        {
-            var hash = new HashCode();
-            hash.Add(key.Database);
-            hash.AddBytes(key.Key);
-            return hash.ToHashCode();
+            return [.. _keys.SelectMany(static (keys, database) => keys.Select(key => new ExpiredKey(database, key))).Take(most)];
         }
     }
 }

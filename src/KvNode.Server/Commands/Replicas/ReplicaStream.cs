@@ -10,10 +10,12 @@ namespace KvNode.Server.Commands;
 internal sealed class ReplicaStream
 #pragma warning restore CA1001
 {
-    private readonly ChangeWriter _changes = new();
+    private readonly ChangeWriter _changes;
     private volatile ReplicaBacklog? _backlog;
     private ReplicaPlace _place;
     private bool _isChanged;
+
+    public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
 
     /// <summary>For the store's writer; null while there is no stream.</summary>
     public IValueWatcher? Watcher => _place.IsOn ? _changes : null;
