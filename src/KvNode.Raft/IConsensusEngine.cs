@@ -24,6 +24,13 @@ public interface IConsensusEngine : IAsyncDisposable
     /// <summary>Completes (usually at once) when a read may be served from this node's applied state.</summary>
     ValueTask<ReadBarrier> ReadBarrierAsync(ReadLevel level);
 
+    /// <summary>A read barrier for a caller that answers in any case. It ends early without a leader, and when this node is far behind.
+    /// A follower that sends clients to the leader catches up too.</summary>
+    Task CatchUpAsync(ReadLevel level) => ReadBarrierAsync(level).AsTask();
+
+    /// <summary>This node leads, or it has led and knows of no leader after it. Cheap.</summary>
+    bool IsLastLeader => false;
+
     /// <summary>
     /// The cluster's time as this node knows it, in milliseconds since 1970. The next entry will carry about this time. Any thread.
     /// </summary>

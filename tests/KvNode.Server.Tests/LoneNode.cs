@@ -102,6 +102,21 @@ internal sealed class LoneNode : IDisposable
         set => _engine.Barrier = value;
     }
 
+    /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
+    public bool IsLastLeader
+    {
+        set => _engine.IsLastLeader = value;
+    }
+
+    /// <summary>Another node has acknowledged these writes. This one applies them only when it asks for a barrier or proposes something.</summary>
+    public void Miss(params string[] writes)
+    {
+        var payload = new byte[EntryHeader.Bytes];
+        new EntryHeader(writes.Length, IsLong: false).Write(payload);
+        _engine.Missed.Enqueue(
+            ([.. payload, .. writes.SelectMany(static write => Wire.Encode([.. write.Split(' ').Select(Wire.Bytes)]).Raw)], TimeMs));
+    }
+
     /// <summary>From now on batches wait.</summary>
     public void HoldBatches() => _engine.Open.Reset();
 
@@ -303,6 +318,10 @@ internal sealed class LoneNode : IDisposable
 
         public ProposalStatus Barrier { get; set; } = ProposalStatus.Committed;
 
+        public bool IsLastLeader { get; set; }
+
+        public ConcurrentQueue<(byte[] Payload, long TimeMs)> Missed { get; } = [];
+
         public NodeStatus Status => throw new NotSupportedException();
 
         public EngineMetrics Metrics => default;
@@ -323,10 +342,17 @@ internal sealed class LoneNode : IDisposable
             _batches.Add(batch.MayBeOvertaken ? null : batch);
         }
 
-        public bool CanReadLocally(ReadLevel level) => _readsLocally;
+        public bool CanReadLocally(ReadLevel level) => _readsLocally || level == ReadLevel.Local;
 
-        public ValueTask<ReadBarrier> ReadBarrierAsync(ReadLevel level) =>
-            new(new ReadBarrier(new ProposalOutcome(Barrier), _index));
+        public ValueTask<ReadBarrier> ReadBarrierAsync(ReadLevel level)
+        {
+            if (level != ReadLevel.Local && Barrier == ProposalStatus.Committed)
+            {
+                ApplyMissed();
+            }
+
+            return new(new ReadBarrier(new ProposalOutcome(Barrier), _index));
+        }
 
         public void Stop()
         {
@@ -365,9 +391,25 @@ internal sealed class LoneNode : IDisposable
             }
         }
 
+        private void ApplyMissed()
+        {
+            if (Missed.IsEmpty)
+            {
+                return;
+            }
+
+            using var working = _working.EnterScope();
+            while (Missed.TryPeek(out var entry))
+            {
+                _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, entry.Payload, null, new EntryStamp(1, entry.TimeMs))], []);
+                _ = Missed.TryDequeue(out _);
+            }
+        }
+
         private void Execute(Proposal batch)
         {
             using var working = _working.EnterScope();
+            ApplyMissed();
             var payload = batch.Seal();
             var began = Posix.ThreadTime();
             if (payload.IsEmpty)

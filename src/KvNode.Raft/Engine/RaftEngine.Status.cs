@@ -5,6 +5,13 @@ namespace KvNode.Raft.Engine;
 // The engine's status, and requests of the operator that concern this node alone.
 public sealed partial class RaftEngine
 {
+    // CatchUpAsync waits for two seconds at most: client libraries give a new connection about five.
+    private const int CatchUpPollsMax = 40;
+    private static readonly TimeSpan CatchUpPoll = TimeSpan.FromMilliseconds(50);
+
+    // CatchUpAsync has given up on it. Barriers complete in order, so later callers would wait in vain too.
+    private volatile Task? _overdueBarrier;
+
     public EngineMetrics Metrics
     {
         get
@@ -111,6 +118,34 @@ public sealed partial class RaftEngine
         return new ValueTask<ReadBarrier>(barrier.WaitAsync(this));
     }
 
+    /// <inheritdoc/>
+    public bool IsLastLeader => _driver is { View.IsLastLeader: true };
+
+    /// <inheritdoc/>
+    public async Task CatchUpAsync(ReadLevel level)
+    {
+        if (CanReadLocally(level) || !CanCatchUp)
+        {
+            return;
+        }
+
+        var barrier = new Barrier { IsOptional = true };
+        Propose(barrier);
+        Task caughtUp = barrier.WaitAsync(this);
+        for (var polls = 0; polls < CatchUpPollsMax && !caughtUp.IsCompleted && CanCatchUp; polls++)
+        {
+            await caughtUp.WaitAsync(CatchUpPoll).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (!caughtUp.IsCompleted)
+        {
+            _overdueBarrier = caughtUp;
+        }
+    }
+
+    private bool CanCatchUp => _driver is { View.Leader: not 0 } driver && !driver.CatchUp.IsLoading(Now())
+        && _overdueBarrier is not { IsCompleted: false };
+
     /// <summary>The members' addresses, sorted, as the engine's part of a state has them: those in force at its entry.</summary>
     /// <exception cref="FormatException">Not what the engine gave to <see cref="IReplicatedStateMachine.Apply"/>.</exception>
     public static IReadOnlyList<string> MembersIn(ReadOnlyMemory<byte> engineState) =>
@@ -202,6 +237,9 @@ public sealed partial class RaftEngine
     internal sealed class Barrier : Proposal
     {
         private readonly TaskCompletionSource<ProposalOutcome> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Its caller answers without it too, and sends no client to the leader.</summary>
+        public bool IsOptional { get; init; }
 
         public override ReadOnlyMemory<byte> Seal() => default;
 

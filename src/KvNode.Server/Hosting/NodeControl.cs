@@ -70,6 +70,13 @@ internal sealed class NodeControl(
 
     public StoreReadView OpenView() => store.OpenView();
 
+    public StoreReadView OpenPresentView()
+    {
+        var view = store.OpenView();
+        view.HideExpired(engine.TimeMs);
+        return view;
+    }
+
     public ValueTask<AdminOutcome> SnapshotAsync() => engine.SnapshotNowAsync();
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => engine.ShrinkLogAsync();

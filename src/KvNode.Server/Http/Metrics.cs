@@ -150,7 +150,7 @@ internal static class Metrics
         text.Counter("kvnode_keyspace_hits_total", "Reads that found their key.", Interlocked.Read(ref stats.KeyspaceHits));
         text.Counter("kvnode_keyspace_misses_total", "Reads that did not.", Interlocked.Read(ref stats.KeyspaceMisses));
         var (keys, expiring) = (new List<(int, long)>(), new List<(int, long)>());
-        using (var view = node.OpenView())
+        using (var view = node.OpenPresentView())
         {
             for (var database = 0; database < StoreLimits.Databases; database++)
             {

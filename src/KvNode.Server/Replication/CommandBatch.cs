@@ -39,6 +39,9 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>Replies put aside, by run.</summary>
     private readonly Queue<(int Run, byte[] Bytes, int Length)> _held = new();
 
+    /// <summary>Runs whose reads have found an expired key.</summary>
+    private readonly Queue<(int Run, OldReads Reads)> _old = new();
+
     /// <summary>Set once the engine has taken the batch: nothing is added any more.</summary>
     public bool Sealed { get; private set; }
 
@@ -97,6 +100,30 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         Append(ref _reads, ref _readsLength, raw);
         AddOperation(sink, read: true);
     }
+
+    /// <summary>Adds reads that have run before, and becomes an entry. Under the proposer's lock.</summary>
+    public void AddAgain(IReplySink sink, OldReads reads)
+    {
+        MakeRoomForHeader();
+        if (!Array.Exists(Selects, select => reads.Raw.AsSpan().StartsWith(select)))
+        {
+            Select(reads.FirstDatabase, ref _readsDatabase, ref _reads, ref _readsLength);
+        }
+
+        Append(ref _reads, ref _readsLength, reads.Raw);
+        _readsDatabase = reads.LastDatabase;
+        AddOperation(sink, read: true);
+        for (var i = 1; i < reads.Count; i++)
+        {
+            AddOperation(sink, read: true, isOfRun: true);
+        }
+    }
+
+    /// <summary>A key that expires at this time has expired, and the batch is no entry that moves the state's clock.</summary>
+    public bool IsBehindClock(long expireAtMs) => _payloadLength == 0 && expireAtMs <= owner.TimeMs;
+
+    /// <summary>The reads of a run have found an expired key: this node had not applied its time of expiry when they came. Apply thread.</summary>
+    public void NoteOld(int run, OldReads reads) => _old.Enqueue((run, reads));
 
     public override ReadOnlyMemory<byte> Seal() => owner.Seal(this);
 
@@ -174,6 +201,12 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         for (var i = 0; i < _runCount; i++)
         {
             ref var run = ref _runs[i];
+            if (_old.Count > 0 && TryRepeat(i))
+            {
+                start = run.ReplyEnd;
+                continue;
+            }
+
             while (_held.TryPeek(out var held) && held.Run == i)
             {
                 run.Sink.Release(held.Bytes.AsSpan(0, held.Length));
@@ -222,6 +255,18 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         return selects;
     }
 
+    /// <summary>The reads of an old run go into the next entry, and their replies are dropped. Replies that were put aside cannot be.</summary>
+    private bool TryRepeat(int run)
+    {
+        if (_old.Peek().Run != run)
+        {
+            return false;
+        }
+
+        var reads = _old.Dequeue().Reads;
+        return !(_held.TryPeek(out var held) && held.Run == run) && owner.TryRepeat(_runs[run].Sink, reads);
+    }
+
     // Room for the header, which is written when the batch is closed.
     private void MakeRoomForHeader()
     {
@@ -268,7 +313,8 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         length += bytes.Length;
     }
 
-    private void AddOperation(IReplySink sink, bool read)
+    /// <param name="isOfRun">No other reply has its place between the last operation and this one.</param>
+    private void AddOperation(IReplySink sink, bool read, bool isOfRun = false)
     {
         if (_operations == _isRead.Length)
         {
@@ -276,7 +322,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         }
 
         _isRead[_operations++] = read;
-        if (_runCount > 0 && ReferenceEquals(_runs[_runCount - 1].Sink, sink) && !sink.HasKept)
+        if (isOfRun || (_runCount > 0 && ReferenceEquals(_runs[_runCount - 1].Sink, sink) && !sink.HasKept))
         {
             _runs[_runCount - 1].Operations++;
             return;
@@ -300,3 +346,9 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         public int ReplyEnd;
     }
 }
+
+/// <summary>Consecutive reads of one connection that have found an expired key.</summary>
+/// <param name="Raw">As in <see cref="CommandBatch.Reads"/>, with the SELECT before each read of another database.</param>
+/// <param name="FirstDatabase">The database that was selected before them.</param>
+/// <param name="LastDatabase">The database that is selected after them.</param>
+internal sealed record OldReads(byte[] Raw, int Count, int FirstDatabase, int LastDatabase);

@@ -147,6 +147,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public void Read(CommandBatch batch, KeyspaceView view)
     {
         var noWrites = ReadOnlySpan<byte>.Empty;
+        view.ResetEarliestExpiry();
         RunBatch(ref noWrites, batch, view, writes: null, level: 0);
     }
 
@@ -233,6 +234,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             replies.Client = sink.Info;
             var open = true;
             var replyTo = new Replies(replies, batch, r);
+            var firstDatabase = _reads.Database;
+            var ofRun = reads;
             for (var i = 0; i < batch.Runs[r].Operations; i++)
             {
                 if (replies.Length > Limits.HeldReplyBytes)
@@ -256,6 +259,15 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             }
 
             batch.EndRun(r);
+            if (view.EarliestExpiryMs != long.MaxValue)
+            {
+                if (batch.IsBehindClock(view.EarliestExpiryMs))
+                {
+                    batch.NoteOld(r, new OldReads(ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database));
+                }
+
+                view.ResetEarliestExpiry();
+            }
         }
     }
 

@@ -17,6 +17,10 @@ internal interface IReplySink
     /// <summary>Other replies have their place behind the operations so far: the next ones must not be delivered with those.</summary>
     bool HasKept { get; }
 
+    /// <summary>Its next reads have found an expired key. They may run again later if nothing else is outstanding behind them. The caller holds
+    /// the proposer's lock.</summary>
+    bool MayRepeat(int reads) => false;
+
     /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
     void CutOff(string reason);
 

@@ -31,6 +31,8 @@ internal abstract class OwnReplies : IReplySink
 
     public bool HasKept => false;
 
+    public virtual bool MayRepeat(int reads) => false;
+
     public virtual void CutOff(string reason)
     {
     }

@@ -38,6 +38,9 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// whole, so reads have others then, and each connection waits for its write.</summary>
     public bool ExpectsRefusal => _wasRefused || engine.WriteRefusal is not null;
 
+    /// <inheritdoc cref="IConsensusEngine.TimeMs"/>
+    public long TimeMs => engine.TimeMs;
+
     /// <summary>Begins a connection's turn: no other connection's operations come between. Pair with <see cref="EndTurn"/>.</summary>
     public void BeginTurn() => _lock.Enter();
 
@@ -106,6 +109,31 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         if (!isOpen)
         {
             engine.Propose(batch);
+        }
+    }
+
+    /// <summary>Runs reads again, behind an entry that moves the state's clock.</summary>
+    /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
+    public bool TryRepeat(IReplySink sink, OldReads reads)
+    {
+        lock (_lock)
+        {
+            if (ExpectsRefusal || !sink.MayRepeat(reads.Count))
+            {
+                return false;
+            }
+
+            var isOpen = IsOpen(makesEntry: true);
+            var batch = isOpen ? _open! : Open();
+            var before = batch.HeldBytes;
+            batch.AddAgain(sink, reads);
+            Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
+            if (!isOpen)
+            {
+                engine.Propose(batch);
+            }
+
+            return true;
         }
     }
 

@@ -28,7 +28,7 @@ internal sealed partial class RespSession
 
         var raw = _deferred!;
         var spec = _isDeferredLong ? await RunAsideAsync(() => RunNow(raw)) : RunNow(raw);
-        if (spec is { Wait: not null } && !FindsMuch(spec, raw) && await TryWaitAsync(spec, raw))
+        if (spec is { Wait: not null } && await TryWaitAsync(spec, raw))
         {
             return;
         }
@@ -89,7 +89,7 @@ internal sealed partial class RespSession
         reply.ItemsMax = int.MaxValue;
         var args = CommandReader.Parse(raw);
         var spec = Admit(args, reply, isPermitted: true);
-        if (spec is LocalCommand { IsAfterWrites: false } local)
+        if (spec is LocalCommand { IsAfterWrites: false, CatchesUp: null } local)
         {
             RunLocal(local, args, reply);
         }
@@ -172,15 +172,16 @@ internal sealed partial class RespSession
         _replies.Expect(1);
         try
         {
+            await CatchUpAsync(spec, raw);
             if (spec is AsyncCommand command)
             {
                 await RunWhileWantedAsync(command, raw, reply);
             }
             else if (spec is LocalCommand local)
             {
-                await SubscribeAsync(local, raw, reply);
+                await RunLocalLaterAsync(local, raw, reply);
             }
-            else if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier)
+            else if (await _services.Engine.ReadBarrierAsync(ReadLevel) is { Ok: false } barrier)
             {
                 AnswerFailure(reply, barrier.Outcome, spec, raw);
             }
@@ -193,10 +194,7 @@ internal sealed partial class RespSession
                 await FetchCursorAsync(read, raw);
 
                 // A plain one that is not long is here because no entry can move the clock for it. It needs no thread of its own.
-                if (!read.IsPlain || _isDeferredLong || !ReadAside(view => Read(read, raw, view, reply), reply, isPart: false, mayBeOld: false))
-                {
-                    await ReadAsideAsync(view => Read(read, raw, view, reply), reply);
-                }
+                await ReadPresentAsync(view => Read(read, raw, view, reply), reply, isPart: false, isLong: !read.IsPlain || _isDeferredLong);
             }
             else
             {
@@ -212,6 +210,9 @@ internal sealed partial class RespSession
             _replies.Deliver([], 1);
         }
     }
+
+    private Task CatchUpAsync(CommandSpec spec, byte[] raw) =>
+        spec.CatchesUp?.Invoke(CommandReader.Parse(raw)) == true ? _services.Engine.CatchUpAsync(ReadLevel) : Task.CompletedTask;
 
     private async ValueTask RunWhileWantedAsync(AsyncCommand command, byte[] raw, RespWriter reply, bool isWithinTransaction = false) =>
         _ = await WithPatienceAsync(async patience =>
@@ -254,16 +255,17 @@ internal sealed partial class RespSession
         }
     }
 
-    /// <summary>A message may come as soon as the client has subscribed. It is kept until the reply has left.</summary>
-    private async ValueTask SubscribeAsync(LocalCommand command, byte[] raw, RespWriter reply)
+    /// <summary>Runs a local command that comes after the writes of others.</summary>
+    private async ValueTask RunLocalLaterAsync(LocalCommand command, byte[] raw, RespWriter reply)
     {
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
-        if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Outcome.Status: ProposalStatus.Behind })
+        if (command.IsAfterWrites && await _services.Engine.ReadBarrierAsync(ReadLevel) is { Outcome.Status: ProposalStatus.Behind })
         {
             CutOff("this node catches up, and would send old messages");
             return;
         }
 
+        // A message may come as soon as the client has subscribed. It is kept until the reply has left.
         _replies.Stream([]);
         _ = _isDeferredLong ? await RunAsideAsync(Run) : Run();
 
@@ -302,7 +304,9 @@ internal sealed partial class RespSession
         else
         {
             Invariant.Check(spec is ReadCommand, "a waiting command runs reads and writes only");
-            _services.Proposer.AddLoneRead(inner, raw);
+            using var view = OpenView();
+            var needsClock = _services.Store.HoldsExpiring && !MovesClockAlone && DueReads.MayFind(spec!, args, view, _services.Engine.TimeMs);
+            _services.Proposer.AddLoneRead(inner, raw, needsClock);
         }
     }
 
@@ -325,6 +329,8 @@ internal sealed partial class RespSession
 
         public override void HangUp() => session.HangUp();
 
+        public override bool MayRepeat(int reads) => !session.HasOwnClock;
+
         public override bool Hold(int bytes)
         {
             _heldBytes += bytes;
@@ -346,12 +352,13 @@ internal sealed partial class RespSession
         _services.Executor.Read((ReadCommand)spec!, args, view, reply);
     }
 
-    /// <summary>Reads on a thread that keeps nobody waiting.</summary>
+    /// <summary>Reads, and reads again after an entry has moved the clock if it has found an expired key.</summary>
     /// <param name="read">Writes the reply.</param>
-    /// <param name="isPart">The reply is a part of a longer one, and not sent.</param>
-    private async ValueTask ReadAsideAsync(Action<StoreReadView> read, RespWriter reply, bool isPart = false)
+    /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
+    /// <param name="isLong">It needs a thread that keeps nobody waiting.</param>
+    private async ValueTask ReadPresentAsync(Action<StoreReadView> read, RespWriter reply, bool isPart, bool isLong)
     {
-        if (await RunAsideAsync(() => ReadAside(read, reply, isPart, mayBeOld: false)))
+        if (await TryAsync(mayBeOld: false))
         {
             return;
         }
@@ -362,7 +369,10 @@ internal sealed partial class RespSession
             return;
         }
 
-        _ = await RunAsideAsync(() => ReadAside(read, reply, isPart, mayBeOld: true));
+        _ = await TryAsync(mayBeOld: true);
+
+        ValueTask<bool> TryAsync(bool mayBeOld) =>
+            isLong ? RunAsideAsync(() => TryRead(read, reply, isPart, mayBeOld)) : new(TryRead(read, reply, isPart, mayBeOld));
     }
 
     /// <summary>A key has expired, and the state's clock is not there yet: an entry moves it.</summary>
@@ -383,8 +393,8 @@ internal sealed partial class RespSession
         return moved[0] == (byte)'-' && !HasOwnClock ? moved : null;
     }
 
-    // On a thread of its own: the reply is copied here too, and it may be long. False: there is none, for it would be old.
-    private bool ReadAside(Action<StoreReadView> read, RespWriter reply, bool isPart, bool mayBeOld)
+    // The reply is copied here too, because it may be long. False: there is none, for it would be old.
+    private bool TryRead(Action<StoreReadView> read, RespWriter reply, bool isPart, bool mayBeOld)
     {
         using var view = OpenView();
         try
@@ -415,7 +425,7 @@ internal sealed partial class RespSession
     /// <summary>No entry can move the state's clock for this client: a full disk takes none, or there is no leader and its reads need none. So
     /// its views show no key whose time has come. An entry must move it while one can: a renewal that is not applied here yet comes before it.</summary>
     private bool HasOwnClock => _isClockRefused
-        || (_readLevel == ReadLevel.Local ? !_services.Engine.CanMoveClock : _services.Engine.WriteRefusal is not null);
+        || (ReadLevel == ReadLevel.Local ? !_services.Engine.CanMoveClock : _services.Engine.WriteRefusal is not null);
 
     /// <summary>An entry that moves the clock would take other commands with it when it is refused.</summary>
     private bool MovesClockAlone => HasOwnClock || _services.Proposer.ExpectsRefusal;

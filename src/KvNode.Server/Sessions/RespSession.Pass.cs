@@ -179,7 +179,7 @@ internal sealed partial class RespSession
                     return Defer(args);
                 case ReadCommand read:
                     return Direct ? ReadNow(read, args) : EnqueueRead(read, args);
-                case LocalCommand { IsAfterWrites: false } local when Direct || local.IsIndependent:
+                case LocalCommand { IsAfterWrites: false, CatchesUp: null } local when Direct || local.IsIndependent:
                     return RunLocal(local, args);
                 default:
                     return Defer(args);
@@ -323,7 +323,7 @@ internal sealed partial class RespSession
                 return Defer(args, isLong: true);
             }
 
-            var needsClock = isOld || (_services.Store.HoldsExpiring && MeetsDue(command, args, Estimates()));
+            var needsClock = isOld || (_services.Store.HoldsExpiring && DueReads.MayFind(command, args, Estimates(), _services.Engine.TimeMs));
             if (needsClock && _session.MovesClockAlone)
             {
                 return Defer(args);
@@ -340,23 +340,6 @@ internal sealed partial class RespSession
             && CommandCost.ReadsValues(command, args)
             && CommandCost.EstimateAtOnce(command, args, Estimates()) > Limits.PromptCostMax;
 
-        /// <summary>One of the command's keys has expired, and the state's clock is not there yet.</summary>
-        private readonly bool MeetsDue(CommandSpec spec, CommandArgs args, StoreReadView view)
-        {
-            if (spec.Keys == KeySpec.None)
-            {
-                // It may find any key.
-                return view.ExpiresUntil(_services.Engine.TimeMs);
-            }
-
-            foreach (var at in new KeyPositions(spec, args))
-            {
-                _ = view.Exists(args[at]);
-            }
-
-            return IsOld(view);
-        }
-
         /// <summary>A key that was found in the view has expired since.</summary>
         private readonly bool IsOld(StoreReadView view) =>
             view.EarliestExpiryMs != long.MaxValue && view.EarliestExpiryMs <= _services.Engine.TimeMs;
@@ -365,7 +348,7 @@ internal sealed partial class RespSession
         {
             if (_view is null)
             {
-                if (!_services.Engine.CanReadLocally(_session._readLevel))
+                if (!_services.Engine.CanReadLocally(_session.ReadLevel))
                 {
                     // It waits its turn until a leader has confirmed what is newest.
                     return EnqueueRead(command, args);

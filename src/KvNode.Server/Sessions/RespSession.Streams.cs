@@ -69,8 +69,9 @@ internal sealed partial class RespSession
     private async ValueTask StreamAsync(
         CommandSpec command, byte[] raw, RespWriter reply, Func<StoreReadView, LongAnswer, ValueTask> run)
     {
-        // A key has expired, and the state's clock is not there yet. A reader that takes old answers moves no clock with each page.
-        if (_readLevel != ReadLevel.Local && _services.Store.IsDue(_services.Engine.TimeMs) && await MoveClockAsync() is { } failure)
+        // A reader that takes old answers moves no clock with each page of KEYS.
+        var showsTime = command is StreamCommand && ReadLevel == ReadLevel.Local;
+        if (!showsTime && NeedsClock(command, raw) && await MoveClockAsync() is { } failure)
         {
             reply.Raw(failure);
             return;
@@ -81,6 +82,11 @@ internal sealed partial class RespSession
         try
         {
             using var view = OpenView();
+            if (showsTime)
+            {
+                view.HideExpired(_services.Engine.TimeMs);
+            }
+
             var began = Stopwatch.GetTimestamp();
             var errors = reply.Errors;
             _ = await WithPatienceAsync(async gone =>
@@ -99,6 +105,20 @@ internal sealed partial class RespSession
             Streaming = false;
             _services.Answers.End(answer);
         }
+    }
+
+    /// <summary>A reply in pieces cannot be made again, so the clock moves before it if it may hold an expired key.</summary>
+    private bool NeedsClock(CommandSpec command, byte[] raw)
+    {
+        if (!_services.Store.IsDue(_services.Engine.TimeMs))
+        {
+            return false;
+        }
+
+        // To look up thousands of keys would keep others waiting.
+        var args = CommandReader.Parse(raw);
+        using var view = OpenView();
+        return CommandCost.IsLong(args) || DueReads.MayFind(command, args, view, _services.Engine.TimeMs);
     }
 
     private async ValueTask DrainAsync(RespWriter reply, LongAnswer answer)

@@ -78,7 +78,7 @@ internal sealed partial class RespSession
 
         private Turn Watch(CommandArgs args)
         {
-            if (!Direct || CommandCost.IsLong(args) || !_services.Engine.CanReadLocally(_session._readLevel))
+            if (!Direct || CommandCost.IsLong(args) || !_services.Engine.CanReadLocally(_session.ReadLevel))
             {
                 return Defer(args);
             }
@@ -158,22 +158,15 @@ internal sealed partial class RespSession
 
         private bool TryRead(QueuedTransaction transaction)
         {
-            if (Direct && _services.Engine.CanReadLocally(_session._readLevel))
+            if (Direct && _services.Engine.CanReadLocally(_session.ReadLevel))
             {
                 return TryReadHere(transaction);
             }
 
-            var needsClock = false;
-            if (_services.Store.HoldsExpiring)
+            var needsClock = _services.Store.HoldsExpiring && DueReads.MayFind(_services.Table, transaction.Bytes, Estimates(), _services.Engine.TimeMs);
+            if (needsClock && _session.MovesClockAlone)
             {
-                // The estimate looks at all keys.
-                var view = Estimates();
-                _ = TransactionCost.Estimate(_services.Table, transaction.Commands, view);
-                needsClock = IsOld(view);
-                if (needsClock && _session.MovesClockAlone)
-                {
-                    return false;
-                }
+                return false;
             }
 
             Owe();
@@ -240,7 +233,7 @@ internal sealed partial class RespSession
     private async ValueTask WatchAsync(CommandSpec spec, byte[] raw)
     {
         using var reply = NewReply();
-        if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier)
+        if (await _services.Engine.ReadBarrierAsync(ReadLevel) is { Ok: false } barrier)
         {
             AnswerFailure(reply, barrier.Outcome, spec, raw);
         }
@@ -324,14 +317,14 @@ internal sealed partial class RespSession
 
     private async ValueTask ReadTransactionAsync(RespWriter reply, bool isPart)
     {
-        if (await _services.Engine.ReadBarrierAsync(_readLevel) is { Ok: false } barrier)
+        if (await _services.Engine.ReadBarrierAsync(ReadLevel) is { Ok: false } barrier)
         {
             RespError.NotExecuted(reply, barrier.Outcome);
             SendAwayAfter(barrier.Outcome);
             return;
         }
 
-        await ReadAsideAsync(view => _services.Executor.ReadTransaction(_transaction.Bytes, view, reply), reply, isPart);
+        await ReadPresentAsync(view => _services.Executor.ReadTransaction(_transaction.Bytes, view, reply), reply, isPart, isLong: true);
     }
 
     /// <summary>The commands about the node and the connection run once the others have, and only then.</summary>
@@ -378,6 +371,7 @@ internal sealed partial class RespSession
 
     private async ValueTask RunLocalAsync(QueuedTransaction.LocalPart local, RespWriter reply)
     {
+        await CatchUpAsync(local.Spec, local.Raw);
         if (local.Spec is AsyncCommand command)
         {
             Interlocked.Increment(ref local.Spec.Stats.Calls);

@@ -1,6 +1,7 @@
 using KvNode.Raft;
 using KvNode.Server.Commands;
 using KvNode.Server.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
@@ -25,19 +26,6 @@ internal sealed partial class RespSession
         }
     }
 
-    /// <summary>There is so much for a read that it need not wait. The thread that applies, which answers those that wait, must not make
-    /// such a reply.</summary>
-    private bool FindsMuch(CommandSpec spec, byte[] raw)
-    {
-        if (spec is not ReadCommand { Work: { } work })
-        {
-            return false;
-        }
-
-        using var view = OpenView();
-        return work(CommandReader.Parse(raw), view) > Limits.PromptCostMax;
-    }
-
     /// <returns>False when the command does not wait.</returns>
     private async ValueTask<bool> TryWaitAsync(CommandSpec spec, byte[] raw)
     {
@@ -46,13 +34,22 @@ internal sealed partial class RespSession
             return false;
         }
 
+        byte[]? reply = null;
+        if (spec is ReadCommand read)
+        {
+            var level = ReadLevel;
+            reply = await PassBarrierAsync(level, spec, raw);
+            if (reply is null && FindsMuch(read, raw))
+            {
+                return false;
+            }
+
+            waiter.IsFresh = level != ReadLevel.Local;
+            reply ??= await ReadFirstAsync(read, raw, waiter);
+        }
+
         _replies.Expect(1);
-        _services.Waiting.Add(waiter, Database);
-        Volatile.Write(ref _waitingBytes, (2L * raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
-        _waiter = waiter;
-        var reply = await WaitAsync(waiter, milliseconds, raw);
-        _waiter = null;
-        Volatile.Write(ref _waitingBytes, 0);
+        reply ??= await WaitAsync(waiter, milliseconds, raw);
 
         // A worker looks for another node when its connection ends. Many workers would end by the error.
         var isSentAway = RespError.IsUnavailable(reply);
@@ -61,24 +58,57 @@ internal sealed partial class RespSession
         return true;
     }
 
+    /// <summary>There is so much for a read that it need not wait. A thread that serves other clients must not make such a reply.</summary>
+    private bool FindsMuch(ReadCommand read, byte[] raw)
+    {
+        using var view = OpenView();
+        return read.Work?.Invoke(CommandReader.Parse(raw), view) > Limits.PromptCostMax;
+    }
+
+    /// <summary>Runs a read before it waits. The same view gives its meaning to <c>$</c>.</summary>
+    /// <returns>Null when it has found nothing.</returns>
+    private async ValueTask<byte[]?> ReadFirstAsync(ReadCommand read, byte[] raw, Waiter waiter)
+    {
+        using var reply = NewReply();
+        var words = waiter.Args;
+        await ReadPresentAsync(Look, reply, isPart: true, isLong: false);
+        waiter.IsBlocked = WaitingClients.IsNothing(reply.Written);
+        return waiter.IsBlocked ? null : reply.Written.ToArray();
+
+        void Look(StoreReadView view)
+        {
+            Read(read, raw, view, reply);
+            waiter.Args = waiter.Rule.Fix?.Invoke(words, view) ?? words;
+        }
+    }
+
     private async Task<byte[]> WaitAsync(Waiter waiter, long milliseconds, byte[] raw)
     {
+        waiter.IsFresh |= _services.Engine.CanReadLocally(ReadLevel.Linearizable);
+        var isFresh = waiter.IsFresh;
+        _services.Waiting.Add(waiter, Database);
+        Volatile.Write(ref _waitingBytes, (2L * raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
+        _waiter = waiter;
         using var wait = new ClientWait(Info);
         using var ended = wait.Ended.UnsafeRegister(_ => _services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
         EndForbiddenWait();
-        var isFresh = _services.Engine.CanReadLocally(ReadLevel.Linearizable) || waiter.Reply.IsCompleted
-            ? Task.FromResult(true)
-            : TryLookAgainAsync(waiter, raw);
+        var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(waiter, raw);
         using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
-            : new Timer(_ => _ = TimeOutAsync(waiter, isFresh), state: null, milliseconds, Timeout.Infinite);
-        return await waiter.Reply;
+            : new Timer(_ => _ = TimeOutAsync(waiter, hasLooked), state: null, milliseconds, Timeout.Infinite);
+        var reply = await waiter.Reply;
+        _waiter = null;
+        Volatile.Write(ref _waitingBytes, 0);
+        return reply;
     }
 
-    /// <summary>"Nothing came" is a read: the node says so only when it knows all writes from before the command.</summary>
-    private async Task TimeOutAsync(Waiter waiter, Task<bool> isFresh)
+    /// <summary>"Nothing came" is a read: the node says so only when it knows all writes from before the command. While it has a leader, it also
+    /// applies those that were acknowledged during the wait.</summary>
+    private async Task TimeOutAsync(Waiter waiter, Task<bool> hasLooked)
     {
-        if (await isFresh)
+        if (await hasLooked)
         {
+            await _services.Engine.CatchUpAsync(ReadLevel);
+            _services.Waiting.LookAgain(waiter);
             _services.Waiting.End(waiter, Unanswered(isError: false));
         }
     }
@@ -117,17 +147,28 @@ internal sealed partial class RespSession
     /// <returns>False when the node cannot get them. The wait ends then.</returns>
     private async Task<bool> TryLookAgainAsync(Waiter waiter, byte[] raw)
     {
-        if (await _services.Engine.ReadBarrierAsync(ReadLevel.Linearizable) is not { Ok: false } barrier)
+        if (await PassBarrierAsync(ReadLevel.Linearizable, waiter.Spec, raw) is { } failure)
         {
-            _services.Waiting.LookAgain(waiter);
-            return true;
+            _services.Waiting.End(waiter, failure);
+            return false;
+        }
+
+        _services.Waiting.LookAgain(waiter);
+        return true;
+    }
+
+    /// <returns>The reply to the command when the node cannot get the acknowledged writes; null when it has them.</returns>
+    private async ValueTask<byte[]?> PassBarrierAsync(ReadLevel level, CommandSpec spec, byte[] raw)
+    {
+        if (await _services.Engine.ReadBarrierAsync(level) is not { Ok: false } barrier)
+        {
+            return null;
         }
 
         using var failure = NewReply();
-        _services.Proposer.Failures.Answer(failure, barrier.Outcome, waiter.Spec, CommandReader.Parse(raw));
+        _services.Proposer.Failures.Answer(failure, barrier.Outcome, spec, CommandReader.Parse(raw));
         SendAwayAfter(barrier.Outcome);
-        _services.Waiting.End(waiter, failure.Written.ToArray());
-        return false;
+        return failure.Written.ToArray();
     }
 
     private byte[] Unanswered(bool isError)

@@ -43,7 +43,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     private int _longestWrite;
     private volatile bool _stopping;
     private bool _closeAfterReply;
-    private ReadLevel _readLevel;
+    private bool _isReadOnly;
     private int _secondsBehind;
     private long _servedAtMs = long.MinValue;
     private long _sendsSeen;
@@ -63,7 +63,6 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     {
         _ended = CancellationTokenSource.CreateLinkedTokenSource(closed, _gone.Token);
         _services = services;
-        _readLevel = services.Options.ReadLevel;
         _input = transport.Input;
         _output = new SessionOutput(transport.Output, services.Stats, services.Options.OutputBufferBytesMax, reason =>
         {
@@ -140,6 +139,11 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     // through another node. A connection may have waited for a moment until it was accepted.
     private bool IsTooLate => Socket is { HasPeerEnded: true }
         && _services.Engine.SinceAway.TotalMilliseconds < Environment.TickCount64 - Info.ConnectedAtMs + Limits.AcceptMilliseconds;
+
+    // Proxies of a Redis Cluster send READONLY to masters too, where Redis ignores it. They take a leader that is cut off for the master
+    // until they learn of the next one.
+    private ReadLevel ReadLevel =>
+        _isReadOnly && !(_services.Node.IsClusterMode && _services.Engine.IsLastLeader) ? ReadLevel.Local : _services.Options.ReadLevel;
 
     private bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
 
@@ -229,6 +233,9 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     /// <summary>Replies of this session's own are kept behind outstanding operations: further ones are delivered by themselves.</summary>
     public bool HasKept => _replies.KeptBytes > 0;
 
+    /// <inheritdoc/>
+    public bool MayRepeat(int reads) => Outstanding == reads && !HasOwnClock;
+
     public void SetProtocol(int version) => Info.Protocol = version;
 
     public Subscriptions Subscriptions => Info.Subscriptions ??= new Subscriptions(_services.Node.Channels, this);
@@ -263,8 +270,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
 
     public void SelectDatabase(int database) => Info.Database = database;
 
-    public void SetReadOnly(bool readOnly) =>
-        _readLevel = readOnly ? ReadLevel.Local : _services.Options.ReadLevel;
+    public void SetReadOnly(bool readOnly) => _isReadOnly = readOnly;
 
     public void CloseAfterReply() => _closeAfterReply = true;
 

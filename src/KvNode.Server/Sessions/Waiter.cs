@@ -26,8 +26,15 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Its command runs; null: it does not. Any key stands for all when the whole command runs.</summary>
     public WaitedKey? RunsFor { get; set; }
 
-    /// <summary>Nothing has looked at its keys since it came.</summary>
-    public bool IsNew { get; set; }
+    /// <summary>Looks at its keys that are pending. Only the last one counts: it has the newest view.</summary>
+    public int Looks { get; set; }
+
+    /// <summary>This node has applied all writes that were acknowledged before the command came.</summary>
+    public bool IsFresh { get; set; }
+
+    /// <summary>It has found nothing, and from now on the first key that gets something serves it. Until then the whole command runs, so the
+    /// log decides which of its keys comes first.</summary>
+    public bool IsBlocked { get; set; }
 
     /// <summary>The answer if the command that runs finds nothing; null: it goes on waiting.</summary>
     public byte[]? LastWord { get; set; }

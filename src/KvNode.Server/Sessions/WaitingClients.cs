@@ -74,20 +74,23 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
         }
 
-        LookAgain(waiter);
+        Look(waiter, isFresh: false);
     }
 
-    /// <summary>Looks at the keys of a client as when it came.</summary>
-    public void LookAgain(Waiter waiter)
+    /// <summary>Looks at the keys of a client after a read barrier.</summary>
+    public void LookAgain(Waiter waiter) => Look(waiter, isFresh: true);
+
+    private void Look(Waiter waiter, bool isFresh)
     {
         lock (_lock)
         {
+            waiter.IsFresh |= isFresh;
             if (waiter.IsOver || waiter.RunsFor is not null)
             {
                 return;
             }
 
-            waiter.IsNew = true;
+            waiter.Looks++;
             _new.Add(waiter);
             if (_isRunning)
             {
@@ -112,7 +115,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
 
             waiter.LastWord = reply;
-            if (waiter.RunsFor is null && !(waiter.IsNew && _isRunning))
+            if (waiter.RunsFor is null && !(waiter.Looks > 0 && _isRunning))
             {
                 Finish(waiter, reply);
             }
@@ -137,13 +140,15 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 if (!waiter.IsOver)
                 {
-                    waiter.IsNew = true;
+                    waiter.Looks++;
                     _new.Add(waiter);
                 }
 
                 _ = _retry.Change(RetryMilliseconds, Timeout.Infinite);
                 return;
             }
+
+            waiter.IsBlocked = true;
 
             // More may have come meanwhile, for this client or for those behind it.
             MarkReady(key);
@@ -323,12 +328,10 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         return true;
     }
 
-    /// <summary>Looks for a client that has just come.</summary>
+    /// <summary>Looks for a client that has just come, or has passed a read barrier.</summary>
     private void Welcome(Waiter waiter, StoreReadView view)
     {
-        var isNew = waiter.IsNew;
-        waiter.IsNew = false;
-        if (waiter.IsOver || waiter.RunsFor is not null || !isNew)
+        if (--waiter.Looks > 0 || waiter.IsOver || waiter.RunsFor is not null)
         {
             return;
         }
@@ -337,9 +340,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         {
             view.Database = key.Database;
             var exists = view.TryGetInfo(key.Key, out var info);
-            if (waiter.Rule.TriesFirst || (exists && info.Kind != waiter.Rule.Kind))
+            if (!waiter.IsBlocked && (waiter.Rule.TriesFirst || (exists && info.Kind != waiter.Rule.Kind)))
             {
-                waiter.Args = waiter.Rule.Fix?.Invoke(waiter.Args, view) ?? waiter.Args;
                 Run(waiter, key, waiter.Args, view);
                 return;
             }
@@ -354,6 +356,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
         }
 
+        waiter.IsBlocked |= waiter.IsFresh;
         if (waiter.LastWord is { } lastWord)
         {
             Finish(waiter, lastWord);
@@ -403,7 +406,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
 
             left--;
-            Run(waiter, key, waiter.ArgsFor(key), view);
+            Run(waiter, key, waiter.IsBlocked ? waiter.ArgsFor(key) : waiter.Args, view);
         }
     }
 

@@ -225,6 +225,8 @@ internal sealed class FakeNode : INodeControl
 
     public StoreReadView OpenView() => (Store ?? Keyspace.Store).OpenView();
 
+    public StoreReadView OpenPresentView() => OpenView();
+
     public async ValueTask<AdminOutcome> SnapshotAsync()
     {
         await Task.Yield();

@@ -14,6 +14,7 @@ internal sealed class DriverView
     private ulong _lastIndex;
     private ulong _lastTerm;
     private bool _servesAlone;
+    private volatile bool _isLastLeader;
     private long _leaseEnd = long.MinValue;
     private long _clockOffsetMs;
     private long _lastContact = long.MinValue;
@@ -28,6 +29,9 @@ internal sealed class DriverView
 
     /// <summary>Node id; 0 when unknown.</summary>
     public ulong Leader => Volatile.Read(ref _leader);
+
+    /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
+    public bool IsLastLeader => _isLastLeader;
 
     public ulong Commit => Volatile.Read(ref _commit);
 
@@ -93,6 +97,11 @@ internal sealed class DriverView
             CoreRole.Follower => RaftRole.Follower,
             _ => RaftRole.Candidate,
         });
+        if (core.Leader != 0 && _isLastLeader != (core.Role == CoreRole.Leader))
+        {
+            _isLastLeader = core.Role == CoreRole.Leader;
+        }
+
         if (_role != role)
         {
             Volatile.Write(ref _role, role);

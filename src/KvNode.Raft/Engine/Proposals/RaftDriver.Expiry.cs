@@ -25,6 +25,11 @@ internal sealed partial class RaftDriver
             GiveUp(before, new ProposalOutcome(ProposalStatus.NoLeader));
         }
 
+        if (_core.Leader == 0)
+        {
+            FailOptionalReads();
+        }
+
         if (!IsLeader && _persist.Refusal is { } refusal)
         {
             FailWhileFull(new ProposalOutcome(ProposalStatus.Dropped, AddressOf(_core.Leader), refusal), before);
@@ -35,6 +40,21 @@ internal sealed partial class RaftDriver
             FailWhileBehind(before);
             FailUnbrought(before);
         }
+    }
+
+    /// <summary>Nobody waits for them without a leader, and they would hold up the refusals behind them.</summary>
+    private void FailOptionalReads()
+    {
+        _parts.Pending.VisitReads(this, static (driver, ref read) =>
+        {
+            if (read is { Progress: not ReadProgress.Failed, Proposal: RaftEngine.Barrier { IsOptional: true } })
+            {
+                read.Fail(new ProposalOutcome(ProposalStatus.NoLeader));
+                driver.AnswerSoon();
+            }
+
+            return true;
+        });
     }
 
     /// <summary>A node that brings nothing to a leader may have led itself. Its last writes are in the new leader's log, or nowhere.</summary>

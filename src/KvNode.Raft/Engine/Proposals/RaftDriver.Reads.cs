@@ -19,7 +19,8 @@ internal sealed partial class RaftDriver
         var read = new PendingRead { Proposal = proposal, Since = _now };
 
         // A full disk is no reason not to read.
-        if (refusal is { Status: not ProposalStatus.Dropped } outcome)
+        var isRedirected = refusal is { Status: ProposalStatus.NotLeader } && _core.Leader != 0;
+        if (refusal is { Status: not ProposalStatus.Dropped } outcome && !(isRedirected && proposal is RaftEngine.Barrier { IsOptional: true }))
         {
             read.Fail(outcome);
         }

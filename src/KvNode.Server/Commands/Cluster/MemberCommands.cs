@@ -54,6 +54,7 @@ internal static class MemberCommands
             Syntax = "<NOW | LIST>",
             Complexity = "O(N) where N is the number of keys.",
             Check = SnapshotFits,
+            CatchesUp = static args => args.HasWord(from: 2, "NOW"u8),
         },
         CommandHelp.Row("RAFT", "raft", "1.0.0"),
     ];

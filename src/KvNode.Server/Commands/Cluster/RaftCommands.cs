@@ -29,6 +29,7 @@ internal static class RaftCommands
             "Writes a backup of this node's state to its snapshot directory.", SnapshotAsync)
         {
             Complexity = "O(N) where N is the number of keys.",
+            CatchesUp = static _ => true,
         },
         new AsyncCommand("RAFTSHRINKLOG", 1, KeySpec.None, Recovered | CommandFlags.Admin, "raft",
             "Makes the applied state durable and drops the log it covers.", ShrinkLogAsync)

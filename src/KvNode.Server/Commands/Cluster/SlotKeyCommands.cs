@@ -16,6 +16,7 @@ internal static class SlotKeyCommands
         {
             Syntax = "slot",
             Complexity = Complexity,
+            CatchesUp = static _ => true,
         },
         new AsyncCommand("CLUSTER|GETKEYSINSLOT", 4, KeySpec.None, CommandFlags.Stale, "cluster",
             "Returns keys of a slot, up to a number.", GetAsync)
@@ -23,6 +24,7 @@ internal static class SlotKeyCommands
             Syntax = "slot count",
             Complexity = Complexity,
             Tips = ["nondeterministic_output"],
+            CatchesUp = static _ => true,
         },
     ];
 
@@ -86,7 +88,7 @@ internal static class SlotKeyCommands
     /// <returns>The first key of the next stretch; null at the end.</returns>
     private static byte[]? FindWithin(INodeControl node, byte[] first, int slot, long most, RespWriter? found, ref long keys)
     {
-        using var view = node.OpenView();
+        using var view = node.OpenPresentView();
         using var cursor = view.Scan(new KeyRange { Start = first });
         for (var visited = 0; keys < most && cursor.Step(); visited += KeyScan.VisitBytes + cursor.Key.Length)
         {

@@ -47,7 +47,7 @@ internal static class ConnectionCommands
             IsIndependent = true,
         },
         new LocalCommand("READONLY", 1, Anytime, "cluster",
-            "Lets this connection read from this node's own state, which may be old, whatever the node's level.",
+            "Lets this connection read from this node's own state, which may be old. In cluster mode the leader ignores it.",
             (ref LocalContext cx) => SetReadOnly(ref cx, true))
         {
             Since = "3.0.0",
@@ -65,6 +65,7 @@ internal static class ConnectionCommands
         {
             Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
             Since = "6.0.0",
+            CatchesUp = static args => args.HasWord(from: 2, "AUTH"u8),
         },
     ];
 

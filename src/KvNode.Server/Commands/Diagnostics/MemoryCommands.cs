@@ -65,7 +65,7 @@ internal static class MemoryCommands
 
     private static long CountKeys(INodeControl node)
     {
-        using var view = node.OpenView();
+        using var view = node.OpenPresentView();
         var keys = 0L;
         for (var database = 0; database < StoreLimits.Databases; database++)
         {

@@ -20,6 +20,7 @@ internal static class MirrorCommands
             Complexity = "O(N) where N is the number of keys that the other cluster lacks.",
             NeedsAllKeys = static _ => true,
             Check = Fits,
+            CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8),
         },
     ];
 

@@ -18,6 +18,10 @@ internal interface INodeControl
     /// <summary>A fresh picture of the keyspace as this node has applied it. Dispose it.</summary>
     StoreReadView OpenView();
 
+    /// <summary>The same without the keys that have expired by the cluster's time. It is for reports, which write no entry to move the state's
+    /// clock: it can lack a key whose renewal is in flight.</summary>
+    StoreReadView OpenPresentView();
+
     StoreStatus StoreStatus { get; }
 
     ServerStats Stats { get; }

@@ -258,7 +258,7 @@ internal static partial class InfoReport
 
     private static void Keyspace(Fields to, INodeControl node)
     {
-        using var view = node.OpenView();
+        using var view = node.OpenPresentView();
         for (var database = 0; database < StoreLimits.Databases; database++)
         {
             view.Database = database;

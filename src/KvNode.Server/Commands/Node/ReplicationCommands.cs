@@ -45,6 +45,7 @@ internal static class ReplicationCommands
         {
             Syntax = "host port",
             Since = since,
+            CatchesUp = static _ => true,
         };
 
     private static void Role(ref LocalContext cx)

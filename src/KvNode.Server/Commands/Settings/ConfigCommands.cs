@@ -24,6 +24,7 @@ internal static class ConfigCommands
         {
             Syntax = "parameter [parameter ...]",
             Complexity = "O(N) where N is the number of patterns.",
+            CatchesUp = static _ => true,
         },
         new WriteCommand("CONFIG|SET", -4, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.AnyKey, "server",
             "Changes settings of the cluster, on all nodes.", Set)

@@ -13,7 +13,6 @@ internal static class StreamWaits
     /// <summary>Each client gets the entries behind its own id.</summary>
     public static WaitRule Reads { get; } = new(ValueKind.Stream, static (args, out time) => TryReadTime(args, isGroup: false, out time), CountEntries)
     {
-        TriesFirst = true,
         IsForAll = true,
         Fix = FixIds,
     };

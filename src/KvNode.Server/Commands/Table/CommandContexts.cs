@@ -135,11 +135,11 @@ internal sealed class AsyncContext(
     /// any more it throws <see cref="OperationCanceledException"/>; a write that was given to the log takes effect all the same.</summary>
     public ValueTask<byte[]> RunAsync(params byte[][] command) => run(command);
 
-    /// <summary>This node may be behind. It is not once it has read what is newest.</summary>
+    /// <summary>This node may be behind, and so may its state's clock. Neither is after a read that names no key.</summary>
     /// <returns>False after the reply says why it cannot.</returns>
     public async ValueTask<bool> CatchUpAsync()
     {
-        if (await run(["EXISTS"u8.ToArray(), []]) is not [(byte)'-', ..] failure)
+        if (await run(["TIME"u8.ToArray()]) is not [(byte)'-', ..] failure)
         {
             return true;
         }

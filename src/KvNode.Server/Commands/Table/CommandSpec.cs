@@ -252,6 +252,10 @@ internal abstract class CommandSpec(
     /// <summary>Whether it learns or changes values of keys that it does not name: only a user with all keys may run it then.</summary>
     public Func<CommandArgs, bool>? NeedsAllKeys { get; init; }
 
+    /// <summary>Whether a command that is no read answers from replicated state. The node then applies the acknowledged writes first. Without a
+    /// leader it answers from its own state, because client libraries send such commands when they connect. Null for most.</summary>
+    public Func<CommandArgs, bool>? CatchesUp { get; init; }
+
     /// <summary>The argument at which another command begins. The user must have the right to that one too. 0 for most.</summary>
     public int InnerCommandAt { get; init; }
 

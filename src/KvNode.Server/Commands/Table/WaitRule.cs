@@ -20,7 +20,7 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// <summary>So many clients find something at a key. It must say 0 where the command would answer a null.</summary>
     public ServedCount Count { get; } = count;
 
-    /// <summary>The command runs before it waits, whatever its keys hold: it may have errors to answer.</summary>
+    /// <summary>The write runs before it waits, whatever its keys hold: it may have errors to answer. A read always does.</summary>
     public bool TriesFirst { get; init; }
 
     /// <summary>A client takes nothing away from the others, and <see cref="Count"/> is asked for each.</summary>
@@ -30,7 +30,7 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// says, and the whole command runs. Null: all clients are in one.</summary>
     public Func<byte[][], string>? Queue { get; init; }
 
-    /// <summary>Replaces words that mean the present moment, before the command first runs. Null: there are none.</summary>
+    /// <summary>Replaces words of a read that mean the present moment, before it waits. Null: there are none.</summary>
     public Func<byte[][], KeyspaceView, byte[][]>? Fix { get; init; }
 
     /// <summary>The last argument is a time in seconds.</summary>

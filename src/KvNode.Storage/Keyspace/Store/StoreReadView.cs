@@ -33,20 +33,13 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
 
     /// <summary>Some key expires by this time that is still there. It may be true without need after keys of a write buffer have
     /// expired.</summary>
-    public bool ExpiresUntil(long timeMs)
-    {
-        if (Layers.Top.EarliestExpiry <= timeMs || Layers.Flushing?.EarliestExpiry <= timeMs)
-        {
-            return true;
-        }
-
-        using var expiring = Layers.Disk.OpenCursor(Tables.Expiry);
-        return expiring.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], ClockMs + 1, 0, default))
-            && ExpiryKey.ExpireAt(expiring.Key) <= timeMs;
-    }
+    public bool ExpiresUntil(long timeMs) => FindNextExpiryMs() <= timeMs;
 
     /// <summary>Shows no key that has expired by this time.</summary>
     public void ShowTime(long timeMs) => ClockMs = Math.Max(ClockMs, timeMs);
+
+    /// <summary>The same, but the view's clock stays if no key is due: the store remembers its last count of keys for that clock.</summary>
+    public void HideExpired(long timeMs) => ShowTime(ExpiresUntil(timeMs) ? timeMs : ClockMs);
 
     internal bool BelongsTo(Store store) => ReferenceEquals(_store, store);
 

@@ -114,7 +114,7 @@ public abstract class KeyspaceView
     /// <summary>Keys that all walks of the view have met so far: a measure of work. For a write command it is the same on all nodes.</summary>
     public long KeysWalked { get; internal set; }
 
-    /// <summary>The earliest time of expiry among the keys that were found since the view was opened; long.MaxValue = none expires.
+    /// <summary>The earliest time of expiry among the keys that were found or counted since the view was opened; long.MaxValue = none expires.
     /// Once the cluster's time is past it, an answer made from the view may be old.</summary>
     public long EarliestExpiryMs { get; private protected set; } = long.MaxValue;
 
@@ -122,7 +122,19 @@ public abstract class KeyspaceView
     public long Count => Counts.Keys;
 
     /// <summary>Number of keys, and how many of them expire; exact.</summary>
-    public KeyCounts Counts => Counter.Count(Layers, Table, ClockMs);
+    public KeyCounts Counts
+    {
+        get
+        {
+            var counts = Counter.Count(Layers, Table, ClockMs);
+            if (counts.Expiring > 0 && Layers.IsPublished)
+            {
+                EarliestExpiryMs = Math.Min(EarliestExpiryMs, FindNextExpiryMs());
+            }
+
+            return counts;
+        }
+    }
 
     /// <summary>The table of the selected database.</summary>
     internal byte Table { get; private set; }
@@ -164,6 +176,9 @@ public abstract class KeyspaceView
             Layers.Top.PrefetchValue(hash);
         }
     }
+
+    /// <summary>Lets <see cref="EarliestExpiryMs"/> speak only of the keys that are found from now on.</summary>
+    public void ResetEarliestExpiry() => EarliestExpiryMs = long.MaxValue;
 
     public bool TryGetInfo(ReadOnlySpan<byte> key, out KeyInfo info)
     {
@@ -208,6 +223,22 @@ public abstract class KeyspaceView
     public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range));
 
     private protected byte TableOf(int database) => database == SystemDatabase ? Tables.Replicated : DatabaseTables[database];
+
+    /// <summary>No key that is still there, in any database, expires earlier. A write buffer knows only its earliest time of expiry: once that is
+    /// past, this is the next millisecond.</summary>
+    private protected long FindNextExpiryMs()
+    {
+        var inBuffers = Math.Min(Layers.Top.EarliestExpiry, Layers.Flushing?.EarliestExpiry ?? long.MaxValue);
+        if (inBuffers <= ClockMs + 1)
+        {
+            return ClockMs + 1;
+        }
+
+        using var expiring = Layers.Disk.OpenCursor(Tables.Expiry);
+        return expiring.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], ClockMs + 1, 0, default))
+            ? Math.Min(inBuffers, ExpiryKey.ExpireAt(expiring.Key))
+            : inBuffers;
+    }
 
     /// <summary>Gives the databases their tables, and selects one.</summary>
     private protected void SetTables(in DatabaseTables tables, int database)
