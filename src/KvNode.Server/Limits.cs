@@ -231,6 +231,9 @@ internal static class Limits
     /// <summary>The names and rules of all users.</summary>
     public const int UsersBytesMax = 4 * MiB;
 
+    /// <summary>An ACL file, with its comments. UTF-16 doubles its size.</summary>
+    public const int UserFileBytesMax = 4 * UsersBytesMax;
+
     /// <summary>Entries of ACL LOG, as in Redis.</summary>
     public const int RefusalsMax = 128;
 

@@ -155,7 +155,7 @@ internal static partial class Log
     public static partial void LoginFailed(ILogger logger, string address, string user, long suppressed);
 
     [LoggerMessage(3006, LogLevel.Warning,
-        "The cluster has other users than --requirepass or --acl-file say: these count until the first user or password is set. "
+        "The cluster has other users than --requirepass or --acl-file say: these count only while the user default is not set, or needs no password. "
         + "Change them with CONFIG SET requirepass, ACL SETUSER or ACL LOAD")]
     public static partial void UsersDiffer(ILogger logger);
 
@@ -174,6 +174,19 @@ internal static partial class Log
 
     [LoggerMessage(2704, LogLevel.Warning, "New backups go to '{Folder}', and only one of --data and --log-dir leads to them: {Reason}")]
     public static partial void BackupsNotLinked(ILogger logger, string folder, string reason);
+
+    [LoggerMessage(1020, LogLevel.Warning, "{Text}")]
+    public static partial void UserWarning(ILogger logger, string text);
+
+    [LoggerMessage(1021, LogLevel.Information, "Clients get LOADING until this node has its cluster's users, because its flags restrict the user default")]
+    public static partial void WaitingForUsers(ILogger logger);
+
+    [LoggerMessage(1022, LogLevel.Information, "The cluster has taken the users of this node's flags")]
+    public static partial void FirstUsersStored(ILogger logger);
+
+    [LoggerMessage(1023, LogLevel.Warning,
+        "The users of this node's flags are not stored yet, and it tries again. A leader with the same flags stores them too. The cause: {Problem}")]
+    public static partial void FirstUsersNotStored(ILogger logger, string problem);
 
     [LoggerMessage(4000, LogLevel.Warning, "No cluster secret and no TLS: only nodes on this machine are dealt with")]
     public static partial void PeersOnLoopbackOnly(ILogger logger);

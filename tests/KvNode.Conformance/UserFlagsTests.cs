@@ -2,9 +2,11 @@ using KvNode.Testing;
 
 namespace KvNode.Conformance;
 
-/// <summary>The flags that give a new cluster its users.</summary>
+/// <summary>The flags that give a cluster its users. A node never serves with fewer restrictions than they ask for.</summary>
 public sealed class UserFlagsTests : IDisposable
 {
+    private const string NoAuth = "-NOAUTH Authentication required.";
+
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly TempDirectory _directory = new("users");
@@ -23,7 +25,7 @@ public sealed class UserFlagsTests : IDisposable
 
         using var again = Start("--requirepass", "first");
         using var later = again.Connect();
-        Assert.Equal("-NOAUTH Authentication required.", later.Text("GET", "k"));
+        Assert.Equal(NoAuth, later.Text("GET", "k"));
         Assert.Equal("+OK", later.Text("AUTH", "first"));
         Assert.Equal("\"v\"", later.Text("GET", "k"));
     }
@@ -34,7 +36,7 @@ public sealed class UserFlagsTests : IDisposable
         using (var node = Start("--requirepass", "first"))
         using (var client = node.Connect())
         {
-            Assert.Equal("-NOAUTH Authentication required.", client.Text("GET", "k"));
+            Assert.Equal(NoAuth, client.Text("GET", "k"));
             Assert.Equal("+OK", client.Text("AUTH", "first"));
             Assert.Equal("+OK", client.Text("CONFIG", "SET", "requirepass", "second"));
             Assert.Equal(ExitCodes.Success, node.Terminate());
@@ -85,12 +87,92 @@ public sealed class UserFlagsTests : IDisposable
         Assert.Equal("[\"default\"]", later.Text("ACL", "USERS"));
     }
 
+    [Theory]
+    [InlineData("user default on >main ~* &* +@all allkey\n", "users.acl:1: ")]
+    [InlineData("user default on >main ~* &* +@all\nuser ann on ~* ~a\n", "users.acl:2: ")]
+    [InlineData("", "names no user")]
+    public void AWrongFileStopsTheStartAndTheCorrectedOneCounts(string text, string message)
+    {
+        var file = _directory.Sub("users.acl");
+        File.WriteAllText(file, text);
+        using (var refused = Spawn("data", Ports.Free(), "--acl-file", file))
+        {
+            Assert.Equal(ExitCodes.Usage, refused.WaitForExit());
+            WaitForLine(refused, message);
+        }
+
+        File.WriteAllText(file, "# users\ruser default on >main ~* &* alldbs +@all # admin\ruser ann on +@all -restore-asking\r");
+        using var node = Start("--acl-file", file);
+        using var client = node.Connect();
+        Assert.Equal(NoAuth, client.Text("GET", "k"));
+        Assert.Equal("+OK", client.Text("AUTH", "main"));
+        Assert.Equal("[\"ann\", \"default\"]", client.Text("ACL", "USERS"));
+        Assert.Equal("+OK", client.Text("ACL", "SETUSER", "ann", "alldbs"));
+        Assert.Contains("cannot restrict a user to some databases", client.Text("ACL", "SETUSER", "ann", "db=1"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void APasswordThatIsAddedToTheFileCountsWhileTheClusterHasNone()
+    {
+        var file = _directory.Sub("users.acl");
+        File.WriteAllText(file, "user ann on >old +@all\n");
+        using (var node = Start("--acl-file", file))
+        using (var client = node.Connect())
+        {
+            WaitForLine(node, "has no line for the user default");
+            Assert.Equal("+OK", client.Text("ACL", "SETUSER", "ann", "resetpass", ">new"));
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+        }
+
+        File.AppendAllText(file, "user default off\nuser ben on >pw +@all\n");
+        using var again = Start("--acl-file", file);
+        using var later = again.Connect();
+        Assert.Equal(NoAuth, later.Text("GET", "k"));
+        Assert.Equal("+OK", later.Text("AUTH", "ben", "pw"));
+        Assert.Equal("+OK", later.Text("AUTH", "ann", "new"));
+    }
+
+    [Fact]
+    public void ANodeThatJoinsServesNobodyUntilItsClusterHasAPassword()
+    {
+        var port = Ports.Free();
+        using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--requirepass", "pw");
+        WaitForLine(joiner, "Listening on");
+        using var early = joiner.Connect();
+        Assert.StartsWith("-LOADING", early.Text("CONFIG", "GET", "dir"), StringComparison.Ordinal);
+        Assert.StartsWith("-LOADING", early.Text("AUTH", "default", "guess"), StringComparison.Ordinal);
+
+        using var first = Spawn("first", port);
+        Assert.True(SpinWait.SpinUntil(() => !early.Text("PING").StartsWith("-LOADING", StringComparison.Ordinal), Patience), joiner.ErrorText);
+        Assert.Equal(NoAuth, early.Text("GET", "k"));
+        Assert.Equal("+OK", early.Text("AUTH", "pw"));
+        using var stranger = first.Connect();
+        Assert.Equal(NoAuth, stranger.Text("GET", "k"));
+    }
+
+    [Fact]
+    public void AClientThatCameBeforeTheClustersPasswordDoesNotStayLoggedIn()
+    {
+        var port = Ports.Free();
+        using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}");
+        WaitForLine(joiner, "Listening on");
+        using var early = joiner.Connect();
+        Assert.Equal("+PONG", early.Text("PING"));
+
+        using var first = Spawn("first", port, "--requirepass", "pw");
+        WaitForLine(joiner, "is a voter");
+        _ = Assert.ThrowsAny<IOException>(() => early.Text("GET", "k"));
+    }
+
     private static void WaitForLine(NodeProcess node, string text) =>
         Assert.True(SpinWait.SpinUntil(() => node.ErrorText.Contains(text, StringComparison.Ordinal), Patience), node.ErrorText);
 
+    private NodeProcess Spawn(string name, int port, params string[] arguments) =>
+        NodeProcess.Spawn(new NodeOptions { DataDirectory = _directory.Sub(name), Arguments = arguments }, port);
+
     private NodeProcess Start(params string[] arguments)
     {
-        var node = NodeProcess.Spawn(new NodeOptions { DataDirectory = _directory.Sub("data"), Arguments = arguments }, Ports.Free());
+        var node = Spawn("data", Ports.Free(), arguments);
         WaitForLine(node, "Listening on");
         return node;
     }

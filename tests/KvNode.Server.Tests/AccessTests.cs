@@ -275,7 +275,7 @@ public sealed class AccessTests
         view.AdvanceClock(1);
         view.BeginCommand();
         var live = new UserDirectory();
-        Assert.True(live.IsUntouched);
+        Assert.Equal(0, live.Bytes);
         Assert.Null(live.TryChange(view, "ann"u8, ["on", ">pw", "~a", "+get"]));
         source.Store.Publish(1, 1, 1);
         target.Install(source);
@@ -285,12 +285,11 @@ public sealed class AccessTests
         Assert.True(users.Find("ann"u8)!.Rights.Accepts("pw"u8));
         Assert.Equal(2, users.All.Count());
         Assert.Equal(live.Bytes, users.Bytes);
-        Assert.False(users.IsUntouched);
         Assert.Equal(0, installed.Count);
     }
 
     [Fact]
-    public void AclLoadTakesTheCallersOwnRightsLast()
+    public void AclLoadMayTakeTheCallersOwnRights()
     {
         using var directory = new TempDirectory("users");
         var file = directory.Sub("users.acl");

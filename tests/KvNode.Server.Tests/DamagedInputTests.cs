@@ -86,7 +86,19 @@ public sealed class DamagedInputTests
             () => HttpSettingsFile.TryRead(path, out _) ?? (object)new CommandLine(static _ => null).Parse(["--http-config", path]));
         Feed(
             Bytes("user default on nopass ~* &* +@all\r\n\nuser a off >p <p %RW~k[a-z]* -@write +config|get (~x +get) +select|1\n", $"user b reset #{new string('0', 64)}\n"),
-            () => AclFile.Read(path, out var problem) is var commands && problem.Length == 0 ? commands.ConvertAll(AclFile.LogFormOf) : null);
+            ReadUsers);
+
+        object? ReadUsers()
+        {
+            try
+            {
+                return AclFile.Read(path).Select(static user => user.Command).ToList();
+            }
+            catch (TextFileException)
+            {
+                return null;
+            }
+        }
 
         void Feed(byte[][] samples, Func<object?> read) => Fuzz.Feed(random, samples, Inputs, bytes =>
         {

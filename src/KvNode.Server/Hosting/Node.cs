@@ -56,7 +56,7 @@ internal sealed class Node : IAsyncDisposable
     private long _rejectedLogged;
     private EngineMetrics _measured;
 
-    private Node(NodeOptions options, TransportSecurity security, ILogger log)
+    private Node(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log)
     {
         _options = options;
         _log = log;
@@ -88,7 +88,7 @@ internal sealed class Node : IAsyncDisposable
         _outages = new OutageWatch(_clients, _executor.Channels, options.LeaderWaitMs);
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
-        _users = new UserWatch(_executor.State.Users, _clients, options.Security, log);
+        _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options.Wanted, _store, _executor.State.Source, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(
@@ -127,6 +127,7 @@ internal sealed class Node : IAsyncDisposable
     {
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
+        var users = FirstUsers.Read(options.Security);
         Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
         Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
         foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp])
@@ -146,20 +147,20 @@ internal sealed class Node : IAsyncDisposable
         ConvertEarlierFiles(options, log);
         try
         {
-            return await StartAsync(options, security, log, requestStop);
+            return await StartAsync(options, security, users, log, requestStop);
         }
         catch (UnusedClusterException unused)
         {
             // Usual after an installation: the service ran before anybody could tell it which cluster to join.
             Log.UnusedClusterLeft(log, $"{unused.ClusterId:x16}");
             options.DeleteState();
-            return await StartAsync(options, options.Security.Load(), log, requestStop);
+            return await StartAsync(options, options.Security.Load(), users, log, requestStop);
         }
     }
 
-    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, ILogger log, Action requestStop)
+    private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Action requestStop)
     {
-        var node = new Node(options, security, log);
+        var node = new Node(options, security, users, log);
         try
         {
             await node.RecoverAsync();
@@ -198,6 +199,7 @@ internal sealed class Node : IAsyncDisposable
     {
         var clock = Stopwatch.StartNew();
         await _watch.DisposeAsync();
+        await _users.DisposeAsync();
         _alarm?.Dispose();
         _source?.Dispose();
         _sync?.Dispose();
@@ -290,9 +292,9 @@ internal sealed class Node : IAsyncDisposable
                 _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
                 _options.Security.IsProtected, _options.HangsUp),
             _answers);
+        await _users.BeginAsync(_engine, proposer);
         if (_options.Join is null && _engine.Status.Members.Count <= 1)
         {
-            await _users.BeginClusterAsync(proposer);
             await _settings.ApplyAsync(proposer);
         }
 

@@ -4,26 +4,40 @@ using KvNode.Server.Commands;
 using KvNode.Server.Replication;
 using KvNode.Server.Resp;
 using KvNode.Server.Sessions;
+using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Gives a new cluster its first users, tells connections of changes, and the log of failed logins.</summary>
-internal sealed class UserWatch
+/// <summary>Gives a cluster its first users, tells connections of changes, and the log of failed logins.</summary>
+/// <remarks>A node whose flags restrict the user <c>default</c> serves no client until the cluster restricts that user too.</remarks>
+internal sealed class UserWatch : IAsyncDisposable
 {
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(500);
+
     private readonly UserDirectory _users;
-    private readonly SecurityOptions _options;
+    private readonly ClientList _clients;
+    private readonly FirstUsers _first;
+    private readonly Store _store;
     private readonly ILogger _log;
     private readonly LogRateLimiter _failures = new(TimeSpan.FromSeconds(10), TimeProvider.System);
+    private readonly LogRateLimiter _notStored = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private readonly CancellationTokenSource _stop = new();
+    private Task _settling = Task.CompletedTask;
+
+    // Clients log in without a password, but this node may not have applied the entry that sets one.
+    private volatile bool _mayBeStale;
     private bool _isCompared;
 
-    public UserWatch(UserDirectory users, ClientList clients, SecurityOptions options, ILogger log)
+    public UserWatch(UserDirectory users, ClientList clients, FirstUsers first, Store store, ILogger log)
     {
         _users = users;
-        _options = options;
+        _clients = clients;
+        _first = first;
+        _store = store;
         _log = log;
-
-        // There may be many clients, and the thread that applies the log has no time for them.
-        users.Changed += user => ThreadPool.UnsafeQueueUserWorkItem(clients.NoteChange, user, preferLocal: false);
+        users.Changed += OnChanged;
+        users.Warned += text => Log.UserWarning(log, text);
         users.Refusals.LoginFailed += (client, user) =>
         {
             if (_failures.TryLog(out var suppressed))
@@ -33,74 +47,168 @@ internal sealed class UserWatch
         };
     }
 
-    /// <summary>Puts the users of the flags into the log, unless somebody has set users before. No client is served before.</summary>
-    /// <remarks>The cluster may have keys: a service often runs before its flags are written.</remarks>
-    public async Task BeginClusterAsync(Proposer proposer)
+    /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes need their leader.</summary>
+    /// <exception cref="TextFileException">The ACL file of a new cluster is empty.</exception>
+    public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
     {
-        var commands = WantedUsers();
-        if (commands.Count == 0 || !_users.IsUntouched)
+        var status = engine.Status;
+        var isAlone = status.Members is [var only] && only.Id == status.NodeId;
+        if (isAlone && _first is { IsEmpty: true, File.Length: > 0 } && IsUnused())
+        {
+            throw new TextFileException($"--acl-file: {_first.File}: the file names no user, so nobody would need a password. "
+                + "If that is right, write the line 'user default on nopass ~* &* +@all'.");
+        }
+
+        if (!_users.Default.Rights.IsOpen || (isAlone && await TryStoreAsync(proposer)))
         {
             return;
         }
 
-        // This record can never be deleted. So nobody takes the cluster for a new one again when the last of these users has gone.
-        commands.Add(["ACL"u8.ToArray(), "SETUSER"u8.ToArray(), "default"u8.ToArray()]);
-        var reply = await OwnReply.ToAsync(proposer, TransactionOf(commands));
-        if (reply is not [(byte)'*', ..])
+        _users.IsPending = _first.AreStricterThan(_users);
+        _mayBeStale = !_users.IsPending;
+        if (_users.IsPending)
         {
-            throw new IOException($"the first users could not be set: {Encoding.UTF8.GetString(reply).Trim()}");
+            Log.WaitingForUsers(_log);
         }
+
+        _settling = SettleAsync(engine, proposer);
     }
 
-    /// <summary>Says once that the cluster has other users than the flags. Every second.</summary>
+    /// <summary>Says once that the cluster has other users than the flags, or that they leave it open. Every second.</summary>
     public void Compare(NodeStatus status)
     {
-        if (_isCompared || status.LeaderId == 0 || status.AppliedIndex == 0 || status.AppliedIndex < status.CommitIndex)
+        if (_isCompared || !_settling.IsCompleted || !HasCaughtUp(status))
         {
             return;
         }
 
         _isCompared = true;
-        if (!HasWantedUsers())
+        if (!_first.AreIn(_users))
         {
             Log.UsersDiffer(_log);
         }
+
+        if (_first is { File.Length: > 0, HasDefault: false } && _users.Default.Rights is { IsOpen: true, IsUnrestricted: true })
+        {
+            Log.UserWarning(_log, AclFileCommands.NoDefault(_first.File));
+        }
     }
 
-    private bool HasWantedUsers()
+    public async ValueTask DisposeAsync()
     {
-        if (_options.Password.Length > 0)
-        {
-            var rights = _users.Default.Rights;
-            return !rights.HasNoPassword && rights.Accepts(Encoding.UTF8.GetBytes(_options.Password));
-        }
-
-        return WantedUsers().TrueForAll(command =>
-            _users.Find(command[2])?.Rights.Description == UserRights.From(command[3..].Select(Encoding.Latin1.GetString)).Description);
+        await _stop.CancelAsync();
+        await _settling;
+        _stop.Dispose();
     }
 
-    private static byte[] TransactionOf(List<byte[][]> commands)
-    {
-        using var writer = new RespWriter();
-        var countAt = TransactionHeader.Write(writer, watchedKeys: 0, watches: default);
-        foreach (var command in commands)
-        {
-            writer.Raw(AclFile.LogFormOf(command));
-        }
+    private static bool HasCaughtUp(NodeStatus status) =>
+        status is { LeaderId: not 0, AppliedIndex: > 0, IsLoading: false } && status.AppliedIndex >= status.CommitIndex;
 
-        var transaction = writer.Written.ToArray();
-        TransactionHeader.WriteCount(transaction.AsSpan(countAt), commands.Count);
-        return transaction;
+    /// <summary>A follower that sends clients to the leader has no read barrier.</summary>
+    private static async Task<bool> IsCurrentAsync(IConsensusEngine engine) =>
+        await engine.ReadBarrierAsync(ReadLevel.Linearizable) is var barrier
+        && (barrier.Ok || (barrier.Outcome.Status == ProposalStatus.NotLeader && engine.Status is var status
+            && HasCaughtUp(status) && status.Members.Any(member => member.Id == status.NodeId)));
+
+    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer)
+    {
+        try
+        {
+            while (true)
+            {
+                var isCurrent = engine.Status.LeaderId != 0 && await IsCurrentAsync(engine).WaitAsync(_stop.Token);
+                if (isCurrent)
+                {
+                    _mayBeStale = false;
+                    if (await TryStoreAsync(proposer).WaitAsync(_stop.Token))
+                    {
+                        _users.IsPending = false;
+                        return;
+                    }
+                }
+
+                await Task.Delay(isCurrent ? PauseAfterFailure : Pause, _stop.Token);
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node stops.
+        }
     }
 
-    private List<byte[][]> WantedUsers()
+    /// <summary>Stores the users of the flags if the user default was never set, or if it needs no password although the flags ask for one.</summary>
+    /// <remarks>The cluster may have keys: a service often runs before its flags are written.</remarks>
+    /// <returns>False: they are still missing.</returns>
+    private async Task<bool> TryStoreAsync(Proposer proposer)
     {
-        if (_options.UserFile.Length > 0)
+        // Another node or a client may set the user default meanwhile. The transaction then has no effect.
+        var revision = RevisionOfDefault();
+        if (_first.IsEmpty || (revision != 0 && !_first.AreStricterThan(_users)))
         {
-            return AclFile.Read(_options.UserFile, out _);
+            return true;
         }
 
-        return _options.Password.Length == 0 ? []
-            : [["CONFIG"u8.ToArray(), "SET"u8.ToArray(), "requirepass"u8.ToArray(), Encoding.UTF8.GetBytes(_options.Password)]];
+        var problem = RuleProblem.TooLong;
+        if (_first.CommandsFor(_users) is { } commands)
+        {
+            var reply = await OwnReply.ToAsync(proposer, Transaction(commands, revision), isLong: true);
+            if (OwnTransaction.FailureIn(reply) is not { } failure)
+            {
+                var isStored = !reply.AsSpan().StartsWith("*-1"u8);
+                if (isStored)
+                {
+                    Log.FirstUsersStored(_log);
+                }
+
+                return isStored;
+            }
+
+            problem = Encoding.UTF8.GetString(failure.AsSpan(1)).TrimEnd();
+        }
+
+        if (_notStored.TryLog(out _))
+        {
+            Log.FirstUsersNotStored(_log, problem);
+        }
+
+        return false;
+    }
+
+    private static byte[] Transaction(List<byte[][]> commands, long revision)
+    {
+        using var watch = new RespWriter();
+        TransactionHeader.WriteWatch(watch, KeyspaceView.SystemDatabase, UserDirectory.KeyOfDefault, revision);
+        return OwnTransaction.Encode(commands, watch.Written);
+    }
+
+    /// <returns>0: nobody has ever set that user.</returns>
+    private long RevisionOfDefault()
+    {
+        using var view = _store.OpenView();
+        using var system = new SystemDatabase(view);
+        return view.TryGetInfo(UserDirectory.KeyOfDefault, out var info) ? info.Revision : 0;
+    }
+
+    private bool IsUnused()
+    {
+        using var view = _store.OpenView();
+        return view.Revision == 0;
+    }
+
+    /// <summary>The apply thread.</summary>
+    private void OnChanged(User user)
+    {
+        if (_mayBeStale && ReferenceEquals(user, _users.Default) && !user.Rights.IsOpen)
+        {
+            // At once, before a read that waits for this entry is answered.
+            _mayBeStale = false;
+            foreach (var client in _clients.Infos.Where(static client => client.User == User.DefaultName))
+            {
+                _clients.Find(client.Id)?.CutOff("it came before this node knew that the cluster needs a password");
+            }
+        }
+
+        // There may be many clients, and the thread that applies the log has no time for them.
+        _ = ThreadPool.UnsafeQueueUserWorkItem(_clients.NoteChange, user, preferLocal: false);
     }
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Server.Commands;
 using KvNode.Server.Messages;
+using KvNode.Server.Replication;
 using KvNode.Server.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -22,7 +23,7 @@ internal sealed partial class RespSession
     public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
     {
         var user = Users.Find(name) ?? User.Nobody;
-        if (!user.Rights.Accepts(password))
+        if (Users.IsPending || !user.Rights.Accepts(password))
         {
             return false;
         }
@@ -35,6 +36,13 @@ internal sealed partial class RespSession
         Denial.Login, _transaction.IsOpen, Encoding.Latin1.GetString(command), Encoding.Latin1.GetString(name), Info);
 
     public void Logout() => Become(Newcomer());
+
+    public async ValueTask<byte[]?> WriteAsNodeAsync(IReadOnlyList<byte[][]> commands)
+    {
+        var inner = new InnerReply(this);
+        _services.Proposer.AddLoneWrite(inner, OwnTransaction.Encode(commands), isLong: true, cost: 0);
+        return OwnTransaction.FailureIn(await inner.Reply.WaitAsync(_gone.Token));
+    }
 
     /// <summary>The rights of a user have changed. Any thread.</summary>
     public void NoteChange(User user)
@@ -58,7 +66,7 @@ internal sealed partial class RespSession
     }
 
     /// <summary>Everybody is the user <c>default</c> while that one needs no password.</summary>
-    private User Newcomer() => Users.Default.Rights is { IsOn: true, HasNoPassword: true } ? Users.Default : User.Nobody;
+    private User Newcomer() => !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
 
     private void Become(User user)
     {
@@ -86,7 +94,8 @@ internal sealed partial class RespSession
             Logout();
             if (!IsLoggedIn)
             {
-                return spec.Flags.HasFlag(CommandFlags.NoAuth) || reply.Refuse(RespError.AuthRequired);
+                return Users.IsPending ? spec.Name == "QUIT" || reply.Refuse(RespError.Loading)
+                    : spec.Flags.HasFlag(CommandFlags.NoAuth) || reply.Refuse(RespError.AuthRequired);
             }
         }
 

@@ -53,6 +53,8 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 
     public void SetReadOnly(bool readOnly) => ReadOnly = readOnly;
 
+    public ValueTask<byte[]?> WriteAsNodeAsync(IReadOnlyList<byte[][]> commands) => throw new NotSupportedException("there is no log here");
+
     public void CloseAfterReply() => Closed = true;
 
     public void Monitor() => Info.IsMonitor = true;

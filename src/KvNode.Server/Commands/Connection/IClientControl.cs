@@ -18,6 +18,10 @@ internal interface IClientControl
     /// <summary>For ACL LOG.</summary>
     void NoteFailedLogin(ReadOnlySpan<byte> command, ReadOnlySpan<byte> name);
 
+    /// <summary>Gives writes to the log as one transaction. The caller has checked them and the user's rights.</summary>
+    /// <returns>The first error reply; null when all have succeeded.</returns>
+    ValueTask<byte[]?> WriteAsNodeAsync(IReadOnlyList<byte[][]> commands);
+
     /// <summary>As it was when it began.</summary>
     void Logout();
 

@@ -19,6 +19,7 @@ internal static class SecretWords
         "MIGRATE" => index > 6 && (Ascii.EqualsIgnoreCase(args[index - 1], "AUTH"u8)
             || Ascii.EqualsIgnoreCase(args[index - 1], "AUTH2"u8) || Ascii.EqualsIgnoreCase(args[index - 2], "AUTH2"u8)),
         "ACL|SETUSER" => index > 2,
+        "ACL.REPLACE" => index > 1,
 
         // The log has the command of a user behind it.
         "AS" => index > 1 && CommandTable.Default.TryFindRow(args.From(2), out var inner) && Holds(inner, args.From(2), index - 2),

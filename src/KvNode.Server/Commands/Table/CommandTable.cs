@@ -8,7 +8,8 @@ namespace KvNode.Server.Commands;
 internal sealed class CommandTable
 {
     private static readonly CommandNames s_ofNodes = new(
-        [.. RunAsCommands.Table, .. SourceCommands.OfNodes, .. EvictionCommands.OfNodes, .. SlotLogCommands.Table, .. ReplicaLogCommands.Table, .. MirrorLogCommands.Table, .. RedisMirrorCommands.Table]);
+        [.. RunAsCommands.Table, .. AclFileCommands.OfNodes,
+         .. SourceCommands.OfNodes, .. EvictionCommands.OfNodes, .. SlotLogCommands.Table, .. ReplicaLogCommands.Table, .. MirrorLogCommands.Table, .. RedisMirrorCommands.Table]);
 
     private readonly CommandSpec[] _rows;
     private readonly CommandNames _names;

@@ -79,11 +79,15 @@ internal static class AclCommands
             Complexity = "O(N) where N is the number of entries.",
         },
         new AsyncCommand("ACL|LOAD", 2, KeySpec.None, Admin, "server",
-            "Makes the users those of this node's --acl-file.", static cx => AclFile.LoadAsync(cx))
+            "Makes the users those of this node's --acl-file.", static cx => AclFileCommands.LoadAsync(cx))
         {
             Complexity = "O(N) where N is the number of users.",
         },
-        new LocalCommand("ACL|SAVE", 2, Admin, "server", "Does nothing: users are as safe as data.", static (ref cx) => cx.Reply.Ok()),
+        new AsyncCommand("ACL|SAVE", 2, KeySpec.None, Admin, "server",
+            "Writes the users to this node's --acl-file. The cluster keeps them without it.", static cx => AclFileCommands.SaveAsync(cx))
+        {
+            Complexity = "O(N) where N is the number of users.",
+        },
         CommandHelp.Row("ACL", "server", "6.0.0"),
     ];
 
@@ -168,15 +172,9 @@ internal static class AclCommands
 
     private static bool RulesFit(CommandArgs args, RespWriter reply)
     {
-        if (UserRights.HasBlanks(Text(args[2])))
+        if (UserRights.ProblemOfName(Text(args[2])) is { } wrongName)
         {
-            RespError.Because(reply, "Usernames can't contain spaces or null characters");
-            return false;
-        }
-
-        if (args[2].Length > Limits.UserNameBytesMax)
-        {
-            RespError.Because(reply, $"a username has at most {Limits.UserNameBytesMax} bytes");
+            RespError.Because(reply, wrongName);
             return false;
         }
 
@@ -193,7 +191,7 @@ internal static class AclCommands
             return false;
         }
 
-        if (!TryGetRules(args, reply, out var rules))
+        if (!TryGetRules(args, ClusterLevel.OfThisProgram, reply, out var rules))
         {
             return false;
         }
@@ -210,7 +208,7 @@ internal static class AclCommands
                     return true;
                 }
 
-                RespError.Because(reply, $"Error in ACL SETUSER modifier '{rule}': {problem}");
+                RespError.Because(reply, RuleProblem.Of(rule, problem));
                 return false;
             }
         }
@@ -218,29 +216,15 @@ internal static class AclCommands
         return true;
     }
 
-    /// <summary>Joins the rules of a selector, which may be several arguments.</summary>
-    private static bool TryGetRules(CommandArgs args, RespWriter reply, out List<string> rules)
+    private static bool TryGetRules(CommandArgs args, int level, RespWriter reply, out List<string> rules)
     {
-        rules = [];
-        List<string>? selector = null;
-        for (var i = 3; i < args.Count; i++)
+        var problem = UserRights.JoinSelectors(args.CopyFrom(3).Select(Encoding.Latin1.GetString), level, out rules);
+        if (problem is not null)
         {
-            var rule = Text(args[i]);
-            selector = rule is ['(', .., not ')'] or "(" ? [] : selector;
-            (selector ?? rules).Add(rule);
-            if (selector is not null && rule.EndsWith(')'))
-            {
-                rules.Add(string.Join(' ', selector));
-                selector = null;
-            }
+            RespError.Because(reply, problem + ".");
         }
 
-        if (selector is not null)
-        {
-            RespError.Because(reply, $"Unmatched parenthesis in acl selector starting at '{selector[0]}'.");
-        }
-
-        return selector is null;
+        return problem is null;
     }
 
     /// <summary>The log is no place for passwords: it has their hashes.</summary>
@@ -259,12 +243,12 @@ internal static class AclCommands
 
     private static void SetUser(ref WriteContext cx)
     {
-        if (!TryGetRules(cx.Args, cx.Reply, out var rules))
+        if (!TryGetRules(cx.Args, cx.Level, cx.Reply, out var rules))
         {
             return;
         }
 
-        if (cx.State.Users.TryChange(cx.Db, cx.Args[2], rules) is { } problem)
+        if (cx.State.Users.TryChange(cx.Db, cx.Args[2], rules, cx.Level) is { } problem)
         {
             RespError.Because(cx.Reply, problem);
         }

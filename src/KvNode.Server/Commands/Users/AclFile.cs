@@ -1,105 +1,107 @@
 using System.Text;
-using KvNode.Server.Resp;
+using KvNode.Native;
 
 namespace KvNode.Server.Commands;
 
 /// <summary>Users in a file, as Redis has them: <c>user name rule rule</c>, one a line.</summary>
+/// <remarks>As in Redis, quotes mean nothing here, so a password or a pattern may contain them. A comment is a line that begins with
+/// <c>#</c>, or the rest of a line after the word <c>#</c>. A longer word that begins with <c>#</c> is the hash of a password.</remarks>
 internal static class AclFile
 {
-    /// <summary>The commands that make the users of a file.</summary>
-    /// <param name="problem">All that is wrong with it; empty when it is right.</param>
-    public static List<byte[][]> Read(string path, out string problem)
+    /// <summary>Reads all users of a file, or none.</summary>
+    /// <inheritdoc cref="TextFile.Read" path="/exception"/>
+    public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, Limits.UserFileBytesMax));
+
+    /// <summary>Replaces the file in one step. It keeps its permissions, and a symbolic link keeps its target.</summary>
+    /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
+    public static void Write(string path, IReadOnlyList<ListedUser> users)
     {
-        var commands = new List<byte[][]>();
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        var problems = new StringBuilder();
-        var number = 0;
-        foreach (var line in File.ReadAllText(path, Encoding.Latin1).Split('\n'))
+        var text = Encoding.Latin1.GetBytes(string.Concat(users.Select(static user => $"user {user.Name} {user.Rights.Written}\n")));
+        CheckSame(path, text, users);
+        var target = File.Exists(path) ? File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path : path;
+        var mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        if (File.Exists(target))
         {
-            number++;
-            var words = line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries);
-            if (words.Length == 0)
+            // Renaming would also replace a file that its owner has made read-only.
+            using var old = File.OpenHandle(target, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+            mode = File.GetUnixFileMode(old);
+        }
+
+        var aside = $"{target}.{Path.GetRandomFileName()}";
+        var file = new FileStream(aside, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode });
+        try
+        {
+            using (file)
             {
-                continue;
+                File.SetUnixFileMode(file.SafeFileHandle, mode);
+                file.Write(text);
+                file.Flush(flushToDisk: true);
             }
 
-            if (words.Length < 2 || words[0] != "user")
+            File.Move(aside, target, overwrite: true);
+            Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
+        }
+        finally
+        {
+            File.Delete(aside);
+        }
+    }
+
+    /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>
+    private static void CheckSame(string path, byte[] text, IReadOnlyList<ListedUser> users)
+    {
+        if (text.Length > Limits.UserFileBytesMax)
+        {
+            throw new TextFileException($"{path}: the file would be larger than {Limits.UserFileBytesMax} bytes");
+        }
+
+        var file = TextFile.Parse(path, text);
+        foreach (var (line, user, read) in file.Lines.Zip(users, Parse(file)))
+        {
+            if (user.Name != read.Name || !user.Rights.IsSameAs(read.Rights))
             {
-                _ = problems.Append($"{path}:{number} should start with user keyword followed by the username. ");
+                throw line.Error($"a line cannot describe the user '{user.Name}'");
             }
-            else if (!names.Add(words[1]))
+        }
+    }
+
+    private static IReadOnlyList<ListedUser> Parse(TextFile file)
+    {
+        var users = new UserList();
+        foreach (var line in file.Lines.Where(static line => !line.IsBlankOrComment))
+        {
+            var words = WordsOf(line.Bytes.Span);
+            if (words.Count < 2 || !Ascii.EqualsIgnoreCase(words[0], "user"u8))
             {
-                _ = problems.Append($"WARNING: Duplicate user '{words[1]}' found on line {number}. ");
+                users.AddProblem($"{line.Source} should start with user keyword followed by the username");
             }
             else
             {
-                byte[][] command = [.. "ACL SETUSER".Split(' ').Append(words[1]).Append("reset").Concat(words[2..]).Select(Encoding.Latin1.GetBytes)];
-                _ = problems.Append(ProblemOf(command) is { } one ? $"{path}:{number}: {one}. " : "");
-                commands.Add(command);
+                users.Add(new UserLine(line.Source, words[1..CommentAt(words)]));
             }
         }
 
-        problem = problems.ToString();
-        return commands;
+        return users.Finish();
     }
 
-    /// <summary>A command in the form in which it goes into the log.</summary>
-    public static byte[] LogFormOf(byte[][] command)
+    private static List<byte[]> WordsOf(ReadOnlySpan<byte> line)
     {
-        var raw = CommandArgs.Encode(command);
-        var args = CommandReader.Parse(raw);
-        return CommandTable.Default.TryFindRow(args, out var row) && row.LogForm?.Invoke(args, User.OfNode) is { } form ? form : raw;
+        var words = new List<byte[]>();
+        foreach (var word in line.SplitAny(" \t"u8))
+        {
+            if (!line[word].IsEmpty)
+            {
+                words.Add(line[word].ToArray());
+            }
+        }
+
+        return words;
     }
 
-    public static async ValueTask LoadAsync(AsyncContext cx)
+    /// <summary>A blank between <c>#</c> and a hash is a mistake, and must not hide the rules after it.</summary>
+    private static int CommentAt(List<byte[]> words)
     {
-        var path = cx.Node.Settings.FirstOrDefault(static setting => setting.Key == "aclfile").Value;
-        if (string.IsNullOrEmpty(path))
-        {
-            RespError.Because(cx.Reply, "this node was started without --acl-file. ACL SETUSER changes users, and the cluster keeps them");
-            return;
-        }
-
-        try
-        {
-            var commands = Read(path, out var problem);
-            if (problem.Length > 0)
-            {
-                RespError.Because(cx.Reply, problem + "WARNING: ACL errors detected, no change to the previously active ACL rules was performed");
-                return;
-            }
-
-            var names = commands.Select(static command => Encoding.Latin1.GetString(command[2])).ToHashSet(StringComparer.Ordinal);
-            foreach (var user in cx.Node.Users.All.Where(user => !names.Contains(user.Name)))
-            {
-                commands.Add(user.Name == User.DefaultName
-                    ? [.. "ACL SETUSER default reset on nopass ~* &* +@all".Split(' ').Select(Encoding.Latin1.GetBytes)]
-                    : ["ACL"u8.ToArray(), "DELUSER"u8.ToArray(), Encoding.Latin1.GetBytes(user.Name)]);
-            }
-
-            // The log refuses what comes after the loss of the caller's own rights.
-            foreach (var command in commands.OrderBy(command => Encoding.Latin1.GetString(command[2]) == cx.Client.User))
-            {
-                if (await cx.RunAsync(command) is [(byte)'-', ..] and var failure)
-                {
-                    cx.Reply.Raw(failure);
-                    return;
-                }
-            }
-
-            cx.Reply.Ok();
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            RespError.Because(cx.Reply, $"Error loading ACLs, opening file '{path}': {e.Message}");
-        }
-    }
-
-    private static string? ProblemOf(byte[][] command)
-    {
-        using var reply = new RespWriter();
-        return CommandTable.Default.Admit(CommandReader.Parse(CommandArgs.Encode(command)), reply, (int)Limits.ValueBytes.Max) is null
-            ? Encoding.Latin1.GetString(reply.Written[5..]).TrimEnd()
-            : null;
+        var at = words.FindIndex(2, static word => word is [(byte)'#']);
+        return at < 0 || (at + 1 < words.Count && UserRights.IsHash("#" + Encoding.Latin1.GetString(words[at + 1]))) ? words.Count : at;
     }
 }

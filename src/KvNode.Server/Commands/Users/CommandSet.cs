@@ -5,13 +5,13 @@ namespace KvNode.Server.Commands;
 /// <summary>The commands that a user may run, and the rules that say so: <c>+get</c>, <c>-@dangerous</c>, <c>+config|get</c>.</summary>
 internal sealed class CommandSet
 {
-    private readonly HashSet<CommandSpec> _allowed = [];
-
     // Commands that are not allowed, but with one of these first arguments.
     private readonly List<(CommandSpec Command, string Argument)> _firstArguments = [];
 
     // All rules since +@all or -@all. Of two rules for the same name only the later one counts.
     private readonly List<string> _rules = [];
+    private CommandBits _allowed;
+    private bool _namesForeignCommands;
     private string? _description;
 
     /// <summary>The user may run each command, also one that a later version brings.</summary>
@@ -25,7 +25,11 @@ internal sealed class CommandSet
     public IEnumerable<string> Rules => AllowsNewCommands ? ["+@all", .. _rules] : _rules;
 
     /// <summary>The rules as Redis shows them: the fewest categories and commands that say the same.</summary>
-    public string Description => _description ??= Describe();
+    /// <remarks>Nobody knows here which categories a foreign command has. Rules that name one are shown as they came, as by Redis 7.2.</remarks>
+    public string Description => _description ??= _namesForeignCommands ? Written : Describe();
+
+    /// <summary>The rules as they came. They mean the same to a server with other commands.</summary>
+    public string Written => string.Join(' ', [AllowsNewCommands ? "+@all" : "-@all", .. _rules.Select(LowerCase)]);
 
     public bool Contains(CommandSpec command, Resp.CommandArgs args)
     {
@@ -63,26 +67,16 @@ internal sealed class CommandSet
         _rules.Add(rule);
         var problem = name.StartsWith('@') ? ApplyCategory(name[1..], isAllowed) : ApplyCommand(name, isAllowed);
         IsAll = AllowsNewCommands && _allowed.Count == All.Count;
+        if (problem == RuleProblem.UnknownCommand && ForeignCommands.Contains(name, isAllowed))
+        {
+            _namesForeignCommands = true;
+            return null;
+        }
+
         return problem;
     }
 
-    /// <summary>A container brings its subcommands.</summary>
-    private static void Change(HashSet<CommandSpec> set, CommandSpec command, bool isAllowed)
-    {
-        ReadOnlySpan<CommandSpec> commands = [command, .. command.Subcommands];
-        foreach (var one in commands)
-        {
-            _ = isAllowed ? set.Add(one) : set.Remove(one);
-        }
-    }
-
-    private static void Change(HashSet<CommandSpec> set, AclCategories category, bool isAllowed)
-    {
-        foreach (var command in All.Where(command => command.AllCategories.HasFlag(category)))
-        {
-            Change(set, command, isAllowed);
-        }
-    }
+    private static string LowerCase(string rule) => Ascii.IsValid(rule) ? rule.ToLowerInvariant() : rule;
 
     private static bool TryFind(string name, out CommandSpec? command) =>
         CommandTable.Default.TryFindFull(Encoding.Latin1.GetBytes(name), out command);
@@ -91,12 +85,9 @@ internal sealed class CommandSet
     {
         _rules.Clear();
         _firstArguments.Clear();
-        _allowed.Clear();
+        _namesForeignCommands = false;
+        _allowed = isAllowed ? CommandBits.All : default;
         IsAll = AllowsNewCommands = isAllowed;
-        if (isAllowed)
-        {
-            _allowed.UnionWith(All);
-        }
     }
 
     private string? ApplyCategory(string name, bool isAllowed)
@@ -107,7 +98,7 @@ internal sealed class CommandSet
         }
 
         _ = _firstArguments.RemoveAll(first => first.Command.AllCategories.HasFlag(category));
-        Change(_allowed, category, isAllowed);
+        _allowed.Change(CommandBits.Of(category), isAllowed);
         return null;
     }
 
@@ -122,7 +113,7 @@ internal sealed class CommandSet
             }
 
             _ = _firstArguments.RemoveAll(first => ReferenceEquals(first.Command, command));
-            Change(_allowed, command!, isAllowed);
+            _allowed.Change(CommandBits.Of(command!), isAllowed);
             return null;
         }
 
@@ -154,7 +145,7 @@ internal sealed class CommandSet
             return RuleProblem.UnknownCommand;
         }
 
-        Change(_allowed, subcommand!, isAllowed: true);
+        _allowed.Change(CommandBits.Of(subcommand!), isIn: true);
         return null;
     }
 
@@ -163,34 +154,36 @@ internal sealed class CommandSet
     {
         var adds = !AllowsNewCommands;
         var text = new StringBuilder(adds ? "-@all" : "+@all");
-        var shown = adds ? [] : new HashSet<CommandSpec>(All);
-        var rest = new HashSet<CommandSpec>(_allowed);
+        var shown = adds ? default : CommandBits.All;
+        var rest = _allowed;
         var categories = CommandDescription.Categories.ToList();
         while (Best(categories, rest, adds) is >= 0 and var best)
         {
             var (category, name) = categories[best];
             _ = text.Append(adds ? " +@" : " -@").Append(name);
-            Change(shown, category, adds);
-            Change(rest, category, !adds);
+            shown.Change(CommandBits.Of(category), adds);
+            rest.Change(CommandBits.Of(category), !adds);
             categories.RemoveAt(best);
         }
 
-        foreach (var command in All)
+        for (var i = 0; i < All.Count; i++)
         {
-            DescribeOne(text, shown, command);
+            DescribeOne(text, ref shown, i);
         }
 
         return text.ToString();
     }
 
     /// <returns>The category most of whose commands have to be named, with the fewest others; -1: there is none.</returns>
-    private static int Best(List<(AclCategories Category, string Name)> categories, HashSet<CommandSpec> rest, bool adds)
+    private static int Best(List<(AclCategories Category, string Name)> categories, in CommandBits rest, bool adds)
     {
         var best = -1;
         var (othersMin, wantedMax) = (int.MaxValue, 0);
         for (var i = 0; i < categories.Count; i++)
         {
-            var (allowed, denied) = Count(categories[i].Category, rest);
+            var members = CommandBits.MembersOf(categories[i].Category);
+            var allowed = members.CountShared(rest);
+            var denied = members.Count - allowed;
             var (others, wanted) = adds ? (denied, allowed) : (allowed, denied);
             if (wanted > others && (others < othersMin || (others == othersMin && wanted > wantedMax)))
             {
@@ -201,25 +194,14 @@ internal sealed class CommandSet
         return best;
     }
 
-    private static (int Allowed, int Denied) Count(AclCategories category, HashSet<CommandSpec> set)
+    private void DescribeOne(StringBuilder text, ref CommandBits shown, int index)
     {
-        var allowed = 0;
-        var denied = 0;
-        foreach (var command in All.Where(command => command.AllCategories.HasFlag(category)))
-        {
-            _ = set.Contains(command) ? allowed++ : denied++;
-        }
-
-        return (allowed, denied);
-    }
-
-    private void DescribeOne(StringBuilder text, HashSet<CommandSpec> shown, CommandSpec command)
-    {
-        var isAllowed = _allowed.Contains(command);
-        if (isAllowed != shown.Contains(command))
+        var command = All[index];
+        var isAllowed = _allowed.Contains(index);
+        if (isAllowed != shown.Contains(index))
         {
             _ = text.Append(isAllowed ? " +" : " -").Append(command.DisplayName);
-            Change(shown, command, isAllowed);
+            shown.Change(CommandBits.Of(command), isAllowed);
         }
 
         foreach (var (allowed, argument) in _firstArguments)

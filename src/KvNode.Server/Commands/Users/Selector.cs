@@ -16,7 +16,8 @@ internal enum Denial
 
 /// <summary>Commands with the keys and the channels for which a user may run them. A user has one or more of these.</summary>
 /// <param name="isStrict">Commands that this program does not know are errors.</param>
-internal sealed class Selector(bool isStrict)
+/// <param name="level">The cluster level that decides which rules there are.</param>
+internal sealed class Selector(bool isStrict, int level)
 {
     private readonly List<AccessPattern> _keys = [];
     private readonly List<AccessPattern> _channels = [];
@@ -42,8 +43,10 @@ internal sealed class Selector(bool isStrict)
         [.. Words(KeyRules), .. Words(ChannelRules), .. Commands.Rules];
 
     /// <summary>All of it, as ACL LIST shows it.</summary>
-    public string Description => string.Join(
-        ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), Commands.Description]);
+    public string Description => Describe(Commands.Description);
+
+    /// <summary>All of it, as ACL SAVE writes it.</summary>
+    public string Written => Describe(Commands.Written);
 
     /// <summary>Takes a rule.</summary>
     /// <returns>A <see cref="RuleProblem"/>, or null.</returns>
@@ -71,6 +74,11 @@ internal sealed class Selector(bool isStrict)
                 return Commands.Apply("+@all");
             case "nocommands":
                 return Commands.Apply("-@all");
+            case "alldbs" when level >= ClusterLevel.Second:
+                // Valkey writes it for every user, and it is true of every user here.
+                return null;
+            case "resetdbs" or ['d', 'b', '=', ..] when level >= ClusterLevel.Second:
+                return RuleProblem.Databases;
             default:
                 return rule[0] switch
                 {
@@ -126,6 +134,9 @@ internal sealed class Selector(bool isStrict)
     private bool HasInner(CommandArgs args) =>
         !CommandTable.Default.TryFindForClients(args, out var inner) || !inner.ArityFits(args.Count) || inner.InnerCommandAt > 0
         || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestricted : Check(inner, args, out _) == Denial.None);
+
+    private string Describe(string commands) => string.Join(
+        ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), commands]);
 
     private static string[] Words(string text) => text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 
@@ -249,11 +260,15 @@ internal static class RuleProblem
         "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. "
         + "Try 'resetchannels' to start with an empty list of channels";
 
+    public const string Databases = "KvNode cannot restrict a user to some databases. Use key patterns, or write alldbs to allow all";
+
     public const string NoSuchPassword = "The password you are trying to remove from the user does not exist";
 
     public const string TooLong = "the rules of this user, or of all users, are too long";
 
     public const string Hash = "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters";
+
+    public static string Of(string rule, string problem) => $"Error in ACL SETUSER modifier '{rule}': {problem}";
 }
 
 /// <summary>A pattern of keys or channels in a user's rules, prepared when it is needed first. Any thread.</summary>

@@ -8,8 +8,9 @@ namespace KvNode.Server.Commands;
 /// <summary>The rights and the passwords of a user. Rules make it; it never changes once a <see cref="User"/> has it.</summary>
 /// <param name="isStrict">Commands that this program does not know are errors. The log may hold some that only a later version
 /// knows, and all nodes must make the same of it.</param>
+/// <param name="level">The cluster level that decides which rules there are.</param>
 /// <remarks>Names, patterns and rules are text here, one character for each byte.</remarks>
-internal sealed class UserRights(bool isStrict = false)
+internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel.OfThisProgram)
 {
     private const string Sanitizes = "sanitize-payload";
     private const string SkipsSanitizing = "skip-sanitize-payload";
@@ -26,11 +27,14 @@ internal sealed class UserRights(bool isStrict = false)
     /// <summary>Any password will do.</summary>
     public bool HasNoPassword { get; private set; }
 
+    /// <summary>A client can be this user without knowing a password.</summary>
+    public bool IsOpen => IsOn && HasNoPassword;
+
     /// <summary>The hashes, in the order in which they came.</summary>
     public IReadOnlyList<string> Passwords => _passwords;
 
     /// <summary>The first one has the rules that stand alone.</summary>
-    public List<Selector> Selectors { get; } = [new(isStrict)];
+    public List<Selector> Selectors { get; } = [new(isStrict, level)];
 
     public bool IsUnrestricted => Selectors.Exists(static selector => selector.IsUnrestricted);
 
@@ -41,23 +45,18 @@ internal sealed class UserRights(bool isStrict = false)
     public IEnumerable<string> Flags => new[] { IsOn ? "on" : "off", HasNoPassword ? "nopass" : "", _sanitizing }.Where(static flag => flag.Length > 0);
 
     /// <summary>All of it, as ACL LIST shows it.</summary>
-    public string Description
-    {
-        get
-        {
-            var text = new StringBuilder(string.Join(' ', [.. Flags, .. _passwords.Select(static hash => "#" + hash), Selectors[0].Description]));
-            foreach (var selector in Selectors.Skip(1))
-            {
-                _ = text.Append(" (").Append(selector.Description).Append(')');
-            }
+    public string Description => Describe(static selector => selector.Description);
 
-            return text.ToString();
-        }
-    }
+    /// <summary>All of it, as ACL SAVE writes it.</summary>
+    public string Written => Describe(static selector => selector.Written);
 
     /// <summary>Both allow the same commands, keys and channels, whatever the passwords are.</summary>
     public bool HasReachOf(UserRights other) => ReferenceEquals(this, other)
         || Selectors.Select(static selector => selector.Description).SequenceEqual(other.Selectors.Select(static selector => selector.Description), StringComparer.Ordinal);
+
+    /// <summary>Both accept the same logins, and allow the same.</summary>
+    public bool IsSameAs(UserRights other) => IsOn == other.IsOn && HasNoPassword == other.HasNoPassword
+        && _passwords.SequenceEqual(other._passwords, StringComparer.Ordinal) && HasReachOf(other);
 
     /// <summary>The rules that make the user anew.</summary>
     public IEnumerable<string> Rules =>
@@ -70,9 +69,9 @@ internal sealed class UserRights(bool isStrict = false)
     public static UserRights OfDefault() => From(["on", "nopass", "~*", "&*", "+@all"]);
 
     /// <summary>Takes rules that were right when they were made.</summary>
-    public static UserRights From(IEnumerable<string> rules)
+    public static UserRights From(IEnumerable<string> rules, int level = ClusterLevel.OfThisProgram)
     {
-        var rights = new UserRights();
+        var rights = new UserRights(isStrict: false, level);
         foreach (var rule in rules)
         {
             _ = rights.Apply(rule);
@@ -80,6 +79,37 @@ internal sealed class UserRights(bool isStrict = false)
 
         return rights;
     }
+
+    /// <summary>Joins the rules of a selector, which may be several words.</summary>
+    /// <returns>The problem, or null.</returns>
+    public static string? JoinSelectors(IEnumerable<string> words, int level, out List<string> rules)
+    {
+        rules = [];
+        List<string>? selector = null;
+        foreach (var word in words)
+        {
+            // At level 1 a second parenthesis drops the words of a selector that is still open.
+            if (word is ['(', .., not ')'] or "(" && (selector is null || level < ClusterLevel.Second))
+            {
+                selector = [];
+            }
+
+            (selector ?? rules).Add(word);
+            if (selector is not null && word.EndsWith(')'))
+            {
+                rules.Add(string.Join(' ', selector));
+                selector = null;
+            }
+        }
+
+        return selector is null ? null : $"Unmatched parenthesis in acl selector starting at '{selector[0]}'";
+    }
+
+    /// <returns>The reason why no user can have this name, or null.</returns>
+    public static string? ProblemOfName(string name) =>
+        HasBlanks(name) ? "Usernames can't contain spaces or null characters"
+        : name.Length > Limits.UserNameBytesMax ? $"a username has at most {Limits.UserNameBytesMax} bytes"
+        : null;
 
     /// <summary>Redis has none in names and patterns, so that all rules fit in a line.</summary>
     public static bool HasBlanks(string text) => text.AsSpan().ContainsAny(Blanks);
@@ -177,6 +207,9 @@ internal sealed class UserRights(bool isStrict = false)
         return reason;
     }
 
+    private string Describe(Func<Selector, string> textOf) => string.Join(
+        ' ', [.. Flags, .. _passwords.Select(static hash => "#" + hash), textOf(Selectors[0]), .. Selectors.Skip(1).Select(selector => $"({textOf(selector)})")]);
+
     private void Reset()
     {
         foreach (var rule in (string[])["resetpass", "resetkeys", "resetchannels", "off", Sanitizes, "clearselectors", "-@all"])
@@ -211,7 +244,7 @@ internal sealed class UserRights(bool isStrict = false)
 
     private string? ApplySelector(string rules)
     {
-        var selector = new Selector(isStrict);
+        var selector = new Selector(isStrict, level);
         foreach (var rule in rules.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         {
             if (selector.Apply(rule) is { } problem)

@@ -67,6 +67,11 @@ internal sealed record SecurityOptions
             return "--requirepass and --acl-file: only one of them; the file can have a line for the user default";
         }
 
+        if (UserLines.Count > 0 && UserFile.Length > 0)
+        {
+            return $"{UserLines[0].Source}: user lines and --acl-file: only one of them; move the lines into that file";
+        }
+
         if (MustClientsShowCertificate && !HasTls)
         {
             return "--tls-require-client-cert needs --tls-cert, --tls-key and --tls-ca";
@@ -88,12 +93,6 @@ internal sealed record SecurityOptions
         CheckReadable("--tls-key", KeyFile);
         CheckReadable("--tls-ca", AuthorityFile);
         CheckReadable("--acl-file", UserFile);
-        if (UserFile.Length > 0)
-        {
-            _ = AclFile.Read(UserFile, out var problem);
-            _ = problem.Length == 0 ? problem : throw new SecurityFileException("--acl-file: " + problem.TrimEnd());
-        }
-
         var (secret, literal) = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile)
             : RefusesPeers ? (RandomNumberGenerator.GetBytes(TransportSecurity.SecretBytesMin), [])
             : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret);
@@ -174,10 +173,10 @@ internal sealed class SecuritySettings
         _authority = add("--tls-ca", "FILE",
             "Certificates of the authorities that sign those of all nodes, PEM. Clients may show none.", NotEmpty);
         _password = add("--requirepass", "PASSWORD",
-            "Password of the user `default` in a cluster of one node where nobody has set one yet. `CONFIG SET requirepass` changes it later.",
+            "Password of the user `default`, if the cluster has none for that user. `CONFIG SET requirepass` changes it later.",
             NotEmpty);
         _userFile = add("--acl-file", "FILE",
-            "Users of a cluster of one node where nobody has set one yet, one a line: `user NAME RULE`. `ACL LOAD` reads the file again.", NotEmpty);
+            "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.", NotEmpty);
     }
 
     /// <summary>A script's variable that is not set must not leave a node open.</summary>

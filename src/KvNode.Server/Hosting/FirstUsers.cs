@@ -1,0 +1,99 @@
+using System.Text;
+using KvNode.Server.Commands;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The users that <c>--requirepass</c>, <c>--acl-file</c> and the <c>user</c> lines of <c>--config</c> describe.</summary>
+/// <remarks>The start reads them once, so the users that it stores are those that it has checked.</remarks>
+internal sealed class FirstUsers
+{
+    private readonly IReadOnlyList<ListedUser> _listed;
+
+    // The rule with the hash of --requirepass; null without that flag.
+    private readonly string? _password;
+
+    // The rights that the flags give to the user default; null when they say nothing about it.
+    private readonly UserRights? _default;
+
+    private FirstUsers(IReadOnlyList<ListedUser> listed, string? password, string file)
+    {
+        _listed = listed;
+        _password = password;
+        _default = listed.FirstOrDefault(IsDefault)?.Rights ?? (password is null ? null : UserRights.From([.. UserRights.OfDefault().Rules, password]));
+        File = file;
+    }
+
+    /// <summary>The file that has the users; empty when there is none.</summary>
+    public string File { get; }
+
+    public bool IsEmpty => _listed.Count == 0 && _password is null;
+
+    public bool HasDefault => _default is not null;
+
+    /// <exception cref="TextFileException">A line is wrong.</exception>
+    public static FirstUsers Read(SecurityOptions options)
+    {
+        if (options.UserFile.Length > 0)
+        {
+            try
+            {
+                return new FirstUsers(AclFile.Read(options.UserFile), password: null, options.UserFile);
+            }
+            catch (TextFileException e)
+            {
+                throw new TextFileException("--acl-file: " + e.Message);
+            }
+        }
+
+        var lines = new UserList();
+        foreach (var line in options.UserLines)
+        {
+            lines.Add(line);
+        }
+
+        var listed = lines.Finish();
+        var password = options.Password.Length == 0 ? null
+            : options.Password[0] == '#' && UserRights.IsHash(options.Password) ? options.Password
+            : "#" + UserRights.Hash(Encoding.UTF8.GetBytes(options.Password));
+
+        // Redis's CONFIG REWRITE writes both.
+        if (password is not null && listed.Index().FirstOrDefault(static one => IsDefault(one.Item)) is (var at, { } ofDefault)
+            && !ofDefault.Rights.Passwords.Contains(password[1..], StringComparer.Ordinal))
+        {
+            throw new TextFileException($"{options.UserLines[at].Source}: the user default does not have the password of requirepass. Remove one of the two.");
+        }
+
+        return new FirstUsers(listed, password, options.UserLines is [{ Source: var source }, ..] ? source[..Math.Max(0, source.LastIndexOf(':'))] : "");
+    }
+
+    /// <summary>A client without a password may do something that the flags forbid.</summary>
+    public bool AreStricterThan(UserDirectory users) => _default is not null && users.Default.Rights is { IsOpen: true } present
+        && (!_default.IsOpen || (present.IsUnrestricted && !_default.IsUnrestricted));
+
+    /// <summary>The cluster has each of these users, with the same rights.</summary>
+    public bool AreIn(UserDirectory users) =>
+        (_password is null || users.Default.Rights.Passwords.Contains(_password[1..], StringComparer.Ordinal))
+        && _listed.All(user => users.Find(Encoding.Latin1.GetBytes(user.Name))?.Rights.IsSameAs(user.Rights) == true);
+
+    /// <summary>The commands that set the user default, and add the users that the cluster lacks.</summary>
+    /// <returns>Null: together with those of the cluster they might exceed <see cref="Limits.UsersBytesMax"/>.</returns>
+    public List<byte[][]>? CommandsFor(UserDirectory users)
+    {
+        var added = _listed.Where(user => IsDefault(user) || users.Find(Encoding.Latin1.GetBytes(user.Name)) is null).ToList();
+        var commands = added.ConvertAll(static user => user.Command);
+        if (_password is not null && !added.Exists(IsDefault))
+        {
+            commands.Add(Words("CONFIG", "SET", "requirepass", _password));
+        }
+
+        // This record can never be deleted. So a user of the file does not come back after ACL DELUSER and a restart.
+        commands.Add(Words("ACL", "SETUSER", User.DefaultName));
+        var ofDefault = new ListedUser(User.DefaultName, _default ?? users.Default.Rights);
+        var bytes = users.Bytes + ofDefault.Bytes + added.Where(static user => !IsDefault(user)).Sum(static user => user.Bytes);
+        return bytes <= Limits.UsersBytesMax ? commands : null;
+    }
+
+    private static bool IsDefault(ListedUser? user) => user?.Name == User.DefaultName;
+
+    private static byte[][] Words(params string[] words) => [.. words.Select(Encoding.ASCII.GetBytes)];
+}
