@@ -65,6 +65,23 @@ public sealed class RdbExportTests : IClassFixture<NodeFixture>, IDisposable
         Assert.Equal((":1", ":0"), (loaded.Text("FCALL", "one", 0), loaded.Text("DBSIZE")));
     }
 
+    [Fact]
+    public void AReplicaGetsFunctionsWithItsCopyAndLater()
+    {
+        _ = Tool.Require("redis-server");
+        _ = _node.Call("FUNCTION", "LOAD", Library);
+        using var redis = RedisProcess.TryStart("--replicaof", "127.0.0.1", $"{_fixture.Node.Port}")!;
+        using var replica = redis.Connect();
+        WaitFor("\"lib\"");
+        Do("FUNCTION FLUSH");
+        _ = _node.Call("FUNCTION", "LOAD", Library.Replace("=lib", "=other", StringComparison.Ordinal));
+        WaitFor("\"other\"");
+        Assert.Equal(1, replica.Call("FUNCTION", "LIST").Count);
+
+        void WaitFor(string name) =>
+            Assert.True(SpinWait.SpinUntil(() => replica.Text("FUNCTION", "LIST").Contains(name, StringComparison.Ordinal), TimeSpan.FromMinutes(1)));
+    }
+
     /// <summary>redis-cli before 6.2 asks so.</summary>
     [Fact]
     public void APlainSyncGetsStreamsAndTheOldestVersionThatHoldsTheData()

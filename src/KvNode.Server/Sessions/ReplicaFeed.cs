@@ -119,7 +119,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
     /// <returns>False: the replica has got an error.</returns>
     private bool TrySendCopy(StoreReadView view, in ReplicaPlace place, ReplicaRequest request)
     {
-        // A server names its port or its abilities, and may be too old for streams in a file. Other clients keep only the file:
+        // A server names its port or its abilities, and may be too old for streams and functions in a file. Other clients keep only the file:
         // redis-cli --rdb before 6.2 does not say so.
         var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
 
@@ -134,17 +134,17 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
             return false;
         }
 
-        var streams = isServer ? counted.WriteStreams() : 0;
+        var commandBytes = isServer ? counted.WriteCommands() : 0;
         if (!request.IsOld)
         {
-            Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(place.History, streams == 0 ? 0 : place.Offset)} {place.Offset - streams}\r\n"));
+            Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(place.History, commandBytes == 0 ? 0 : place.Offset)} {place.Offset - commandBytes}\r\n"));
         }
 
         Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
         using var copy = new ReplicaCopy(view, Send, isReal: true);
         var sent = copy.WriteFile(counted.Found);
         Invariant.Check(sent == length, "a copy has the length that was announced", (ulong)sent, (ulong)length);
-        _ = streams == 0 ? 0 : copy.WriteStreams();
+        _ = commandBytes == 0 ? 0 : copy.WriteCommands();
         return true;
     }
 

@@ -23,7 +23,7 @@ internal enum CopyParts
 }
 
 /// <summary>The data of a view as an RDB file. Every Redis reads it unless it has streams or functions, which need Redis 7.
-/// A replica of any version gets streams as commands instead: <see cref="WriteStreams"/>.</summary>
+/// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
 /// <remarks>It holds one string or one piece of a collection in memory.
 /// <code>
 /// REDIS0006 or REDIS0010
@@ -61,8 +61,9 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool isReal
         _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : "REDIS0010"u8);
         if (parts.HasFlag(CopyParts.Functions))
         {
-            FunctionPayload.Write(_piece, view);
-            Found |= FunctionStore.Totals(view).Libraries > 0 ? CopyParts.Functions : CopyParts.None;
+            var names = FunctionStore.Names(view);
+            FunctionPayload.Write(_piece, view, names);
+            Found |= names.Count > 0 ? CopyParts.Functions : CopyParts.None;
         }
 
         for (var database = 0; database < StoreLimits.Databases && (parts & ~CopyParts.Functions) != CopyParts.None; database++)
@@ -79,9 +80,9 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool isReal
         return _bytes + checksum.Length;
     }
 
-    /// <summary>Writes the commands that make the streams.</summary>
+    /// <summary>Writes the commands that make the streams and the functions.</summary>
     /// <returns>Their bytes.</returns>
-    public long WriteStreams()
+    public long WriteCommands()
     {
         var bytes = 0L;
         using var commands = new ChangeWriter { Sent = Take };
@@ -100,6 +101,7 @@ internal sealed class ReplicaCopy(KeyspaceView view, CopyPiece send, bool isReal
 
         _ = commands.End();
         Take(commands.Written);
+        Take(ReplicaFunctions.None.ChangesTo(view));
         return bytes;
 
         void Take(ReadOnlySpan<byte> piece)

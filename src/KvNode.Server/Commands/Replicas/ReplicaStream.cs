@@ -15,6 +15,9 @@ internal sealed class ReplicaStream
     private ReplicaPlace _place;
     private bool _isChanged;
 
+    // As they were before the present entry; null: it has not touched them.
+    private ReplicaFunctions? _functions;
+
     public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
 
     /// <summary>For the store's writer; null while there is no stream.</summary>
@@ -45,6 +48,7 @@ internal sealed class ReplicaStream
     public void Load(KeyspaceView view)
     {
         _place = ReplicaPlace.In(view);
+        _functions = null;
         _changes.Reset();
         Begin();
     }
@@ -92,6 +96,9 @@ internal sealed class ReplicaStream
         }
     }
 
+    /// <summary>A command is about to change libraries of functions.</summary>
+    public void WatchFunctions(KeyspaceView view) => _functions ??= _place.IsOn ? ReplicaFunctions.In(view) : null;
+
     /// <summary>An entry has been applied: its changes become a part of the stream, which replicas see as one.</summary>
     public void EndEntry(WriteView view)
     {
@@ -113,6 +120,13 @@ internal sealed class ReplicaStream
         }
 
         _changes.Reset();
+        if (_functions?.ChangesTo(view) is { Length: > 0 } commands)
+        {
+            Write(commands);
+            _isChanged = true;
+        }
+
+        _functions = null;
         if (TimeMs - _place.WantedMs > Limits.ReplicaLingerMilliseconds)
         {
             _place = _place with { IsOn = false };

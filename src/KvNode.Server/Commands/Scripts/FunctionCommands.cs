@@ -31,7 +31,7 @@ internal static class FunctionCommands
     private static CommandSpec[] Changes() =>
     [
         new WriteCommand("FUNCTION|LOAD", -3, KeySpec.None, OfChanges | CommandFlags.DenyOutOfSpace, "scripting",
-            "Keeps a library, and returns its name.", Load)
+            "Keeps a library, and returns its name.", Replicated(Load))
         {
             Syntax = "[REPLACE] function-code",
             Complexity = "O(1) (considering compilation time is redundant)",
@@ -40,13 +40,13 @@ internal static class FunctionCommands
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
         },
-        new WriteCommand("FUNCTION|DELETE", 3, KeySpec.None, OfChanges, "scripting", "Deletes a library.", Delete)
+        new WriteCommand("FUNCTION|DELETE", 3, KeySpec.None, OfChanges, "scripting", "Deletes a library.", Replicated(Delete))
         {
             Syntax = "library-name",
             AppliesSlowly = true,
             Tips = OfShards,
         },
-        new WriteCommand("FUNCTION|FLUSH", -2, KeySpec.None, OfChanges, "scripting", "Deletes all libraries.", Flush)
+        new WriteCommand("FUNCTION|FLUSH", -2, KeySpec.None, OfChanges, "scripting", "Deletes all libraries.", Replicated(Flush))
         {
             Syntax = "[ASYNC | SYNC]",
             Complexity = "O(N) where N is the number of functions deleted",
@@ -54,7 +54,7 @@ internal static class FunctionCommands
             Tips = OfShards,
         },
         new WriteCommand("FUNCTION|RESTORE", -3, KeySpec.None, OfChanges | CommandFlags.DenyOutOfSpace, "scripting",
-            "Keeps the libraries that FUNCTION DUMP returned, here or at a Redis.", FunctionPayload.Restore)
+            "Keeps the libraries that FUNCTION DUMP returned, here or at a Redis.", Replicated(FunctionPayload.Restore))
         {
             Syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
             Complexity = "O(N) where N is the number of functions on the payload",
@@ -96,6 +96,17 @@ internal static class FunctionCommands
         },
         CommandHelp.Row("FUNCTION", "scripting", "7.0.0"),
     ];
+
+    /// <summary>Plain replicas get what the command changes.</summary>
+    private static WriteHandler Replicated(WriteHandler change) => (ref cx) =>
+    {
+        if (cx.Level >= ClusterLevel.Second)
+        {
+            cx.State.Replicas.WatchFunctions(cx.Db);
+        }
+
+        change(ref cx);
+    };
 
     private static long CostOfAll(CommandArgs args, KeyspaceView view) => FunctionStore.Totals(view).Bytes;
 

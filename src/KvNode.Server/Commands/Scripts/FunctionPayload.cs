@@ -24,15 +24,15 @@ internal static class FunctionPayload
     public static void Dump(ref ReadContext cx)
     {
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
-        Write(payload, cx.Db);
+        Write(payload, cx.Db, FunctionStore.Names(cx.Db));
         RdbPayload.Close(payload);
         cx.Reply.Bulk(payload.Written);
     }
 
-    /// <summary>Writes all libraries, as they stand in a payload and in an RDB file.</summary>
-    public static void Write(RespWriter to, KeyspaceView view)
+    /// <summary>Writes libraries as they stand in a payload and in an RDB file.</summary>
+    public static void Write(RespWriter to, KeyspaceView view, List<string> names)
     {
-        foreach (var name in FunctionStore.Names(view))
+        foreach (var name in names)
         {
             RdbWriter.WriteType(to, LibraryCode);
             RdbWriter.WriteString(to, FunctionStore.SourceOf(view, name));
