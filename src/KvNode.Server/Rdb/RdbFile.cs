@@ -209,7 +209,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
                 _unitsLeft = ReadLength();
                 ReadPiece();
                 break;
-            case 15 or 19 or 21:
+            case 15 or 19 or 21 or 26 or 27:
                 _value.Raw([Math.Min(_type, RdbStreamWriter.Type)]);
                 CopyStream();
                 break;
@@ -286,7 +286,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
             {
                 CopyString(_value);
                 input.CopyTo(_value, sizeof(long));
-                if (_type == 21)
+                if (_type >= 21)
                 {
                     // Redis 7.0 does not know when a consumer was active last.
                     _ = input.ReadLittleEndian(sizeof(long));
@@ -294,7 +294,29 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
 
                 input.CopyTo(_value, 16 * CopyLength(_value));
             }
+
+            if (_type == 27 && ReadLength() > 0)
+            {
+                throw new RdbFormatException("a stream has pending entries without a consumer (XNACK), which cannot be copied");
+            }
         }
+
+        if (_type >= 26)
+        {
+            SkipIdempotence();
+        }
+    }
+
+    /// <summary>Passes over what Redis 8.6 keeps for XADD with IDMP: two settings, the producers, and two counters.</summary>
+    private void SkipIdempotence()
+    {
+        Skip(numbers: 2);
+        if (ReadLength() > 0)
+        {
+            throw new RdbFormatException("a stream remembers messages of producers (XADD with IDMP), which cannot be copied");
+        }
+
+        Skip(numbers: 2);
     }
 
     /// <summary>Copies a value of a module, or a hash whose fields expire.</summary>

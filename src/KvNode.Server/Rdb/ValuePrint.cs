@@ -7,8 +7,8 @@ namespace KvNode.Server.Rdb;
 /// <summary>Stands for a value: equal values have the same, in whatever form and order a server keeps them.</summary>
 internal readonly record struct ValuePrint(ValueKind Kind, long Elements, UInt128 Sum)
 {
-    /// <summary>Whether a payload of DUMP is a stream.</summary>
-    public static bool IsStream(ReadOnlySpan<byte> payload) => !payload.IsEmpty && RdbStreamReader.Reads(payload[0]);
+    /// <summary>Whether a payload of DUMP is a stream, also in the forms of Redis 8.6 and 8.8.</summary>
+    public static bool IsStream(ReadOnlySpan<byte> payload) => !payload.IsEmpty && (RdbStreamReader.Reads(payload[0]) || payload[0] is 26 or 27);
 
     /// <param name="payload">As DUMP returns it.</param>
     /// <returns>Null for a stream, and for what this program cannot read.</returns>

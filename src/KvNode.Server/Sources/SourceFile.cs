@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text;
+using KvNode.Server.Rdb;
 
 namespace KvNode.Server.Sources;
 
@@ -8,7 +10,7 @@ internal sealed class SourceFile(SourceLine line)
 {
     private const string OpenLength = "$EOF:";
 
-    private int _markBytes;
+    private byte[] _mark = [];
     private long _began;
 
     /// <summary>0: the source does not say it.</summary>
@@ -22,7 +24,7 @@ internal sealed class SourceFile(SourceLine line)
         var length = line.ReadLine();
         if (length.StartsWith(OpenLength, StringComparison.Ordinal))
         {
-            _markBytes = length.Length - OpenLength.Length;
+            _mark = Encoding.Latin1.GetBytes(length[OpenLength.Length..]);
         }
         else
         {
@@ -33,6 +35,15 @@ internal sealed class SourceFile(SourceLine line)
         _began = line.Input.Taken;
     }
 
-    /// <summary>Passes over what stands behind the last key.</summary>
-    public void Close() => line.Input.Read(new byte[_markBytes]);
+    /// <summary>Takes the end of the frame, behind the last key.</summary>
+    /// <exception cref="RdbFormatException">The file ends elsewhere than its frame.</exception>
+    public void Close()
+    {
+        var mark = new byte[_mark.Length];
+        line.Input.Read(mark);
+        if (_mark.Length > 0 ? !mark.AsSpan().SequenceEqual(_mark) : Bytes != BytesInAll)
+        {
+            throw new RdbFormatException("their file does not end where the source has announced it");
+        }
+    }
 }
