@@ -116,6 +116,10 @@ internal static partial class Log
     [LoggerMessage(2604, LogLevel.Information, "Copied {Keys} keys ({Bytes} bytes) of {Source} so far, time left: {Left}")]
     public static partial void SourceCopying(ILogger logger, long keys, long bytes, string source, string left);
 
+    [LoggerMessage(4040, LogLevel.Warning,
+        "The Sentinel at {Address} takes this node for a replica of its Redis, and its order was refused. After the switch, SENTINEL RESET there makes it forget the node")]
+    public static partial void SentinelRefused(ILogger logger, string address);
+
     [LoggerMessage(2610, LogLevel.Warning, "Copying {Source} to its target: {Text}")]
     public static partial void SyncNote(ILogger logger, string source, string text);
 

@@ -62,7 +62,11 @@ internal sealed partial class RespSession
         {
             var transaction = _session._transaction;
             var isAllowed = !spec.Flags.HasFlag(CommandFlags.NoMulti);
-            if (isAllowed && (transaction.IsRefused || transaction.TryAdd(spec, args, _session.LogFormOf(spec, args), _services.Node.IsClusterMode)))
+            if (!SentinelOrders.MayQueue(spec, args, _session.Info, _services.Node, _reply))
+            {
+                transaction.Refuse();
+            }
+            else if (isAllowed && (transaction.IsRefused || transaction.TryAdd(spec, args, _session.LogFormOf(spec, args), _services.Node.IsClusterMode)))
             {
                 _reply.Raw("+QUEUED\r\n"u8);
             }

@@ -11,6 +11,7 @@ internal sealed class SourceLink : IDisposable
     private const int PauseMilliseconds = 1000;
     private const int PausesMax = 30;
     private const int SecondsOfReport = 10;
+    private const int SentinelPauseMilliseconds = 600_000;
 
     private readonly Store _store;
     private readonly IConsensusEngine _engine;
@@ -26,6 +27,7 @@ internal sealed class SourceLink : IDisposable
     private volatile bool _isReplica;
     private int _pauses = 1;
     private int _copySeconds;
+    private long _sentinelQuietUntilMs;
     private (string? Address, string User, string Password, int Orders) _tried;
 
     /// <param name="directory">For what does not fit into memory.</param>
@@ -104,6 +106,7 @@ internal sealed class SourceLink : IDisposable
     /// <summary>Once a second: tells the source how far the cluster is, and ends a conversation that nobody wants any more.</summary>
     private void Look()
     {
+        SayIfSentinelInsists();
         if (_line is not { } line)
         {
             return;
@@ -126,6 +129,18 @@ internal sealed class SourceLink : IDisposable
         {
             // The thread that reads finds out too.
         }
+    }
+
+    /// <summary>A Sentinel repeats its order every ten seconds.</summary>
+    private void SayIfSentinelInsists()
+    {
+        if (_state.RefusedSentinel is { } sentinel && Environment.TickCount64 >= _sentinelQuietUntilMs)
+        {
+            _sentinelQuietUntilMs = Environment.TickCount64 + SentinelPauseMilliseconds;
+            Log.SentinelRefused(_log, sentinel);
+        }
+
+        _state.RefusedSentinel = null;
     }
 
     private void SayHowFar()

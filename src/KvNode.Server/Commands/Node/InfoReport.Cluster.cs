@@ -93,6 +93,10 @@ internal static partial class InfoReport
         }
 
         to.Add("slave_repl_offset", source.Offset);
+
+        // The source's Sentinels neither promote this node nor send readers to it.
+        to.Add("slave_priority", 0);
+        to.Add("replica_announced", 0);
         to.Add("slave_read_only", 1);
         to.Add("connected_slaves", 0);
         to.Add("master_failover_state", "no-failover");

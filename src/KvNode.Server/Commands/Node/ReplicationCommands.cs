@@ -93,15 +93,23 @@ internal static class ReplicationCommands
     /// <summary>The whole cluster follows another server. Codis's dashboard and others also make a group of its members with it.</summary>
     private static async ValueTask FollowAsync(AsyncContext cx)
     {
-        var address = $"{Encoding.UTF8.GetString(cx.Args[1])}:{Encoding.UTF8.GetString(cx.Args[2])}";
-        if (Ascii.EqualsIgnoreCase(cx.Args[1], "NO"u8) && Ascii.EqualsIgnoreCase(cx.Args[2], "ONE"u8))
+        if (!SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
+        {
+            return;
+        }
+
+        if (SentinelOrders.NamesNobody(cx.Args[1], cx.Args[2]))
         {
             await FollowNobodyAsync(cx);
         }
-        else if (cx.Node.Status.Members.Any(member => member.Address == address))
+        else if (SentinelOrders.NamesMember(cx.Node, cx.Args[1], cx.Args[2]))
         {
             // It does so by itself.
             cx.Reply.Ok();
+        }
+        else if (SentinelOrders.IsSentinel(cx.Client))
+        {
+            await FollowNewMasterAsync(cx);
         }
         else
         {
@@ -109,10 +117,26 @@ internal static class ReplicationCommands
         }
     }
 
+    /// <summary>This node may not know yet that an operator has made the switch, so the log decides.</summary>
+    private static async ValueTask FollowNewMasterAsync(AsyncContext cx)
+    {
+        byte[][] order = ["RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]];
+        var answer = await cx.RunAsync([.. order, "XX"u8.ToArray()]);
+        if (!answer.AsSpan(1).StartsWith(RespError.Syntax))
+        {
+            cx.Reply.Raw(answer);
+        }
+        else if (SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
+        {
+            // The first cluster level has no XX. This node has applied all that stood before its attempt.
+            cx.Reply.Raw(await cx.RunAsync(order));
+        }
+    }
+
     private static async ValueTask FollowNobodyAsync(AsyncContext cx)
     {
         var status = cx.Node.Status;
-        if (cx.Node.Source.Current is not null)
+        if (cx.Node.Source.Current is not null && !SentinelOrders.IsSentinel(cx.Client))
         {
             cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "UNFOLLOW"u8.ToArray()));
             return;

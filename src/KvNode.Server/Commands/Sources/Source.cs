@@ -112,6 +112,9 @@ internal sealed class SourceState
         set => _progress = value;
     }
 
+    /// <summary>The address of the Sentinel whose order this node has refused last, for the log. Any thread.</summary>
+    public string? RefusedSentinel { get; set; }
+
     /// <summary>The commands that run now are the source's own. The apply thread's.</summary>
     public bool IsSpeaking { get; private set; }
 

@@ -17,9 +17,10 @@ internal static class SourceCommands
     public static CommandSpec[] Table { get; } =
     [
         new WriteCommand("RAFT|FOLLOW", -4, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
-            "Replaces all keys by those of another Redis, and follows its writes. Clients can then only read. AGAIN copies all keys anew.", Follow)
+            "Replaces all keys by those of another Redis, and follows its writes. Clients can then only read. AGAIN copies all keys anew. "
+            + "With XX the cluster must follow a Redis already.", Follow)
         {
-            Syntax = "host port [AGAIN]",
+            Syntax = "host port [AGAIN | XX]",
             HiddenFlags = CommandFlags.Write,
         },
         new WriteCommand("RAFT|UNFOLLOW", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
@@ -50,9 +51,14 @@ internal static class SourceCommands
     {
         var host = cx.Args[2];
         var isAgain = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "AGAIN"u8);
-        if (cx.Args.Count > 4 && !isAgain)
+        var isChange = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "XX"u8) && cx.Level >= ClusterLevel.Second;
+        if (cx.Args.Count > 4 && !isAgain && !isChange)
         {
             cx.Reply.Error(RespError.Syntax);
+        }
+        else if (isChange && cx.State.Source.Current is null)
+        {
+            cx.Reply.Error("ERR The cluster follows no Redis"u8);
         }
         else if (!int.TryParse(cx.Args[3], out var port) || port is < 0 or > 65535)
         {
