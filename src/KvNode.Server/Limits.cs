@@ -152,6 +152,9 @@ internal static class Limits
     /// <summary>The same for their number: that server does nothing else meanwhile.</summary>
     public const int SyncBatchCommands = 1_000;
 
+    /// <summary>Single keys that <c>kvnode sync</c> reads anew at its source in one step.</summary>
+    public const int SyncRepairKeys = 100;
+
     /// <summary>Keys of an append-only file that <c>kvnode sync</c> remembers as deleted at the target. Beyond, it may delete one again.</summary>
     public const int SyncDeletedKeysMax = 1_000_000;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Testing;
+using static KvNode.Conformance.RedisServers;
 
 namespace KvNode.Conformance;
 
@@ -8,25 +9,19 @@ public sealed class SyncTests : IDisposable
 {
     private const int Counters = 200;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-
+    private readonly RedisServers _servers = new();
     private readonly RedisProcess _source;
     private readonly RedisProcess _target;
-    private readonly List<RedisProcess> _cluster = [];
+    private RedisProcess[] _cluster = [];
 
     public SyncTests()
     {
         // The source remembers more than it writes while nobody follows.
-        _source = Start("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
-        _target = Start();
+        _source = _servers.Start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
+        _target = _servers.Start();
     }
 
-    public void Dispose()
-    {
-        _source.Dispose();
-        _target.Dispose();
-        _cluster.ForEach(static node => node.Dispose());
-    }
+    public void Dispose() => _servers.Dispose();
 
     /// <summary>A write that reached the target twice, or not at all, would show in a counter, a text or a list.</summary>
     [Fact]
@@ -41,7 +36,7 @@ public sealed class SyncTests : IDisposable
     [Fact]
     public void ARedisClusterGetsTheSame() => Seeds.Run(nameof(ARedisClusterGetsTheSame), random =>
     {
-        StartCluster();
+        _cluster = _servers.StartCluster(masters: 3);
         Fill(keys: 20_000);
         WriteAndKill(_cluster[0], random);
 
@@ -129,41 +124,6 @@ public sealed class SyncTests : IDisposable
         var compared = Tool.Run(Repository.NodeBinary, ["compare", Address(_source), Address(_target)], timeout: TimeSpan.FromMinutes(5));
         Assert.True(compared.ExitCode == 0, compared.Text[..Math.Min(compared.Text.Length, 1000)]);
     }
-
-    private void StartCluster()
-    {
-        const int Slots = 16_384;
-        for (var i = 0; i < 3; i++)
-        {
-            _cluster.Add(Start("--cluster-enabled", "yes"));
-            using var node = _cluster[i].Connect();
-            Assert.Equal("+OK", node.Text("CLUSTER", "ADDSLOTSRANGE", $"{i * Slots / 3}", $"{((i + 1) * Slots / 3) - 1}"));
-            Assert.Equal("+OK", node.Text("CLUSTER", "SET-CONFIG-EPOCH", $"{i + 1}"));
-            Assert.Equal("+OK", node.Text("CLUSTER", "MEET", "127.0.0.1", $"{_cluster[0].Port}"));
-        }
-
-        Assert.True(SpinWait.SpinUntil(() => _cluster.TrueForAll(IsComplete), Patience));
-
-        static bool IsComplete(RedisProcess redis)
-        {
-            using var node = redis.Connect();
-            var info = node.Call("CLUSTER", "INFO").Text;
-            return info.Contains("cluster_state:ok", StringComparison.Ordinal) && info.Contains("cluster_size:3", StringComparison.Ordinal);
-        }
-    }
-
-    private static RedisProcess Start(params string[] arguments)
-    {
-        var redis = RedisProcess.TryStart(arguments);
-        if (redis is null)
-        {
-            TestSkip.Because("redis-server missing: nothing to copy");
-        }
-
-        return redis;
-    }
-
-    private static string Address(RedisProcess redis) => $"127.0.0.1:{redis.Port}";
 
     /// <summary>Waits until the target has something new.</summary>
     private void Advance()

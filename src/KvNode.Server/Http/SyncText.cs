@@ -146,10 +146,11 @@ internal static class SyncText
         json.WriteString("ReplId", run.Progress.Id);
         json.WriteNumber("Offset", run.Progress.Offset);
         json.WriteNumber("LagBytes", run.Progress.Behind);
+        json.WriteNumber("LagMs", (long)run.Progress.Lag.TotalMilliseconds);
         json.WriteNumber("CopyPercent", run.Progress.CopyPercent);
         json.WriteNumber("Keys", run.Progress.Keys);
         json.WriteString("Skipped", run.Skipped);
-        json.WriteString("Error", run.Problem);
+        json.WriteString("Error", run.Problem.Length > 0 ? run.Problem : run.Progress.Trouble);
     }
 
     private static (string Name, List<string> Addresses)[] Sides(IReadOnlyCollection<SyncInput> inputs) =>

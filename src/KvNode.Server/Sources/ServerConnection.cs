@@ -14,6 +14,13 @@ internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
 
     public bool IsNull => Text is null && Items.Length == 0 && Type == '$';
 
+    /// <summary>The server has no such command, or the user has no right to it. A redirection is no such error.</summary>
+    public bool IsUnavailable => IsError && (Text.AsSpan().StartsWith("ERR"u8) || Text.AsSpan().StartsWith("NOPERM"u8));
+
+    /// <summary>A field of the reply to INFO; null: there is none.</summary>
+    public string? Field(string name) =>
+        ToString().Split('\n').FirstOrDefault(line => line.StartsWith(name + ":", StringComparison.Ordinal))?[(name.Length + 1)..].TrimEnd('\r');
+
     /// <summary>The strings and numbers, in order, without the arrays around them.</summary>
     public IEnumerable<string> Texts() => Type == '*' ? Items.SelectMany(static item => item.Texts()) : [ToString()];
 

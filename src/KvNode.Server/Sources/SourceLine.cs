@@ -15,6 +15,9 @@ internal sealed class SourceLine : IDisposable
 
     private readonly Stream _source;
     private readonly Spool _spool;
+    private readonly ManualResetEventSlim _news = new();
+    private volatile bool _hasEnded;
+    private long _received;
 
     /// <param name="directory">For what does not fit into memory.</param>
     /// <exception cref="IOException">There is no such source.</exception>
@@ -34,10 +37,30 @@ internal sealed class SourceLine : IDisposable
     /// <summary>Bytes that have come and are not taken.</summary>
     public long Waiting => Input.Buffered.Length + _spool.Waiting;
 
+    /// <summary>All bytes that have come. Any thread.</summary>
+    public long Received => Volatile.Read(ref _received);
+
     public void Dispose()
     {
         _source.Dispose();
         _spool.Dispose();
+    }
+
+    /// <summary>Waits until reading would not wait.</summary>
+    /// <returns>False: the source was silent for so long.</returns>
+    public bool WaitForInput(TimeSpan time)
+    {
+        while (IsIdle && !_hasEnded)
+        {
+            if (!_news.Wait(time))
+            {
+                return false;
+            }
+
+            _news.Reset();
+        }
+
+        return true;
     }
 
     public void Send(params string[] words) => Send(CommandArgs.Encode(Array.ConvertAll(words, Encoding.Latin1.GetBytes)));
@@ -139,13 +162,17 @@ internal sealed class SourceLine : IDisposable
                     throw new IOException("it has closed the connection");
                 }
 
+                _ = Interlocked.Add(ref _received, count);
                 _spool.Write(buffer.AsSpan(0, count));
+                _news.Set();
             }
         }
         catch (Exception e)
         {
             // The thread that reads learns it.
             _spool.End(e.InnerException is SocketException { SocketErrorCode: SocketError.TimedOut or SocketError.WouldBlock } ? new IOException("it has been silent for too long") : e);
+            _hasEnded = true;
+            _news.Set();
         }
     }
 }

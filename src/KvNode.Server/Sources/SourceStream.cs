@@ -16,7 +16,7 @@ internal interface IStreamTarget
     /// <exception cref="SourceException">It cannot be stored.</exception>
     void Add(CommandSpec? spec, CommandArgs args, int database, long offset);
 
-    /// <summary>Stores what was added, and the place behind it.</summary>
+    /// <summary>Stores what was added, and the place behind it. While the source is silent, it is called once a second.</summary>
     /// <param name="database">The one that the stream speaks of there.</param>
     /// <param name="waits">Returns when it is stored.</param>
     /// <returns>False: that was enough.</returns>
@@ -28,6 +28,8 @@ internal interface IStreamTarget
 /// <param name="database">The one that the stream speaks of there.</param>
 internal sealed class SourceStream(SourceLine line, long offset, int database, IStreamTarget target, Func<long> timeMs) : IDisposable
 {
+    private static readonly TimeSpan IdlePause = TimeSpan.FromSeconds(1);
+
     private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)Limits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
     private readonly RespWriter _rewritten = new();
     private long _taken = offset;
@@ -55,6 +57,11 @@ internal sealed class SourceStream(SourceLine line, long offset, int database, I
                 return;
             }
 
+            if (isIdle && !line.WaitForInput(IdlePause))
+            {
+                continue;
+            }
+
             line.Input.Fill();
             var status = _reader.TryRead(line.Input.Buffered, out var taken, out var args);
             _taken += taken;
@@ -74,10 +81,19 @@ internal sealed class SourceStream(SourceLine line, long offset, int database, I
 
     private void Take(CommandArgs args)
     {
+        if (Ascii.EqualsIgnoreCase(args[0], "RESTORE-ASKING"u8))
+        {
+            // A key has come from another node of the source's cluster. The copy of that node may have brought it already.
+            args = CommandReader.Parse(CommandArgs.Encode(["RESTORE"u8.ToArray(), .. args.CopyFrom(1), "REPLACE"u8.ToArray()]));
+        }
+
         _ = CommandTable.Default.TryFindForClients(args, out var spec);
         switch (spec?.Name)
         {
             case "PING":
+                break;
+            case "PUBLISH" when args.Count > 1 && args[1].SequenceEqual("__sentinel__:hello"u8):
+                // Sentinels of the target would take it for news of their own master, and make the target a replica of the source.
                 break;
             case "SELECT":
                 _database = args.Count == 2 && CommandNumbers.TryParse(args[1], out var number) && number is >= 0 and <= int.MaxValue ? (int)number

@@ -5,14 +5,22 @@ using KvNode.Server.Sources;
 namespace KvNode.Server.Sync;
 
 /// <summary>The masters of a Redis Cluster, and which one has which slot. One thread.</summary>
-/// <param name="any">One of the cluster's nodes. All have the same login.</param>
+/// <param name="addresses">Nodes of the cluster. All have the same login.</param>
 /// <param name="name">Names the connections, so that those of an earlier process can be found.</param>
-internal sealed class ClusterNodes(ServerAddress any, string name) : IDisposable
+internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDisposable
 {
+    private const int RedirectionsMax = 8;
+
     private readonly Dictionary<ServerAddress, ServerConnection> _connections = [];
     private readonly ServerAddress?[] _owners = new ServerAddress?[ClusterSlots.Count];
 
-    public IEnumerable<ServerAddress> Masters => _owners.OfType<ServerAddress>().Distinct().ToArray();
+    // Null: the owners have changed.
+    private int[]? _lastSlots;
+
+    public IEnumerable<ServerAddress> Masters => Array.ConvertAll(LastSlots, OwnerOf);
+
+    /// <summary>One slot of each master. Tools move the first ones first.</summary>
+    public int[] LastSlots => _lastSlots ??= [.. Enumerable.Range(0, _owners.Length).Reverse().DistinctBy(OwnerOf)];
 
     public void Dispose() => Disconnect();
 
@@ -32,21 +40,22 @@ internal sealed class ClusterNodes(ServerAddress any, string name) : IDisposable
     public void Refresh()
     {
         var problem = "";
-        foreach (var node in Masters.Append(any))
+        foreach (var node in addresses.All.ToArray())
         {
             try
             {
                 using var connection = ServerConnection.Open(node);
+                var ranges = connection.Require("CLUSTER", "SLOTS").Items;
                 Array.Clear(_owners);
-                foreach (var range in connection.Require("CLUSTER", "SLOTS").Items)
+                _lastSlots = null;
+                foreach (var range in ranges)
                 {
-                    var host = range.Items[2].Items[0].ToString();
-                    var owner = any with { Host = host.Length > 0 ? host : node.Host, Port = Number(range.Items[2].Items[1]) };
-                    _owners.AsSpan(Number(range.Items[0])..(Number(range.Items[1]) + 1)).Fill(owner);
+                    _owners.AsSpan(Number(range.Items[0])..(Number(range.Items[1]) + 1)).Fill(AddressOf(range.Items[2], node));
                 }
 
                 if (Array.IndexOf(_owners, null) < 0)
                 {
+                    addresses.Learned = [.. Masters, .. ranges.SelectMany(static range => range.Items.Skip(3)).Select(replica => AddressOf(replica, node)).Distinct()];
                     return;
                 }
 
@@ -64,19 +73,56 @@ internal sealed class ClusterNodes(ServerAddress any, string name) : IDisposable
     public ServerAddress OwnerOf(int slot) => _owners[slot] ?? throw new IOException("the target cluster has slots without a master");
 
     /// <summary>Remembers what a node has said about another one.</summary>
-    /// <param name="redirection"><c>MOVED slot host:port</c>, or the same with ASK.</param>
-    public ServerAddress Learn(string redirection, ServerAddress node)
+    /// <exception cref="TargetBusyException">That one was no master before. It may be a replica that has not got everything.</exception>
+    public void Learn(Redirection redirection)
     {
-        var words = redirection.Split(' ');
-        var colon = words[^1].LastIndexOf(':');
-        var owner = any with { Host = colon > 0 ? words[^1][..colon] : node.Host, Port = int.Parse(words[^1].AsSpan(colon + 1), System.Globalization.CultureInfo.InvariantCulture) };
-        if (words[0] == "MOVED")
+        if (!redirection.IsOnce && _owners[redirection.Slot] != redirection.Node)
         {
-            _owners[int.Parse(words[1], System.Globalization.CultureInfo.InvariantCulture)] = owner;
+            _owners[redirection.Slot] = Masters.Contains(redirection.Node) ? redirection.Node
+                : throw new TargetBusyException($"the target cluster has a new master: {redirection.Node}");
+            _lastSlots = null;
+        }
+    }
+
+    /// <inheritdoc cref="AskAll"/>
+    public ServerReply Ask(params string[] words) => AskAll([words])[0];
+
+    /// <summary>Gives each command to the master that has its key, which is its second word.</summary>
+    /// <exception cref="IOException">A node is away or refuses. Replies may be left on the connections.</exception>
+    public ServerReply[] AskAll(string[][] commands) => Array.ConvertAll(TryAskAll(commands), static reply => !reply.IsError ? reply : throw ErrorOf(reply));
+
+    /// <summary>As <see cref="AskAll"/>, but the replies may be errors.</summary>
+    public ServerReply[] TryAskAll(string[][] commands)
+    {
+        var nodes = Array.ConvertAll(commands, words => OwnerOf(ClusterSlots.Of(Encoding.Latin1.GetBytes(words[1]))));
+        for (var i = 0; i < commands.Length; i++)
+        {
+            ConnectionTo(nodes[i]).Send(commands[i]);
         }
 
-        return owner;
+        foreach (var connection in _connections.Values)
+        {
+            connection.Flush();
+        }
+
+        var replies = Array.ConvertAll(nodes, node => ConnectionTo(node).Read());
+        for (var i = 0; i < commands.Length; i++)
+        {
+            for (var left = RedirectionsMax; left > 0 && Redirection.Of(replies[i], nodes[i]) is { } redirection; left--)
+            {
+                Learn(redirection);
+                var connection = ConnectionTo(nodes[i] = redirection.Node);
+                _ = redirection.IsOnce ? connection.Require("ASKING") : null;
+                replies[i] = connection.Ask(commands[i]);
+            }
+        }
+
+        return replies;
     }
+
+    public static Exception ErrorOf(ServerReply error) => TargetError.KindOf(error.ToString()) is TargetErrorKind.Later or TargetErrorKind.Elsewhere
+        ? new TargetBusyException($"the target: {error}")
+        : new SyncException($"the target refuses to write: {error}");
 
     public ServerConnection ConnectionTo(ServerAddress node)
     {
@@ -93,6 +139,7 @@ internal sealed class ClusterNodes(ServerAddress any, string name) : IDisposable
     /// <summary>Closes the connections of an earlier process: what they still have on their way must not arrive later.</summary>
     public void CloseEarlierConnections()
     {
+        Disconnect();
         var mark = $" name={name} ";
         foreach (var node in Masters)
         {
@@ -103,6 +150,10 @@ internal sealed class ClusterNodes(ServerAddress any, string name) : IDisposable
             }
         }
     }
+
+    /// <param name="sender">The node that has answered CLUSTER SLOTS.</param>
+    private static ServerAddress AddressOf(ServerReply node, ServerAddress sender) =>
+        sender with { Host = node.Items[0].ToString() is { Length: > 0 } host ? host : sender.Host, Port = Number(node.Items[1]) };
 
     private static int Number(ServerReply reply) => int.Parse(Encoding.ASCII.GetString(reply.Text!), System.Globalization.CultureInfo.InvariantCulture);
 }

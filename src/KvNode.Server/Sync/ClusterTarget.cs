@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using KvNode.Server.Commands;
 using KvNode.Server.Resp;
@@ -9,29 +8,38 @@ namespace KvNode.Server.Sync;
 /// <summary>A Redis Cluster as a target. A transaction can write one slot only, so each slot has a place of its own.</summary>
 /// <remarks>The place of the whole is written when all slots have a batch. After a break the stream begins there again, and what a slot has
 /// already is passed over.</remarks>
-/// <param name="key">Holds the place of the whole.</param>
-internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefusals refusals, SyncProgress progress) : ISyncTarget
+internal sealed class ClusterTarget : ISyncTarget
 {
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(2);
-    private static readonly string[] Tags = MakeTags();
 
-    private readonly ClusterNodes _nodes = new(address, key);
+    private readonly ClusterNodes _nodes;
+    private readonly ClusterPlaces _places;
+    private readonly SyncRefusals _refusals;
+    private readonly SyncProgress _progress;
 
     // The process that has connected last says here who it is.
-    private readonly string _ownerKey = key + ":owner";
+    private readonly string _ownerKey;
     private readonly string _owner = Guid.NewGuid().ToString("N");
     private readonly Dictionary<int, SyncBatch> _batches = [];
     private readonly Stack<SyncBatch> _spares = new();
     private readonly RespWriter _known = new() { BytesMax = int.MaxValue };
 
-    // The place that each slot has got last; null: none since the copy began.
-    private readonly SyncPlace?[] _places = new SyncPlace?[ClusterSlots.Count];
-    private SyncPlace? _place;
+    // Nobody knows what the masters have. Nothing is sent before they were asked.
+    private bool _isInDoubt;
 
     // The batch that has got the last command, and its length before that. All others have this many bytes.
     private SyncBatch? _open;
     private int _openedAt;
     private int _bytes;
+
+    /// <param name="key">Holds the place of the whole.</param>
+    public ClusterTarget(TargetAddresses addresses, string key, SyncRefusals refusals, SyncProgress progress)
+    {
+        _nodes = new ClusterNodes(addresses, key);
+        _places = new ClusterPlaces(_nodes, key);
+        (_ownerKey, _refusals, _progress) = (key + ":owner", refusals, progress);
+    }
 
     public bool IsCluster => true;
 
@@ -51,23 +59,17 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
 
     public string Open()
     {
-        _nodes.Refresh();
-        _ = AskFor("SET", _ownerKey, _owner);
         _nodes.Disconnect();
+        _nodes.Refresh();
+        _ = _nodes.Ask("SET", _ownerKey, _owner);
         _nodes.CloseEarlierConnections();
-        var place = AskFor("GET", key).ToString();
-        _place = SyncPlace.Parse(place);
-        if (_place is not null)
-        {
-            ReadPlaces(_place.Copy).CopyTo(_places, 0);
-        }
-
-        return place;
+        _places.Load();
+        return _places.Whole?.ToString() ?? "";
     }
 
     public RespWriter Begin(int database, int slot, long offset)
     {
-        if (_places[slot] is { Id.Length: > 0 } place && offset < place.Offset)
+        if (_places.OfSlots[slot] is { Id.Length: > 0 } place && offset < place.Offset)
         {
             _known.Reset();
             return _known;
@@ -93,38 +95,42 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
             connection.Send(command);
             if (connection.Read() is { IsError: true } error)
             {
-                refusals.Add(name, error.ToString());
+                _refusals.Add(name, TargetError.KindOf(error.ToString()) == TargetErrorKind.Refusal ? error.ToString() : throw ClusterNodes.ErrorOf(error));
             }
         }
 
-        if (name.StartsWith("FLUSH", StringComparison.Ordinal))
+        if (name.StartsWith("FLUSH", StringComparison.Ordinal) && _places.Whole is { } whole)
         {
-            Array.Clear(_places);
-            _ = AskFor("SET", key, _place?.ToString() ?? "");
+            _places.Reset(floor: whole.Id.Length == 0 ? 0 : whole.Offset);
+            _places.Save(whole);
         }
     }
 
     public void Commit(SyncPlace place)
     {
-        if (place.Copy != _place?.Copy)
+        if (place.Copy != _places.Whole?.Copy)
         {
-            Array.Clear(_places);
+            _places.Reset(floor: 0);
         }
 
         var asked = new Dictionary<int, ServerAddress>();
-        for (var pause = TimeSpan.FromMilliseconds(10); !TryCommit(place, asked); pause = pause * 2 < PauseMax ? pause * 2 : PauseMax)
-        {
-            progress.Pause(pause);
-        }
-
+        Repeat(() => TryCommit(place, asked));
         (Count, _bytes, _open) = (0, 0, null);
-        _place = place;
     }
 
     public void Wait()
     {
         // Commit has waited.
     }
+
+    public void Check() => Repeat(() =>
+    {
+        _isInDoubt = _isInDoubt || !_places.AreAsSaved();
+        return !_isInDoubt || TryCommit(_places.Whole!, []);
+    });
+
+    public ServerReply Ask(params string[] words) =>
+        _nodes.TryAskAll([words])[0] is var reply && reply is { IsError: true, IsUnavailable: false } ? throw ClusterNodes.ErrorOf(reply) : reply;
 
     public void ReleaseTimes(bool isFinal)
     {
@@ -134,82 +140,66 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
         }
     }
 
-    /// <summary>Every slot has what the place of the whole says, so the places of the slots can go.</summary>
     public void Close(bool forgets)
     {
-        if (forgets)
-        {
-            _ = AskFor("DEL", key);
-        }
-
-        _ = AskFor("DEL", _ownerKey);
-
-        foreach (var node in Enumerable.Range(0, _places.Length).ToLookup(_nodes.OwnerOf))
-        {
-            var connection = _nodes.ConnectionTo(node.Key);
-            foreach (var slot in node)
-            {
-                connection.Send("DEL", KeyOf(slot));
-            }
-
-            for (var replies = node.Count(); replies > 0; replies--)
-            {
-                _ = connection.Read();
-            }
-        }
+        _ = _nodes.Ask("DEL", _ownerKey);
+        _places.Close(forgets);
     }
 
-    /// <summary>Short words, one for each slot: a key with the word in braces belongs there.</summary>
-    private static string[] MakeTags()
+    /// <summary>Goes on until an attempt succeeds, also while nodes are away.</summary>
+    private void Repeat(Func<bool> attempt)
     {
-        var tags = new string[ClusterSlots.Count];
-        for (var (number, left) = (0, tags.Length); left > 0; number++)
+        for (var pause = PauseMin; ; pause = pause * 2 < PauseMax ? pause * 2 : PauseMax)
         {
-            var tag = number.ToString(CultureInfo.InvariantCulture);
-            var slot = ClusterSlots.Of(Encoding.ASCII.GetBytes(tag));
-            left -= tags[slot] is null ? 1 : 0;
-            tags[slot] ??= tag;
+            try
+            {
+                if (attempt())
+                {
+                    return;
+                }
+            }
+            catch (IOException e) when (e is not PlaceLostException)
+            {
+                _progress.Note(e.Message);
+                _nodes.Disconnect();
+                _isInDoubt = true;
+            }
+
+            _progress.Pause(pause);
         }
-
-        return tags;
     }
-
-    private string KeyOf(int slot) => $"{key}:{{{Tags[slot]}}}";
 
     /// <returns>False: something has to be sent again.</returns>
     private bool TryCommit(SyncPlace place, Dictionary<int, ServerAddress> asked)
     {
-        try
+        if (_isInDoubt)
         {
-            var byNode = _batches.Keys.ToLookup(slot => asked.GetValueOrDefault(slot) ?? _nodes.OwnerOf(slot));
-            foreach (var node in byNode)
-            {
-                Send(_nodes.ConnectionTo(node.Key), node, place, asked);
-            }
-
-            var isDone = true;
-            foreach (var node in byNode)
-            {
-                foreach (var slot in node)
-                {
-                    isDone &= TryFinish(node.Key, slot, place, asked);
-                }
-            }
-
-            if (isDone)
-            {
-                _ = AskFor("SET", key, place.ToString());
-            }
-
-            return isDone;
-        }
-        catch (IOException e) when (e is not PlaceLostException)
-        {
-            progress.Note(e.Message);
-            _nodes.Disconnect();
+            asked.Clear();
             Recover(place);
-            return false;
+            _isInDoubt = false;
         }
+
+        var byNode = _batches.Keys.ToLookup(slot => asked.GetValueOrDefault(slot) ?? _nodes.OwnerOf(slot));
+        foreach (var node in byNode)
+        {
+            Send(_nodes.ConnectionTo(node.Key), node, place, asked);
+        }
+
+        var isDone = true;
+        foreach (var node in byNode)
+        {
+            foreach (var slot in node)
+            {
+                isDone &= TryFinish(node.Key, slot, place, asked);
+            }
+        }
+
+        if (isDone)
+        {
+            _places.Save(place);
+        }
+
+        return isDone;
     }
 
     private void Send(ServerConnection connection, IEnumerable<int> slots, SyncPlace place, Dictionary<int, ServerAddress> asked)
@@ -223,7 +213,7 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
 
             connection.Send("MULTI");
             connection.Send(_batches[slot].Commands);
-            connection.Send("SET", KeyOf(slot), place.ToString());
+            connection.Send("SET", _places.KeyOf(slot), place.ToString());
             connection.Send("EXEC");
         }
 
@@ -252,21 +242,23 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
             return false;
         }
 
-        for (var i = 0; i < batch.Count; i++)
-        {
-            if (result.Items[i].IsError)
-            {
-                refusals.Add(batch.NameOf(i), result.Items[i].ToString());
-            }
-        }
-
+        batch.Judge(result.Items, place, _refusals, ForgetPlace);
         Finish(slot, place);
         return true;
     }
 
+    private void ForgetPlace() => Repeat(() =>
+    {
+        // Replies to other batches are on their way.
+        _nodes.Disconnect();
+        _nodes.Refresh();
+        _places.Forget();
+        return true;
+    });
+
     private void Finish(int slot, SyncPlace place)
     {
-        _places[slot] = place;
+        _places.OfSlots[slot] = place;
         _ = _batches.Remove(slot, out var batch);
         batch!.Clear();
         _spares.Push(batch);
@@ -278,20 +270,20 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
         var text = TargetError.CauseOf(error.ToString());
         switch (TargetError.KindOf(text))
         {
-            case TargetErrorKind.Elsewhere when text.StartsWith("MOVED", StringComparison.Ordinal):
-                _ = _nodes.Learn(text, node);
-                break;
-            case TargetErrorKind.Elsewhere when text.StartsWith("ASK", StringComparison.Ordinal):
-                asked[slot] = _nodes.Learn(text, node);
-                break;
             case TargetErrorKind.Elsewhere:
-                _nodes.Refresh();
+                var redirection = Redirection.Of(error, node) ?? throw new TargetBusyException($"the target: {text}");
+                _nodes.Learn(redirection);
+                if (redirection.IsOnce)
+                {
+                    asked[slot] = redirection.Node;
+                }
+
                 break;
             case TargetErrorKind.Later:
-                progress.Note($"the target: {text}");
+                _progress.Note($"the target: {text}");
                 break;
             case TargetErrorKind.Refusal when refused >= 0 && refused < _batches[slot].Count:
-                refusals.Add(_batches[slot].NameOf(refused), text);
+                _refusals.Add(_batches[slot].NameOf(refused), text);
                 _batches[slot].Remove(refused);
                 break;
             default:
@@ -302,78 +294,29 @@ internal sealed class ClusterTarget(ServerAddress address, string key, SyncRefus
     /// <summary>Finds out which batches have arrived, and whether a new master lacks what its slots had.</summary>
     private void Recover(SyncPlace place)
     {
-        try
+        _nodes.Refresh();
+        if (_nodes.Ask("GET", _ownerKey).ToString() is { Length: > 0 } owner && owner != _owner)
         {
-            _nodes.Refresh();
-            if (AskFor("GET", _ownerKey).ToString() is { Length: > 0 } owner && owner != _owner)
-            {
-                throw new SyncException("another process writes the same copy to the target", isTaken: true);
-            }
-
-            var found = ReadPlaces(place.Copy);
-            foreach (var slot in _batches.Keys.Where(slot => found[slot] == place).ToArray())
-            {
-                Finish(slot, place);
-            }
-
-            var lost = Enumerable.Range(0, found.Length).Where(slot => found[slot] != _places[slot]).ToArray();
-            if (lost.Length > 0)
-            {
-                // The stream begins again where the slot that lacks most is.
-                _ = AskFor("SET", key, Array.Exists(lost, slot => found[slot] is null) ? "" : lost.Select(slot => found[slot]!).MinBy(static place => place.Offset)!.ToString());
-                throw new PlaceLostException();
-            }
-        }
-        catch (IOException e) when (e is not PlaceLostException)
-        {
-            progress.Note(e.Message);
-            _nodes.Disconnect();
-        }
-    }
-
-    /// <summary>Reads the places of all slots, as far as they belong to a copy.</summary>
-    private SyncPlace?[] ReadPlaces(string copy)
-    {
-        var places = new SyncPlace?[ClusterSlots.Count];
-        foreach (var node in Enumerable.Range(0, places.Length).ToLookup(_nodes.OwnerOf))
-        {
-            var connection = _nodes.ConnectionTo(node.Key);
-            foreach (var slot in node)
-            {
-                connection.Send("GET", KeyOf(slot));
-            }
-
-            foreach (var slot in node)
-            {
-                var reply = connection.Read();
-                places[slot] = reply.IsError ? throw new IOException($"the target: {reply}") : SyncPlace.Read(reply.ToString());
-                places[slot] = places[slot]?.Copy == copy ? places[slot] : null;
-            }
+            throw new SyncException("another process writes the same copy to the target", isTaken: true);
         }
 
-        return places;
-    }
-
-    /// <summary>Asks the master that has a key.</summary>
-    /// <param name="words">The second one is the key.</param>
-    private ServerReply AskFor(params string[] words)
-    {
-        var slot = ClusterSlots.Of(Encoding.UTF8.GetBytes(words[1]));
-        while (true)
+        _nodes.CloseEarlierConnections();
+        var found = _places.ReadSlots(place.Copy);
+        foreach (var slot in _batches.Keys.Where(slot => found[slot] == place).ToArray())
         {
-            var node = _nodes.OwnerOf(slot);
-            var reply = _nodes.ConnectionTo(node).Ask(words);
-            if (!reply.IsError)
+            Finish(slot, place);
+        }
+
+        var lost = _places.OfSlots.Where((had, slot) => found[slot] != had).ToArray();
+        if (lost.Length > 0)
+        {
+            // The next attempt begins at the oldest witness. That has to be before all that was lost.
+            if (_places.ReadStart() is not { } start || Array.Exists(lost, had => had is not { Id.Length: > 0 } || had.Offset <= start.Offset))
             {
-                return reply;
+                _places.Forget();
             }
 
-            if (!reply.ToString().StartsWith("MOVED", StringComparison.Ordinal))
-            {
-                throw new IOException($"the target: {reply}");
-            }
-
-            _ = _nodes.Learn(reply.ToString(), node);
+            throw new PlaceLostException();
         }
     }
 }

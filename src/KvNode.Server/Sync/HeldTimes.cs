@@ -23,6 +23,13 @@ internal static class HeldTimes
 
     public static long Hold(long timeMs) => timeMs < Shift ? Math.Max(timeMs, 0) + Shift : timeMs;
 
+    /// <summary>The time for a target that has caught up.</summary>
+    public static long WithGrace(long timeMs, long nowMs) => timeMs > nowMs ? timeMs : nowMs + GraceMs;
+
+    /// <summary>The command changes the time of a key that exists at the source, and leaves its value.</summary>
+    public static bool ChangesTime(CommandArgs args) =>
+        args.Count > 1 && (Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "EXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "PERSIST"u8));
+
     /// <summary>Writes a command of the stream with another time.</summary>
     /// <param name="holds">The target has not caught up.</param>
     /// <returns>False: there is no time in it, or it can stay.</returns>
@@ -35,7 +42,8 @@ internal static class HeldTimes
         }
 
         // The source sends what has had an effect, so the conditions of PEXPIREAT are fulfilled.
-        var words = at == 2 ? 3 : args.Count;
+        var isExpire = ChangesTime(args);
+        var words = isExpire ? 3 : args.Count;
         target.ArrayHeader(words);
         for (var i = 0; i < words; i++)
         {
@@ -45,7 +53,7 @@ internal static class HeldTimes
             }
             else
             {
-                target.Bulk(i == 0 && at == 2 ? "PEXPIREAT"u8 : args[i]);
+                target.Bulk(i == 0 && isExpire ? "PEXPIREAT"u8 : args[i]);
             }
         }
 
@@ -60,8 +68,7 @@ internal static class HeldTimes
         using var connection = ServerConnection.Open(server);
 
         // A node of a cluster may refuse this key, and knows the command all the same. A user may not have the right to it.
-        var knowsMoments = connection.Ask("PEXPIRETIME", "x") is not { IsError: true } error
-            || (!error.ToString().StartsWith("ERR", StringComparison.Ordinal) && !error.ToString().StartsWith("NOPERM", StringComparison.Ordinal));
+        var knowsMoments = !connection.Ask("PEXPIRETIME", "x").IsUnavailable;
         foreach (var database in ServerConnection.DatabasesIn(connection.Require("INFO", "keyspace").ToString()))
         {
             _ = connection.Require("SELECT", database);
@@ -91,7 +98,7 @@ internal static class HeldTimes
             var time = times[i] + (knowsMoments ? 0 : now);
             if (time >= Shift)
             {
-                connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(isFinal || time - Shift > now ? time - Shift : now + GraceMs));
+                connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(isFinal ? time - Shift : WithGrace(time - Shift, now)));
                 changed++;
             }
         }
@@ -116,6 +123,11 @@ internal static class HeldTimes
         if (unit == 1000 || Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8))
         {
             return args.Count > 2 ? 2 : 0;
+        }
+
+        if (Ascii.EqualsIgnoreCase(args[0], "RESTORE"u8))
+        {
+            return args.HasWord(4, "ABSTTL"u8) && !args[2].SequenceEqual("0"u8) ? 2 : 0;
         }
 
         for (var i = 3; i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[0], "SET"u8); i++)

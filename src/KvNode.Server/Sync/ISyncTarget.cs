@@ -1,4 +1,5 @@
 using KvNode.Server.Resp;
+using KvNode.Server.Sources;
 
 namespace KvNode.Server.Sync;
 
@@ -32,6 +33,15 @@ internal interface ISyncTarget : IDisposable
 
     /// <summary>Returns when the target has everything.</summary>
     void Wait();
+
+    /// <summary>Makes sure that the target still takes writes and has the last place. A failover shows in nothing else while the source is idle.</summary>
+    /// <exception cref="PlaceLostException">It has an earlier one.</exception>
+    void Check();
+
+    /// <summary>Runs a command on one key of database 0, outside the batches. The caller has waited for them.</summary>
+    /// <param name="words">The second one is the key.</param>
+    /// <exception cref="IOException">The target is away.</exception>
+    ServerReply Ask(params string[] words);
 
     /// <summary>Gives all keys the times of expiry that they have at the source.</summary>
     /// <param name="isFinal">No write follows, so a key whose time has passed goes at once.</param>

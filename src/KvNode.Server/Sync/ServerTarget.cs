@@ -11,18 +11,20 @@ namespace KvNode.Server.Sync;
 /// <para>One batch is on its way while the next one is gathered.</para>
 /// </remarks>
 /// <param name="key">Holds the place, in database 0.</param>
-internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusals refusals, SyncProgress progress) : ISyncTarget
+internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRefusals refusals, SyncProgress progress) : ISyncTarget
 {
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(5);
 
     private SyncBatch _gathering = new();
     private SyncBatch _sent = new();
 
-    // Another server took writes when the target was asked last.
-    private ServerAddress? _writer;
+    // The server that was connected last.
+    private ServerAddress? _server;
     private ServerConnection? _connection;
     private readonly HashSet<int> _databases = [];
     private string _place = "";
+    private TimeSpan _pause = PauseMin;
 
     // Null: the target has all that was sent.
     private string? _nextPlace;
@@ -32,6 +34,8 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
     public int Count => _gathering.Count;
 
     public int Bytes => _gathering.Bytes;
+
+    private ServerConnection Connection => _connection ?? throw new IOException("the target is away");
 
     public void Dispose()
     {
@@ -59,34 +63,52 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
         catch (IOException e)
         {
             // The next call finds out what has arrived.
-            progress.Note(e.Message);
+            Disconnect(e);
         }
     }
 
     public void Wait()
     {
-        for (var pause = TimeSpan.FromMilliseconds(10); _nextPlace is { } next; pause = pause * 2 < PauseMax ? pause * 2 : PauseMax)
+        while (_nextPlace is { } next)
         {
             try
             {
                 if (TryFinish())
                 {
-                    (_place, _nextPlace) = (next, null);
+                    (_place, _nextPlace, _pause) = (next, null, PauseMin);
                     return;
                 }
 
                 Send();
             }
-            catch (IOException e)
+            catch (IOException e) when (e is not PlaceLostException)
             {
-                progress.Note(e.Message);
-                progress.Pause(pause);
-                Recover(next);
+                Recover(e);
             }
         }
     }
 
-    public void ReleaseTimes(bool isFinal) => HeldTimes.Release(_writer ?? address, isFinal);
+    public void Check()
+    {
+        try
+        {
+            // This write changes nothing, and a replica refuses it all the same.
+            _ = Ask("SET", key, "", "NX");
+            if (Ask("GET", key).ToString() is var place && place != _place)
+            {
+                throw Surprise(place);
+            }
+        }
+        catch (IOException e) when (e is not PlaceLostException)
+        {
+            Recover(e);
+        }
+    }
+
+    public ServerReply Ask(params string[] words) =>
+        Connection.Ask(words) is var reply && reply.IsUnavailable ? reply : Require(reply);
+
+    public void ReleaseTimes(bool isFinal) => HeldTimes.Release(_server!, isFinal);
 
     public void Close(bool forgets)
     {
@@ -96,39 +118,59 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
         }
     }
 
-    /// <summary>Connects again, and finds out whether the batch has arrived.</summary>
-    private void Recover(string next)
+    /// <summary>Nobody may wait for the replies on a connection after it has failed.</summary>
+    private void Disconnect(IOException reason)
     {
-        try
+        progress.Note(reason.Message);
+        _connection?.Dispose();
+        _connection = null;
+    }
+
+    /// <summary>Connects again, however long that takes. It sends the last batch again if that has not arrived.</summary>
+    private void Recover(IOException reason)
+    {
+        while (true)
         {
-            var place = TakeOver();
-            if (place == next)
+            Disconnect(reason);
+            progress.Pause(_pause);
+            _pause = _pause * 2 < PauseMax ? _pause * 2 : PauseMax;
+            try
             {
-                (_place, _nextPlace) = (next, null);
+                var place = TakeOver();
+                if (place == _nextPlace)
+                {
+                    (_place, _nextPlace) = (place, null);
+                }
+                else if (place != _place)
+                {
+                    throw new PlaceLostException();
+                }
+                else if (_nextPlace is not null)
+                {
+                    Send();
+                }
+
+                return;
             }
-            else if (place == _place)
+            catch (IOException e) when (e is not PlaceLostException)
             {
-                Send();
+                reason = e;
             }
-            else
-            {
-                throw new PlaceLostException();
-            }
-        }
-        catch (IOException e) when (e is not PlaceLostException)
-        {
-            progress.Note(e.Message);
         }
     }
+
+    /// <summary>The place has changed under a connection that still works. A proxy hides a failover in this way.</summary>
+    private Exception Surprise(string place) =>
+        SyncPlace.Read(place) is not { } found || (SyncPlace.Read(_place) is { } own && found.Copy == own.Copy && found.Offset < own.Offset)
+            ? new PlaceLostException()
+            : new SyncException("another process writes the same copy to the target", isTaken: true);
 
     /// <summary>Connects to the server that takes writes, and sets the place to what it is: so transactions that another process, or this one,
     /// still has on its way fail.</summary>
     private string TakeOver()
     {
         _connection?.Dispose();
-        _connection = null;
-        var connection = ServerConnection.Open(_writer ?? address);
-        _connection = connection;
+        var connection = _connection = addresses.Connect(out _server);
         while (true)
         {
             _ = Require(connection.Ask("WATCH", key));
@@ -148,36 +190,24 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
     }
 
     /// <summary>A SELECT that fails within a transaction would not keep the rest of it from being written, to another database.</summary>
-    private void RequireDatabases(ServerConnection connection)
+    private void RequireDatabases()
     {
-        try
+        foreach (var database in _sent.Databases.Where(database => !_databases.Contains(database)))
         {
-            foreach (var database in _sent.Databases)
+            if (Require(Connection.Ask("SELECT", $"{database}")).IsError)
             {
-                if (!_databases.Contains(database) && Require(connection.Ask("SELECT", $"{database}")).IsError)
-                {
-                    throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
-                }
-
-                _ = _databases.Add(database);
+                throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
             }
-        }
-        catch (IOException)
-        {
-            // Nobody may wait for the replies to a batch that was not sent.
-            _connection = null;
-            connection.Dispose();
-            throw;
+
+            _ = Require(Connection.Ask("SELECT", "0"));
+            _ = _databases.Add(database);
         }
     }
 
-    /// <summary>The target is not as the source any more, although the batch has set its place. So the next start copies all keys anew.</summary>
-    private void ForgetPlace(ServerConnection connection) => _ = Require(connection.Ask("DEL", key));
-
     private void Send()
     {
-        var connection = _connection ?? throw new IOException("there is no connection");
-        RequireDatabases(connection);
+        var connection = Connection;
+        RequireDatabases();
         connection.Send("MULTI");
         connection.Send(_sent.Commands);
         connection.Send("SELECT", "0");
@@ -193,7 +223,7 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
     /// <exception cref="IOException">Nobody knows whether it had an effect.</exception>
     private bool TryFinish()
     {
-        var connection = _connection ?? throw new IOException("there is no connection");
+        var connection = Connection;
         var refused = -1;
         ServerReply? refusal = null;
         _ = Require(connection.Read());
@@ -219,29 +249,10 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
 
         if (result.Items.Length == 0)
         {
-            throw place.Length == 0 ? new PlaceLostException() : new SyncException("another process writes the same copy to the target", isTaken: true);
+            throw Surprise(place);
         }
 
-        var isStream = SyncPlace.Parse(_nextPlace!) is not null;
-        for (var i = 0; i < _sent.Count; i++)
-        {
-            var reply = result.Items[i];
-            if (reply.IsError)
-            {
-                if (!refusals.Skips)
-                {
-                    ForgetPlace(connection);
-                }
-
-                refusals.Add(_sent.NameOf(i), reply.ToString());
-            }
-            else if (isStream && reply is { Type: ':', Text: [(byte)'0'] } && !refusals.HasAny && _sent.NameOf(i) is "PERSIST" or "PEXPIREAT" or "EXPIREAT")
-            {
-                ForgetPlace(connection);
-                throw new KeyExpiredException();
-            }
-        }
-
+        _sent.Judge(result.Items, SyncPlace.Read(_nextPlace!)!, refusals, forgetPlace: () => Ask("SET", key, ""));
         return true;
     }
 
@@ -259,10 +270,11 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
             case TargetErrorKind.Final:
                 throw new SyncException($"the target refuses to write: {text}");
             case TargetErrorKind.Later:
-                throw new IOException($"the target: {text}");
+                throw new TargetBusyException($"the target: {text}");
             case TargetErrorKind.Elsewhere:
-                _writer = FindWriter(text);
-                throw new IOException($"the target: {text}");
+                var writer = FindWriter(text) ?? throw new IOException($"the target: {text}");
+                addresses.Learned = [writer];
+                throw new TargetBusyException($"{_server} takes no writes, so the copy goes to {writer}");
             default:
                 return reply;
         }
@@ -270,20 +282,30 @@ internal sealed class ServerTarget(ServerAddress address, string key, SyncRefusa
 
     private ServerAddress? FindWriter(string text)
     {
+        var server = _server!;
         if (!text.StartsWith("READONLY", StringComparison.Ordinal))
         {
-            return ServerAddress.Parse(text.Split(' ')[^1]) is { } named ? address with { Host = named.Host, Port = named.Port } : null;
+            return ServerAddress.Parse(text.Split(' ')[^1]) is { } named ? server with { Host = named.Host, Port = named.Port } : null;
         }
 
-        using var connection = ServerConnection.Open(_writer ?? address);
+        using var connection = ServerConnection.Open(server);
         return connection.Ask("ROLE").Items is [_, var host, var port, ..] && int.TryParse(port.ToString(), out var number)
-            ? address with { Host = host.ToString(), Port = number }
+            ? RequireHeir(server with { Host = host.ToString(), Port = number })
             : null;
     }
+
+    /// <summary>A replica may follow any server, even the source. Only one that has taken the target's place in a failover gets the writes.</summary>
+    private ServerAddress RequireHeir(ServerAddress master)
+    {
+        using var connection = new TargetAddresses(master).Connect(out _);
+        var place = connection.Ask("GET", key);
+        if (connection.Ask("INFO", "replication").Field("master_replid") is { } id && (id == progress.Id || id == SyncPlace.Read(place.ToString())?.Id))
+        {
+            throw new SyncException($"the target {_server} is a replica of the source, so nothing is written");
+        }
+
+        return place.IsError ? throw new IOException($"{master}: {place}")
+            : place.IsNull ? throw new SyncException($"the target {_server} is a read only replica of {master}, which has nothing of this copy; name {master} to write there")
+            : master;
+    }
 }
-
-/// <summary>The target has deleted a key by its clock that the source then let live on. That happens when a copy goes on after a pause.</summary>
-internal sealed class KeyExpiredException() : Exception("a key that lives on at the source has expired at the target meanwhile, so all keys are copied anew");
-
-/// <summary>The target has another place than the one that was written last: it was emptied, or it is a replica that had not got all.</summary>
-internal sealed class PlaceLostException() : IOException("the target has lost what was written last");

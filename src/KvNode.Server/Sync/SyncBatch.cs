@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Server.Resp;
+using KvNode.Server.Sources;
 
 namespace KvNode.Server.Sync;
 
@@ -48,6 +49,36 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
 
     /// <summary>The name of a command, for people.</summary>
     public string NameOf(int index) => Encoding.Latin1.GetString(Find(index, out _)[0]).ToUpperInvariant();
+
+    /// <summary>Looks for signs that the target differs from the source, although the batch has set its place.</summary>
+    /// <param name="replies">Of EXEC.</param>
+    /// <param name="forgetPlace">Makes the next start copy all keys anew.</param>
+    /// <exception cref="SyncException">A command has failed.</exception>
+    /// <exception cref="KeyExpiredException">The target lacks a key.</exception>
+    public void Judge(ServerReply[] replies, SyncPlace place, SyncRefusals refusals, Action forgetPlace)
+    {
+        ArgRange[] ranges = [];
+        for (var (i, start) = (0, 0); i < Count; i++)
+        {
+            var isWhole = CommandReader.TryParse(_commands.Written[start..], ref ranges, out var args, out var length);
+            Invariant.Check(isWhole, "a batch consists of whole commands");
+            start += length;
+            if (replies[i].IsError)
+            {
+                if (!refusals.Skips)
+                {
+                    forgetPlace();
+                }
+
+                refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), replies[i].ToString());
+            }
+            else if (replies[i] is { Type: ':', Text: [(byte)'0'] } && place.Id.Length > 0 && HeldTimes.ChangesTime(args) && !refusals.HasAny)
+            {
+                forgetPlace();
+                throw new KeyExpiredException();
+            }
+        }
+    }
 
     /// <summary>Takes a command out that the target does not know.</summary>
     public void Remove(int index)

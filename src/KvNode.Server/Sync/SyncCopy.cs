@@ -1,7 +1,6 @@
 using KvNode.Server.Commands;
 using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
-using KvNode.Storage;
 
 namespace KvNode.Server.Sync;
 
@@ -10,11 +9,8 @@ namespace KvNode.Server.Sync;
 /// <param name="copied">Called after each key, with what was read.</param>
 internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncPlace start, Action copied) : IDisposable
 {
-    private const int ItemsMax = 100;
-
     private readonly RespWriter _payload = new() { BytesMax = int.MaxValue };
-    private readonly RdbScratch _packed = new();
-    private readonly RdbScratch _element = new();
+    private readonly SyncItems _items = new(target, refusals);
 
     // By the first byte of the payload: whether the target takes it.
     private readonly Dictionary<byte, bool> _types = [];
@@ -24,8 +20,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     public void Dispose()
     {
         _payload.Dispose();
-        _packed.Dispose();
-        _element.Dispose();
+        _items.Dispose();
     }
 
     /// <param name="flushes">The target loses all its keys first.</param>
@@ -92,12 +87,12 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         var key = rules.Keys.NameOf(file.Key);
         if (file.IsFurtherPiece)
         {
-            AddItems(database, key, file.Value);
+            _items.Add(database, key, file.Value);
         }
         else
         {
             progress.Keys++;
-            if (AmbiguousValues.IsOne(file.Value, _packed))
+            if (_items.IsAmbiguous(file.Value))
             {
                 AddAmbiguous(database, key.ToArray(), file.Value);
             }
@@ -111,12 +106,10 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         if (file.ExpireAtMs != 0 && !file.HasFurtherPieces)
         {
             var time = CommandNumbers.Text(_holds ? HeldTimes.Hold(file.ExpireAtMs) : file.ExpireAtMs);
-            Begin(database, key).Command("PEXPIREAT"u8.ToArray(), key.ToArray(), time);
+            _items.Begin(database, key).Command("PEXPIREAT"u8.ToArray(), key.ToArray(), time);
             _place = _place with { HoldsTimes = _holds };
         }
     }
-
-    private RespWriter Begin(int database, ReadOnlySpan<byte> key) => target.Begin(database, ClusterSlots.Of(key), long.MaxValue);
 
     private void AddValue(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -143,8 +136,8 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
 
         if (!isTaken)
         {
-            Begin(database, key).Command("DEL"u8, key);
-            AddItems(database, key, value);
+            _items.Begin(database, key).Command("DEL"u8, key);
+            _items.Add(database, key, value);
         }
     }
 
@@ -152,21 +145,21 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     {
         if (!RdbStreamReader.Reads(value[0]))
         {
-            Begin(database, key).Command("DEL"u8, key);
-            AddItems(database, key, value);
+            _items.Begin(database, key).Command("DEL"u8, key);
+            _items.Add(database, key, value);
             return;
         }
 
         AmbiguousValues.WriteStream(value, key, empty => AddValue(database, key, empty), () =>
         {
             CommitIfFull();
-            return Begin(database, key);
+            return _items.Begin(database, key);
         });
     }
 
     private void Restore(int database, ReadOnlySpan<byte> key)
     {
-        var command = Begin(database, key);
+        var command = _items.Begin(database, key);
         command.ArrayHeader(5);
         command.Bulk("RESTORE"u8);
         command.Bulk(key);
@@ -174,74 +167,4 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         command.Bulk(_payload.Written);
         command.Bulk("REPLACE"u8);
     }
-
-    /// <summary>Adds elements to what the target has of the key.</summary>
-    private void AddItems(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
-    {
-        if (!RdbValue.TryOpen(payload, _packed, out var value))
-        {
-            refusals.Add(NameOf(payload[0]), "the target does not take it");
-            return;
-        }
-
-        while (value.HasMore)
-        {
-            var command = Begin(database, key);
-            var begin = command.Length;
-            command.Bulk(CommandFor(value.Kind));
-            command.Bulk(key);
-            var words = 2;
-            for (var items = 0; items < ItemsMax && value.HasMore; items++)
-            {
-                words += AddItem(command, ref value);
-            }
-
-            command.InsertArrayHeader(begin, words);
-        }
-    }
-
-    private static string NameOf(byte type) => type switch
-    {
-        7 => "value of a module",
-        24 or 25 => "hash whose fields expire",
-        _ => $"value of type {type}",
-    };
-
-    private static ReadOnlySpan<byte> CommandFor(ValueKind kind) => kind switch
-    {
-        ValueKind.List => "RPUSH"u8,
-        ValueKind.Set => "SADD"u8,
-        ValueKind.SortedSet => "ZADD"u8,
-
-        // HSET takes one field only before Redis 4.
-        ValueKind.Hash => "HMSET"u8,
-        _ => "SET"u8,
-    };
-
-    /// <returns>The number of its words.</returns>
-    private int AddItem(RespWriter command, ref RdbValue value)
-    {
-        var first = Read(ref value);
-        if (value.Kind is not (ValueKind.Hash or ValueKind.SortedSet))
-        {
-            command.Bulk(first);
-            return 1;
-        }
-
-        if (value.Kind == ValueKind.Hash)
-        {
-            command.Bulk(first);
-            command.Bulk(Read(ref value));
-            return 2;
-        }
-
-        // The score stands behind the member there, and before it here.
-        var member = first.ToArray();
-        command.Bulk(Read(ref value));
-        command.Bulk(member);
-        return 2;
-    }
-
-    private ReadOnlySpan<byte> Read(ref RdbValue value) =>
-        value.TryRead(_element, out var element) ? element : throw new RdbFormatException("a value is damaged");
 }

@@ -10,9 +10,13 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
 {
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
+    private readonly TargetAddresses _targets = new(options.Target);
     private volatile SourceLine? _line;
+    private volatile bool _isSourceKvNode;
     private bool _hasWorked;
     private int _streamDatabase;
+
+    private string Leftovers => options.Pair.Flushes ? "" : "; the target may keep keys that the source has deleted since";
 
     /// <summary>Goes on until it is enough, also when a server is away for a while.</summary>
     /// <exception cref="SyncException">Somebody has to do something first.</exception>
@@ -35,7 +39,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             }
             catch (KeyExpiredException e)
             {
-                progress.Say(e.Message);
+                progress.Note(e.Message + Leftovers);
             }
             catch (Exception e) when (e is IOException or ObjectDisposedException && (_hasWorked || phase != SyncPhase.Connect))
             {
@@ -51,16 +55,16 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     /// <summary>Makes <see cref="Run"/> look whether it is to end. Any thread.</summary>
     public void Interrupt() => _line?.Dispose();
 
-    public static ISyncTarget OpenTarget(SyncOptions options, SyncRefusals refusals, SyncProgress progress)
+    public static ISyncTarget OpenTarget(SyncOptions options, TargetAddresses addresses, SyncRefusals refusals, SyncProgress progress)
     {
         var key = SyncKeys.OwnPrefix + options.Name;
-        using var connection = ServerConnection.Open(options.Target);
+        using var connection = progress.WhileBusy(() => addresses.Connect(out _));
 
         // A KvNode with --cluster-mode has no slots of its own.
-        var about = connection.Ask("INFO").ToString();
-        return about.Contains("\ncluster_enabled:1", StringComparison.Ordinal) && !about.Contains("\nkvnode_version:", StringComparison.Ordinal)
-            ? new ClusterTarget(options.Target, key, refusals, progress)
-            : new ServerTarget(options.Target, key, refusals, progress);
+        var about = connection.Ask("INFO");
+        return about.Field("cluster_enabled") == "1" && about.Field("kvnode_version") is null
+            ? new ClusterTarget(addresses, key, refusals, progress)
+            : new ServerTarget(addresses, key, refusals, progress);
     }
 
     public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)
@@ -72,19 +76,20 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         catch (IOException e)
         {
             // The target has all data. The rest there does no harm.
-            progress.Note(e.Message);
+            progress.Say(e.Message);
         }
     }
 
     private void RunOnce()
     {
-        using var target = OpenTarget(options, refusals, progress);
-        var place = SyncPlace.Parse(target.Open()) is { } known && known.IsOf(options.Number) ? known : null;
+        using var target = OpenTarget(options, _targets, refusals, progress);
+        var place = SyncPlace.Parse(progress.WhileBusy(target.Open)) is { } known && known.IsOf(options.Number) ? known : null;
         using var line = Connect(options.Source!);
         _line = line;
         progress.Pause(TimeSpan.Zero);
         var (isCopy, id, offset) = line.Follow(place?.Id, place?.Offset ?? 0);
         (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => line.Waiting);
+        progress.Offset = isCopy ? 0 : offset;
         progress.Copies += isCopy ? 1 : 0;
         progress.Continuations += isCopy ? 0 : 1;
         using var timer = new Timer(_ => Acknowledge(line), state: null, 1000, 1000);
@@ -112,8 +117,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         if (isFurther)
         {
-            progress.Say("the source does not have all of its writes since the last time any more, so all keys are copied anew"
-                + (options.Pair.Flushes ? "" : "; the target may keep keys that the source has deleted since"));
+            progress.Say("the source does not have all of its writes since the last time any more, so all keys are copied anew" + Leftovers);
         }
 
         var file = new SourceFile(line);
@@ -143,28 +147,53 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             target.Wait();
         }
 
-        (progress.Phase, progress.Offset) = (SyncPhase.Follow, place.Offset);
-        var goal = options.Pair.IsOnce ? OffsetOfSource() : long.MaxValue;
-        using var writes = new SyncWrites(target, options.Rules, refusals, progress, place, goal);
-        using var stream = new SourceStream(line, place.Offset, place.Database, writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        using var source = OpenSource();
+        var sourceOffset = source.Offset ?? (options.Pair.IsOnce ? throw new IOException("the source does not say how much it has written") : 0);
+        var shift = place.Offset - line.Input.Taken;
+        (progress.Offset, progress.Waiting) = (place.Offset, () => Math.Max(sourceOffset, line.Received + shift) - progress.Offset);
+        progress.BeginStream();
+        using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
+        using var writes = new SyncWrites(target, options.Rules, refusals, progress, place, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
+        {
+            Repairs = repairs,
+            SourceOffset = sourceOffset,
+        };
+        using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
+        using var stream = new SourceStream(line, place.Offset, place.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         stream.Run();
         Close(target, forgets: false, progress);
     }
 
-    private long OffsetOfSource()
+    private SourceKeys OpenSource()
     {
-        const string Field = "master_repl_offset:";
-        using var connection = ServerConnection.Open(options.Source!);
-        var line = connection.Require("INFO", "replication").ToString().Split('\n').FirstOrDefault(static line => line.StartsWith(Field, StringComparison.Ordinal));
-        return long.TryParse(line?[Field.Length..].Trim(), out var offset) ? offset : throw new IOException("the source does not say how much it has written");
+        var source = new SourceKeys(options.Source!);
+        try
+        {
+            source.Open();
+        }
+        catch (IOException)
+        {
+            source.Dispose();
+            throw;
+        }
+
+        _isSourceKvNode = source.IsKvNode;
+        if (source is { IsCluster: true, IsReadable: false })
+        {
+            progress.Say("the target loses the keys of a slot that moves, because the source's user lacks one of EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID");
+        }
+
+        return source;
     }
 
     /// <summary>Tells the source each second how far the target is. Until all keys are copied, it only hears that somebody is there.</summary>
+    /// <remarks>FAILOVER hands over to the first replica that confirms the whole stream, so a Redis hears of one byte less. WAIT asks by
+    /// itself, and gets the exact offset. KvNode has no FAILOVER, and its WAIT does not ask.</remarks>
     private void Acknowledge(SourceLine line)
     {
         try
         {
-            line.Acknowledge(progress.Offset);
+            line.Acknowledge(Math.Max(0, progress.Offset - (_isSourceKvNode ? 0 : 1)));
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException)
         {

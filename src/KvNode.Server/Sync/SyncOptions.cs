@@ -12,6 +12,9 @@ internal sealed record SyncOptions(ServerAddress? Source, string? File, ServerAd
 {
     public required SyncRules Rules { get; init; }
 
+    /// <summary>The end of <see cref="Name"/> that stands for the rules.</summary>
+    public string Mark { get; init; } = "";
+
     /// <summary>All keys are copied anew if the target has them from a copy with another number.</summary>
     public int Number { get; init; }
 
@@ -23,6 +26,7 @@ internal sealed record SyncOptions(ServerAddress? Source, string? File, ServerAd
         var mark = pair.Rules.Length == 0 ? "" : "/" + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(pair.Rules)))[..8];
         return new SyncOptions(source, source is null ? pair.Source : null, target, name + mark, pair)
         {
+            Mark = mark,
             Rules = new SyncRules(keys, pair.Databases.ToDictionary(static numbers => numbers.Source, static numbers => numbers.Target)),
         };
     }

@@ -15,6 +15,9 @@ internal sealed record SyncPlace(string Copy, string Id, long Offset, int Databa
     /// <summary>Some keys of the target have no real times of expiry yet, see <see cref="HeldTimes"/>.</summary>
     public bool HoldsTimes { get; init; }
 
+    /// <summary>Counts the further batches at this offset, so that no two batches have the same place.</summary>
+    public int Step { get; init; }
+
     /// <summary>Nothing was copied yet.</summary>
     /// <param name="number">See <see cref="SyncOptions.Number"/>.</param>
     public static SyncPlace Start(int number) => new($"{number}-{Guid.NewGuid().ToString("N")[..12]}", "", 0, 0);
@@ -29,8 +32,13 @@ internal sealed record SyncPlace(string Copy, string Id, long Offset, int Databa
         text.Split(' ') is [var copy, var id, var offset, var database, .. var rest]
         && long.TryParse(offset, NumberStyles.None, CultureInfo.InvariantCulture, out var place)
         && int.TryParse(database, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            ? new SyncPlace(copy, id == None ? "" : id, place, number) { HoldsTimes = rest is [Held] }
+            ? new SyncPlace(copy, id == None ? "" : id, place, number)
+            {
+                HoldsTimes = rest is [Held, ..],
+                Step = rest is [.., var last] && int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var step) ? step : 0,
+            }
             : null;
 
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Copy} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}");
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture,
+        $"{Copy} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Step > 0 ? $" {Step}" : "")}");
 }

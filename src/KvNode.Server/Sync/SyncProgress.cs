@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace KvNode.Server.Sync;
 
 internal enum SyncPhase
@@ -11,7 +13,16 @@ internal enum SyncPhase
 /// <param name="stopping">Ends pauses.</param>
 internal sealed class SyncProgress(Action<string> say, CancellationToken stopping)
 {
-    private string _lastNote = "";
+    private static readonly TimeSpan BusyPause = TimeSpan.FromMilliseconds(200);
+
+    // An idle target is asked once a second.
+    private static readonly TimeSpan QuietMax = TimeSpan.FromSeconds(3);
+
+    // The target has all that the source had sent at this moment.
+    private long _completeAt = Stopwatch.GetTimestamp();
+
+    // The next such moment, and the offset that the target needs for it.
+    private (long At, long Offset) _next;
 
     public SyncPhase Phase { get; set; }
 
@@ -45,25 +56,67 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     /// <summary>The place in the source's stream up to which the target has everything.</summary>
     public long Offset { get; set; }
 
-    /// <summary>Bytes that have come from the source, and that the target does not have.</summary>
+    /// <summary>Bytes of the source that the target does not have.</summary>
     public long Behind => Waiting();
 
     public Func<long> Waiting { get; set; } = static () => 0;
 
+    /// <summary>The age of the last moment of which the target is known to have everything.</summary>
+    public TimeSpan Lag => Stopwatch.GetElapsedTime(_completeAt) is var age && age < QuietMax && Behind == 0 && Trouble.Length == 0 ? TimeSpan.Zero : age;
+
+    /// <summary>The target is behind by more than a copy at work needs.</summary>
+    public bool IsLate => Stopwatch.GetElapsedTime(_completeAt) >= QuietMax;
+
+    /// <summary>Why the copy is stalled for now; empty: it is not.</summary>
+    public string Trouble { get; private set; } = "";
+
+    /// <summary>Single keys are being copied anew, see <see cref="SyncRepairs"/>.</summary>
+    public bool IsRepairing { get; set; }
+
+    /// <summary>The stream begins at <see cref="Offset"/>.</summary>
+    public void BeginStream() => (Phase, _next) = (SyncPhase.Follow, (Stopwatch.GetTimestamp(), Offset + Behind));
+
+    /// <summary>The target has just confirmed that it has everything up to an offset.</summary>
+    public void Confirm(long offset)
+    {
+        Offset = offset;
+        if (offset >= _next.Offset)
+        {
+            var (now, behind) = (Stopwatch.GetTimestamp(), Behind);
+            _completeAt = behind == 0 ? now : _next.At;
+            _next = (now, offset + behind);
+        }
+
+        Trouble = "";
+    }
+
     /// <summary>Says what goes wrong for now, once.</summary>
     public void Note(string text)
     {
-        if (text != _lastNote)
+        if (text != Trouble)
         {
-            _lastNote = text;
+            Trouble = text;
             say(text);
         }
     }
 
-    public void Say(string text)
+    public void Say(string text) => say(text);
+
+    /// <summary>Repeats an attempt as long as the target says that a later one will succeed.</summary>
+    public T WhileBusy<T>(Func<T> attempt)
     {
-        _lastNote = "";
-        say(text);
+        while (true)
+        {
+            try
+            {
+                return attempt();
+            }
+            catch (TargetBusyException e)
+            {
+                Note(e.Message);
+                Pause(BusyPause);
+            }
+        }
     }
 
     /// <exception cref="OperationCanceledException">The copy is to end.</exception>

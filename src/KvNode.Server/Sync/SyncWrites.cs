@@ -13,6 +13,12 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     private readonly RespWriter _rewritten = new();
     private SyncPlace _place = place;
 
+    /// <summary>Null: the source cannot be asked for single keys.</summary>
+    public SyncRepairs? Repairs { get; init; }
+
+    /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
+    public long SourceOffset { get; init; }
+
     public bool IsFull => target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands;
 
     public void Dispose() => _rewritten.Dispose();
@@ -20,6 +26,12 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
         progress.Commands++;
+        _ = AddRepairs(offset, database);
+        if (Repairs is not null && MayHaveExpired(args, offset))
+        {
+            Repairs.Request(new SourceKey(database, Encoding.Latin1.GetString(args[1])), stranger: null, offset);
+        }
+
         _rewritten.Reset();
         if (HeldTimes.TryReplace(args, _place.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
         {
@@ -46,10 +58,15 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             if (target is { IsCluster: true, Count: > 0 })
             {
                 // The nodes get it one after the other, so everything before it has to be there.
-                target.Commit(_place = _place with { Offset = offset, Database = databaseOfSource });
+                Send(offset, databaseOfSource);
             }
 
             target.AddForAll(database, args.Raw);
+        }
+        else if (spec.Name == "SPUBLISH")
+        {
+            // A shard channel has a slot, and is no key for the rules.
+            target.Begin(database, ClusterSlots.Of(args[1]), offset).Raw(args.Raw);
         }
         else if (rules.Keys.IsPlain && !target.IsCluster)
         {
@@ -63,28 +80,92 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public bool Commit(long offset, int database, bool waits)
     {
-        if (offset != _place.Offset)
+        var isNew = AddRepairs(offset, database) || offset != _place.Offset;
+        if (isNew)
         {
             // The target has all earlier ones when it gets this one.
             var earlier = _place.Offset;
-            target.Commit(_place = _place with { Offset = offset, Database = database });
-            progress.Offset = earlier;
-        }
-
-        if (waits || offset >= goal)
-        {
-            target.Wait();
-            if (_place.HoldsTimes)
+            Send(offset, database);
+            if (earlier != progress.Offset)
             {
-                target.ReleaseTimes(isFinal: false);
-                target.Commit(_place = _place with { HoldsTimes = false });
-                target.Wait();
+                progress.Confirm(earlier);
             }
-
-            progress.Offset = offset;
         }
 
-        return offset < goal;
+        if (!waits && offset < goal)
+        {
+            return true;
+        }
+
+        target.Wait();
+        if (!isNew)
+        {
+            target.Check();
+        }
+
+        if (offset >= SourceOffset)
+        {
+            ReleaseTimes();
+            Repair(offset, database, isLast: offset >= goal);
+        }
+
+        progress.Confirm(offset);
+        return offset < goal || progress.IsRepairing;
+    }
+
+    private void Send(long offset, int database) =>
+        target.Commit(_place = _place with { Offset = offset, Database = database, Step = offset == _place.Offset ? _place.Step + 1 : 0 });
+
+    private void ReleaseTimes()
+    {
+        if (_place.HoldsTimes)
+        {
+            target.ReleaseTimes(isFinal: false);
+            target.Commit(_place = _place with { HoldsTimes = false });
+            target.Wait();
+        }
+    }
+
+    /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
+    /// reply tells that from a key that is new at the source too.</summary>
+    private bool MayHaveExpired(CommandArgs args, long offset) =>
+        !_place.HoldsTimes && HeldTimes.ChangesTime(args) && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
+
+    /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
+    private void Repair(long offset, int database, bool isLast)
+    {
+        while ((progress.IsRepairing = Repairs?.Fetch(isLast) == true) && (AddRepairs(offset, database) || target.Count > 0))
+        {
+            Send(offset, database);
+            target.Wait();
+        }
+    }
+
+    /// <summary>Adds the keys that were read at the source when its stream ended here.</summary>
+    /// <returns>False: there are none.</returns>
+    private bool AddRepairs(long offset, int database)
+    {
+        var isDue = Repairs?.IsDue(offset) == true;
+        if (isDue)
+        {
+            AddDue(Repairs!, offset, database);
+        }
+
+        return isDue;
+    }
+
+    private void AddDue(SyncRepairs repairs, long offset, int database)
+    {
+        while (repairs.IsDue(offset))
+        {
+            repairs.AddNext(added: () =>
+            {
+                if (IsFull)
+                {
+                    Send(offset, database);
+                }
+            });
+        }
     }
 
     /// <returns>Null: the target can do the same.</returns>

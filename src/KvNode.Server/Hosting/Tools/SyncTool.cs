@@ -19,7 +19,6 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private readonly CancellationTokenSource _stopping = new();
     private SyncProgress? _progress;
     private TimeSpan _copyBegan;
-    private TimeSpan _wasComplete;
     private SyncPhase _phase;
     private long _bytesAtBegin;
     private bool _isLineOpen;
@@ -95,12 +94,10 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
                 (_phase, _copyBegan, _bytesAtBegin) = (progress.Phase, now, progress.Bytes);
             }
 
-            _wasComplete = progress.Behind == 0 ? now : _wasComplete;
             var text = _phase switch
             {
                 SyncPhase.Copy => CopyText(progress, now - _copyBegan),
-                SyncPhase.Follow => string.Create(CultureInfo.InvariantCulture,
-                    $"follow: {progress.Keys} keys copied, {progress.Commands} commands since, {Size(progress.Behind)} or {(now - _wasComplete).TotalSeconds:f0} s behind"),
+                SyncPhase.Follow => $"follow: {progress.Keys} keys copied, {progress.Commands} commands since, {LagText(progress)}",
                 _ => options.File is null ? "connect" : "check the file",
             };
             var skipped = _refusals.Text;
@@ -119,6 +116,13 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             output.Flush();
         }
     }
+
+    private static string LagText(SyncProgress progress) => progress switch
+    {
+        { Trouble: [_, ..] and var trouble } => string.Create(CultureInfo.InvariantCulture, $"stalled for {progress.Lag.TotalSeconds:f0} s: {trouble}"),
+        { IsRepairing: true } => "copying single keys anew",
+        _ => string.Create(CultureInfo.InvariantCulture, $"{Size(progress.Behind)} or {progress.Lag.TotalSeconds:f0} s behind"),
+    };
 
     private string CopyText(SyncProgress progress, TimeSpan time)
     {

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Server.Resp;
+using KvNode.Server.Sources;
 
 namespace KvNode.Server.Sync;
 
@@ -46,6 +47,10 @@ internal sealed class DryTarget(bool isCluster) : ISyncTarget
 
         _command.Reset();
     }
+
+    public void Check() => Wait();
+
+    public ServerReply Ask(params string[] words) => new('$', Text: null, []);
 
     public void ReleaseTimes(bool isFinal) => Wait();
 

@@ -19,14 +19,14 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
     {
         using var files = FileSet.Open(options.File!, directory);
         var plan = FilePlan.Read(files, options.Rules.Keys);
-        using var target = SyncJob.OpenTarget(options, refusals, progress);
+        using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
         var isEmpty = Check(files, plan, target.IsCluster);
         if (files.IsOneOfSeveral)
         {
             progress.Say($"{options.File} is only one file of an append-only directory; name the directory to apply all of them");
         }
 
-        _ = target.Open();
+        _ = progress.WhileBusy(target.Open);
         (HasWritten, progress.Phase, progress.BytesInAll) = (true, SyncPhase.Copy, files.Length);
         try
         {
