@@ -19,12 +19,15 @@ public sealed class RedisConfTests : IDisposable
         using var asked = redis.Connect();
         var pairs = asked.Call("CONFIG", "GET", "*").Texts().Chunk(2).Where(static pair => pair[0] is not ("replicaof" or "slaveof"));
         var all = string.Concat(pairs.Select(static pair => pair[0] is "bind" or "dir" ? "" : $"{pair[0]} \"{pair[1]}\"\n"));
-        using var node = Start(all + "appendfsync no\nmaxmemory 1gb\nrequirepass 's3 cret'\nunixsocket s\nunixsocketperm 600\nloglevel notice");
+        using var node = Start(all + "appendfsync no\nmaxmemory 1gb\nrequirepass 's3 cret'\nunixsocket s\nunixsocketperm 600\nloglevel notice\n"
+            + "user ann on \">a b\" ~a* +@all -@dangerous \"(~b +get)\"");
         using var client = new RespClient(_port, Patience);
         Assert.Equal("-NOAUTH Authentication required.", client.Text("GET", "k"));
         Assert.Equal("+OK", client.Text("AUTH", "s3 cret"));
         Assert.Equal(("1073741824", "always", _directory.Path), (Setting(client, "maxmemory"), Setting(client, "appendfsync"), Setting(client, "dir")));
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(_directory.Sub("s")) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+        Assert.Equal(("+OK", "nil"), (client.Text("AUTH", "ann", "a b"), client.Text("GET", "b")));
+        Assert.StartsWith("-NOPERM", client.Text("GET", "c"), StringComparison.Ordinal);
         var line = Assert.Single(node.ErrorText.Split('\n'), static line => line.Contains("These settings of --config have no effect", StringComparison.Ordinal));
         Assert.Contains("appendfsync", line, StringComparison.Ordinal);
     }
@@ -70,6 +73,21 @@ public sealed class RedisConfTests : IDisposable
         using var later = new RespClient(_port, Patience);
         Assert.Equal(":4", later.Text("APPEND", "k", "!"));
         WaitForLine(changed, "other values than --config for: replicaof");
+    }
+
+    [Fact]
+    public void TheNodeStopsFollowingWhenTheLineIsGone()
+    {
+        using var redis = StartRedis();
+        using (var node = Start($"replicaof 127.0.0.1 {redis.Port}"))
+        using (var client = new RespClient(_port, Patience))
+        {
+            Assert.StartsWith("-READONLY", client.Text("SET", "k", "v"), StringComparison.Ordinal);
+        }
+
+        using var again = Start("");
+        using var later = new RespClient(_port, Patience);
+        Assert.Equal("+OK", later.Text("SET", "k", "v"));
     }
 
     private static RedisProcess StartRedis(params string[] arguments)

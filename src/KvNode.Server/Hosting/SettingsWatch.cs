@@ -50,6 +50,10 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, SourceS
         {
             await RunAsync(proposer, ["RAFT", "FOLLOW", source.Host, $"{source.Port}"]);
         }
+        else if (source is null && following.Current is { } followed && taken.Contains(NoteOf("replicaof", followed.Address)))
+        {
+            await RunAsync(proposer, ["RAFT", "UNFOLLOW"]);
+        }
 
         string[] notes = [.. values.Select(static value => NoteOf(value.Key, value.Value)), .. sourceNote];
         if (!notes.SequenceEqual(taken, StringComparer.Ordinal))

@@ -166,9 +166,12 @@ internal sealed class HttpSettingsFile
     private static CommandNames Names(Dictionary<string, JsonElement> rule, string list) =>
         new(rule.TryGetValue(list, out var names) ? Texts(names).Select(Command) : []);
 
-    private static string Command(string name) => name == "*" || CommandTable.Default.TryFind(Encoding.UTF8.GetBytes(name), out _)
-        ? name
-        : throw new FormatException($"there is no command '{name}'");
+    /// <summary>A rule names a whole command. One that only Redis has is no mistake.</summary>
+    private static string Command(string name) =>
+        name == "*" || CommandTable.Default.TryFind(Encoding.UTF8.GetBytes(name), out _)
+        || (!name.AsSpan().ContainsAny('@', '|') && ForeignCommands.Contains(name, isAllowed: false))
+            ? name
+            : throw new FormatException($"there is no command '{name}'");
 
     private static string Origin(string text) => text == "*" || (Uri.TryCreate(text, UriKind.Absolute, out var site) && site.Scheme is "http" or "https")
         ? text.TrimEnd('/')

@@ -56,7 +56,7 @@ public sealed class ClusterSecretTests : IDisposable
     [Fact]
     public void APasswordKeepsItsLineEndAndTheLogSaysSo()
     {
-        var options = _folder.Options("", "--requirepass", "s3cret\r");
+        var options = _folder.Options("timeout 1", "--requirepass", "s3cret\r");
         Assert.Equal("s3cret\r", options.Security.Password);
         Assert.Contains("line end", Assert.Single(options.Warnings), StringComparison.Ordinal);
     }

@@ -42,6 +42,8 @@ public sealed class ConfigFileTests : IDisposable
     [InlineData("requirepass \"s3cret\\xff\"", "not UTF-8")]
     [InlineData("data \"s3cret\\x00\"", "NUL")]
     [InlineData("requirepass \"\"", "it is empty")]
+    [InlineData("requirepass\u00A0s3cret", "U+00A0")]
+    [InlineData("requirepass:s3cret", "U+003A")]
     [InlineData("config other.conf", "include")]
     public void AValueThatCouldBeMisreadIsRefusedWithItsLineAndNotRepeated(string line, string reason)
     {
@@ -119,6 +121,10 @@ public sealed class ConfigFileTests : IDisposable
         File.WriteAllText(_folder.ConfigPath, "# für alle\nrequirepass sécret\n", Encoding.Latin1);
         Assert.Contains(":2: the line is not UTF-8", Assert.IsType<Invocation.Refuse>(_folder.Parse()).Reason, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void AFileWithoutSettingsGetsAWarning() =>
+        Assert.Contains("no settings", Assert.Single(_folder.Options("# nothing").Warnings), StringComparison.Ordinal);
 
     [Fact]
     public void AFileThatIsTooLargeIsRefused() =>

@@ -54,7 +54,7 @@ public sealed class HttpSettingsFileTests : IDisposable
             # first
             { "$schema": "./webdis.schema.json", "_comment": "a", "http_threads": 4, // second
               /* third */ "HTTP_Port": 8080, "redis_db": 0,
-              "acl": [{ "//": "b", "Disabled": ["DEBUG",], "ip": "10.1.2.3/8" },],
+              "acl": [{ "//": "b", "Disabled": ["DEBUG", "PFDEBUG", "JSON.SET",], "ip": "10.1.2.3/8" },],
             }
             """;
         File.WriteAllText(_directory.Sub("f"), Text.ReplaceLineEndings(end), System.Text.Encoding.GetEncoding(encoding));

@@ -153,6 +153,6 @@ public sealed class RedisSettingsTests : IDisposable
     public void TheFlagDataStillStartsBesideADumpAndSaysSo()
     {
         _folder.Write("dump.rdb", "REDIS");
-        Assert.Contains("does not load it", Assert.Single(_folder.Options("", "--data", _folder.Path).Warnings), StringComparison.Ordinal);
+        Assert.Contains("does not load it", Assert.Single(_folder.Options("timeout 1", "--data", _folder.Path).Warnings), StringComparison.Ordinal);
     }
 }

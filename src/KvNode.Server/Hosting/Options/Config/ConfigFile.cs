@@ -26,6 +26,11 @@ internal sealed class ConfigFile
         _listening = new RedisListening(lines, _warnings);
         _redis = new RedisSettings(lines, _listening.HasTls, _warnings);
         _hasOnlyFlags = lines.All.All(line => flags.ContainsKey(line.Name));
+        if (lines.All.Count == 0)
+        {
+            _warnings.Add("The file of --config has no settings");
+        }
+
         foreach (var line in lines.All)
         {
             if (flags.TryGetValue(line.Name, out var setting))

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 using KvNode.Server.Resp;
@@ -10,6 +11,8 @@ namespace KvNode.Server.Hosting;
 internal sealed class ConfigLine
 {
     private const string QuoteAdvice = "If all of it is the value, put it in single quotes, with \\' for a quote inside";
+
+    private static readonly SearchValues<char> NameLetters = SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-_.");
 
     private readonly TextLine _line;
     private readonly string _rest;
@@ -25,6 +28,10 @@ internal sealed class ConfigLine
         Name = (end < 0 ? text : text[..end]).TrimStart('-').ToLowerInvariant();
         _rest = end < 0 ? "" : text[(end + 1)..].Trim();
         _words = Split(_rest);
+        if (Name.AsSpan().IndexOfAnyExcept(NameLetters) is >= 0 and var at)
+        {
+            throw Error($"the character U+{(int)Name[at]:X4} follows '{Name[..at]}'. A line is a name, a plain blank and a value");
+        }
     }
 
     /// <summary>In lower case, without dashes before it.</summary>
