@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -29,6 +31,13 @@ public sealed class FreshReadTests
             After("ACL SETUSER ann resetpass >new", "AUTH ann old")[..3],
         ];
         Assert.Equal(["[\"high\", \"2\"]", "nil*", "[\"maxmemory\", \"9876543210\"]", "-WR"], answers);
+
+        // The cluster follows a server that never answers.
+        using var source = new TcpListener(IPAddress.Loopback, 0);
+        source.Start();
+        Assert.Equal("+OK", Ask(reader, $"REPLICAOF 127.0.0.1 {((IPEndPoint)source.LocalEndpoint).Port}"));
+        Assert.StartsWith("-READONLY", Ask(reader, "SET k 1"), StringComparison.Ordinal);
+        Assert.Equal("+OK", After("REPLICAOF NO ONE", "SET k 1"));
     }
 
     [Fact]

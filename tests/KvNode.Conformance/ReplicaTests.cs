@@ -46,6 +46,34 @@ public sealed class ReplicaTests : IDisposable
         Assert.Equal((0, ""), Compare(redis));
     });
 
+    /// <summary>A replica hides an expired key, but counts it until its master deletes it.</summary>
+    [Fact]
+    public void TheReplicaKeepsNoKeyThatExpiredJustBeforeItsDatabaseOrItsNameChanged()
+    {
+        using var client = _node.Connect();
+        using var redis = Start();
+        using var replica = redis.Connect();
+        WaitForAll(client, redis);
+
+        // The leader deletes expired keys once a second, so not all rounds can come after a deletion.
+        for (var round = 1; round <= 5; round++)
+        {
+            _ = client.Text("MSET", "moved", "1", "renamed", "1");
+            _ = client.Text("SET", $"swapped{round}", "1", "PX", "1");
+            _ = client.Text("EVAL", "redis.call('PEXPIRE', 'moved', 1) redis.call('MOVE', 'moved', 9)", "0");
+            _ = client.Text("EVAL", "redis.call('PEXPIRE', 'renamed', 1) redis.call('RENAME', 'renamed', 'other')", "0");
+            Assert.True(SpinWait.SpinUntil(() => client.Text("EXISTS", $"swapped{round}", "other") == ":0", Patience));
+            Assert.Equal("+OK", client.Text("SWAPDB", "0", $"{round}"));
+        }
+
+        WaitForAll(client, redis);
+        Assert.True(
+            SpinWait.SpinUntil(() => replica.Call("INFO", "keyspace").Text.Split("\r\n").All(HasNoExpiringKey), Patience),
+            replica.Call("INFO", "keyspace").Text);
+
+        static bool HasNoExpiringKey(string line) => !line.StartsWith("db", StringComparison.Ordinal) || line.Contains(",expires=0,", StringComparison.Ordinal);
+    }
+
     /// <summary>A replica reads every byte as a part of the stream, so nothing that it says may be answered.</summary>
     [Fact]
     public void NothingIsAnsweredAfterPsync()

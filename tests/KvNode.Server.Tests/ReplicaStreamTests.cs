@@ -107,7 +107,7 @@ public sealed class ReplicaStreamTests : IDisposable
         node.Machine.Checkpoint();
         Apply(node, 2, 1000, "SET soon 1 PXAT 2000");
         Apply(node, 3, 2000, commands.Split('|'));
-        Assert.Equal(expected, string.Join(' ', node.State.Replicas.Expired.Some(10).Select(static key => $"{key.Database}:{Wire.Text(key.Key)}")));
+        Assert.Equal(expected, Expired(node));
     }
 
     /// <summary>What no command can say ends the history, so that replicas take a new copy.</summary>
@@ -142,6 +142,24 @@ public sealed class ReplicaStreamTests : IDisposable
         Assert.Equal(before, Text(next));
         Apply(next, 2, 1000, "SET c 3");
         Assert.Equal($"{before}|SET c 3", Text(next));
+    }
+
+    [Fact]
+    public void ANodeThatStopsRemembersTheExpiredKeysThatItsReplicasStillHave()
+    {
+        var directory = _directory.Sub("a");
+        using (var node = new MachineNode(directory))
+        {
+            Apply(node, 1, 1000, "REPLICAS");
+            node.Machine.Checkpoint();
+            Apply(node, 2, 1000, "SET soon 1 PXAT 2000", "COPY soon other DB 3");
+            Apply(node, 3, 2000, "SET a 1");
+            ReplicaTail.Save(directory, node.State.Replicas);
+        }
+
+        using var next = new MachineNode(directory);
+        ReplicaTail.Load(directory, next.State.Replicas);
+        Assert.Equal("0:soon 3:other", Expired(next));
     }
 
     [Fact]
@@ -190,6 +208,9 @@ public sealed class ReplicaStreamTests : IDisposable
         await gone.CancelAsync();
         await feeding;
     }
+
+    private static string Expired(MachineNode node) =>
+        string.Join(' ', node.State.Replicas.Expired.Some(10).Select(static key => $"{key.Database}:{Wire.Text(key.Key)}"));
 
     private static void Apply(MachineNode node, ulong index, long clockMs, params string[] commands) =>
         node.Machine.Apply([Entry(index, clockMs, commands)], "x"u8);

@@ -111,6 +111,11 @@ internal sealed partial class RespSession
             var spec = _session.Admit(args, _reply);
             if (spec is null)
             {
+                if (_session._mustCatchUp)
+                {
+                    return Turn.Full;
+                }
+
                 if (IsHttp(args[0]))
                 {
                     // A web page can make a browser send a request here, its body full of commands. As Redis does, the

@@ -75,6 +75,7 @@ internal sealed partial class RespSession
         Info.User = User.Name;
     }
 
+    /// <returns>Null after the error has been written, or when the command is held until the node has caught up.</returns>
     private CommandSpec? AdmitWithinRights(CommandArgs args, RespWriter reply)
     {
         var spec = _services.Table.Resolve(args, reply);
@@ -83,7 +84,7 @@ internal sealed partial class RespSession
             return spec is null ? null : CommandTable.AdmitResolved(spec, args, reply, _services.RespLimits.ValueBytesMax);
         }
 
-        Interlocked.Increment(ref spec.Stats.Rejected);
+        Interlocked.Add(ref spec.Stats.Rejected, _mustCatchUp ? 0 : 1);
         return null;
     }
 
@@ -100,9 +101,9 @@ internal sealed partial class RespSession
         }
 
         var denial = _user.Rights.Check(spec, args, out var at);
-        if (denial == Denial.None)
+        if (denial == Denial.None || TryHoldRefused(args))
         {
-            return true;
+            return denial == Denial.None;
         }
 
         var subject = denial == Denial.Command ? spec.DisplayName : Encoding.Latin1.GetString(args[at]);

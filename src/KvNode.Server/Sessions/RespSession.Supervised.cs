@@ -9,9 +9,13 @@ internal sealed partial class RespSession : IMonitor
 {
     private ReplyMode _replyMode;
 
-    // A command that a pause holds up, as raw RESP.
+    // A command that a pause holds up, or that waits until the node has caught up, as raw RESP.
     private byte[]? _held;
     private ArgRange[] _heldRanges = [];
+    private bool _mustCatchUp;
+
+    // The node has caught up since it received the last bytes.
+    private bool _hasCaughtUp;
 
     public void Monitor()
     {
@@ -49,6 +53,28 @@ internal sealed partial class RespSession : IMonitor
     }
 
     public void EndTurn() => _turnBegan = 0;
+
+    /// <summary>This node's state refuses a command, but an acknowledged write may have allowed it: ACL SETUSER or REPLICAOF NO ONE, say.</summary>
+    /// <returns>True when the command runs again after the node has caught up.</returns>
+    private bool TryHoldRefused(CommandArgs args)
+    {
+        _mustCatchUp = !_hasCaughtUp && _replyMode == ReplyMode.On && !_services.Engine.CanReadLocally(ReadLevel);
+        _held = _mustCatchUp ? args.Raw.ToArray() : null;
+        return _mustCatchUp;
+    }
+
+    private async ValueTask WaitForHeldAsync()
+    {
+        if (_mustCatchUp)
+        {
+            await _services.Engine.CatchUpAsync(ReadLevel);
+            (_mustCatchUp, _hasCaughtUp) = (false, true);
+            return;
+        }
+
+        // A write of a client that has gone would come over those of others.
+        _ = await _services.Node.Pause.WaitAsync(_ended.Token);
+    }
 
     /// <summary>Whether the commands of the next pass are supervised.</summary>
     private bool BeginSupervision()
@@ -96,6 +122,11 @@ internal sealed partial class RespSession : IMonitor
 
             if (spec is not null && Refusal(spec, args) is { IsEmpty: false } refusal)
             {
+                if (_session.TryHoldRefused(args))
+                {
+                    return Turn.Full;
+                }
+
                 _ = Interlocked.Increment(ref spec.Stats.Rejected);
                 _reply.Error(refusal);
                 _session._transaction.Refuse();
@@ -123,7 +154,7 @@ internal sealed partial class RespSession : IMonitor
             _session._replyMode = skips ? ReplyMode.Skipping : _session._replyMode;
             _session.BeginTrackedCommand();
             var turn = Dispatch(args);
-            if (words is not null)
+            if (words is not null && !_session._mustCatchUp)
             {
                 node.Monitors.Show(_session.Info, words);
             }

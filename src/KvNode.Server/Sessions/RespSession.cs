@@ -290,6 +290,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
             var result = await reading;
             _turnBegan = hasWaited ? Stopwatch.GetTimestamp() : _turnBegan;
             _received = result.Buffer;
+            _hasCaughtUp = false;
             Interlocked.Add(ref _services.Stats.NetInputBytes, _received.Length - carried);
             var turn = IsTooLate ? Turn.Close : ProcessReceived();
             while (turn is Turn.Deferred or Turn.Full or Turn.Pause)
@@ -351,8 +352,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
         await WhenDrainedAsync();
         if (_held is not null)
         {
-            // A write of a client that has gone would come over those of others.
-            _ = await _services.Node.Pause.WaitAsync(_ended.Token);
+            await WaitForHeldAsync();
         }
 
         for (var pause = 1; IsOverloaded && !_output.Closed; pause = Math.Min(2 * pause, OverloadPauseMillisecondsMax))

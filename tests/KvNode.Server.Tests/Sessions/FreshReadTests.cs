@@ -161,6 +161,16 @@ public sealed class FreshReadTests : IDisposable
     }
 
     [Fact]
+    public void ARightThatWasGrantedCountsAtOnceAndARefusalIsLoggedOnce()
+    {
+        Assert.Equal("+OK +OK", Ask("ACL SETUSER ann on >old ~* +echo +acl|AUTH ann old"));
+        _node.Miss("ACL SETUSER ann +set");
+        Assert.Matches("^a \\+OK -NOPERM .*'get'.* b$", Ask("ECHO a|SET k 1|GET k|ECHO b"));
+        Assert.StartsWith("-NOPERM", Ask("GET k"), StringComparison.Ordinal);
+        Assert.Matches(@"^\*1 \*\d+ count :2 ", Ask("ACL LOG"));
+    }
+
+    [Fact]
     public void TheFirstCommandsOfClientLibrariesNeedNoLeader()
     {
         Assert.Equal("+OK", Ask("ACL SETUSER ann on >old +@all"));

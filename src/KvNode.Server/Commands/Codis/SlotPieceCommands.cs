@@ -42,6 +42,7 @@ internal static class SlotPieceCommands
             "Logs in a server that moves keys here.", LoginAsync)
         {
             Syntax = "password",
+            CatchesUp = static _ => true,
             Acl = AclCategories.Connection,
         },
         new LocalCommand("SLOTSRESTORE-ASYNC-ACK", 3, CommandFlags.NoScript | CommandFlags.Fast, Group,
