@@ -159,15 +159,21 @@ public sealed class SyncFileTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         var text = new string('x', 16_378);
         Do(source, $"RPUSH l a {text} b", "XADD s 1-1 f a", $"XADD s 2-1 f {text}", "XADD s 3-1 f b", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >");
         Do(source, "XDEL s 3-1", "SAVE");
+        var restore = Resp($"RESTORE-ASKING r {Future} ? ABSTTL").Replace("$1\r\n?", Bulk(source.Call("DUMP", "s").Bytes!), StringComparison.Ordinal);
+        File.AppendAllText(_directory.Sub("dump.rdb"), restore, Encoding.Latin1);
         using var target = fixture.Redis.Connect();
         _ = Tool.RunOk(Repository.NodeBinary, ["sync", _directory.Sub("dump.rdb"), $"127.0.0.1:{fixture.Redis.Port}"]);
-        Assert.Matches("(?s)^(?=.*cmdstat_xadd:calls=2,)(?=.*cmdstat_rpush:calls=1,)", target.Call("INFO", "commandstats").Text);
+        Assert.Matches("(?s)^(?=.*cmdstat_xadd:calls=4,)(?=.*cmdstat_rpush:calls=1,)", target.Call("INFO", "commandstats").Text);
         Assert.Equal(source.Text("LRANGE", "l", 0, -1), target.Text("LRANGE", "l", 0, -1));
+        Assert.Equal($":{Future}", target.Text("PEXPIRETIME", "r"));
         var (expected, found) = (source.Call("XINFO", "STREAM", "s", "FULL"), target.Call("XINFO", "STREAM", "s", "FULL"));
+        Assert.Equal(found.ToString(), target.Text("XINFO", "STREAM", "r", "FULL"));
         foreach (var field in (string[])["last-generated-id", "max-deleted-entry-id", "entries-added", "entries", "groups"])
         {
             Assert.Equal(expected.Field(field)!.ToString(), found.Field(field)!.ToString());
         }
+
+        static string Bulk(byte[] bytes) => $"${bytes.Length}\r\n{Encoding.Latin1.GetString(bytes)}";
     }
 
     private static void Do(RespClient server, params string[] commands)

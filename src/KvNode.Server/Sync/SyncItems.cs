@@ -13,14 +13,17 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDi
     private readonly RdbScratch _packed = new();
     private readonly RdbScratch _element = new();
 
+    /// <summary>The place in the source's stream of the write that the commands stand for; by default they are no part of the stream.</summary>
+    public long Offset { get; init; } = long.MaxValue;
+
     public void Dispose()
     {
         _packed.Dispose();
         _element.Dispose();
     }
 
-    /// <summary>The caller writes one command that is no part of the stream.</summary>
-    public RespWriter Begin(int database, ReadOnlySpan<byte> key) => target.Begin(database, ClusterSlots.Of(key), long.MaxValue);
+    /// <summary>The caller writes one command.</summary>
+    public RespWriter Begin(int database, ReadOnlySpan<byte> key) => target.Begin(database, ClusterSlots.Of(key), Offset);
 
     /// <inheritdoc cref="AmbiguousValues.IsOne"/>
     public bool IsAmbiguous(ReadOnlySpan<byte> value) => AmbiguousValues.IsOne(value, _packed);
@@ -57,6 +60,48 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDi
 
             command.InsertArrayHeader(begin, words);
             added();
+        }
+
+        return true;
+    }
+
+    /// <summary>Makes a stream that the target does not have, see <see cref="AmbiguousValues.WriteStream"/>.</summary>
+    /// <param name="added">Called before each entry.</param>
+    public void AddStream(int database, byte[] key, ReadOnlySpan<byte> value, Action added) => AmbiguousValues.WriteStream(
+        value,
+        key,
+        empty =>
+        {
+            using var payload = new RespWriter { BytesMax = int.MaxValue };
+            payload.Raw(empty);
+            RdbPayload.Close(payload);
+            Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload.Written.ToArray());
+        },
+        () =>
+        {
+            added();
+            return Begin(database, key);
+        });
+
+    /// <summary>Writes a RESTORE of the source as other commands if its value is ambiguous.</summary>
+    /// <param name="key">Its name at the target.</param>
+    /// <returns>False: the target can get the command as it is.</returns>
+    public bool TryReplaceRestore(int database, ReadOnlySpan<byte> key, CommandArgs args)
+    {
+        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, ClusterLevel.OfThisProgram) || value.IsEmpty || !IsAmbiguous(value))
+        {
+            return false;
+        }
+
+        Begin(database, key).Command("DEL"u8, key);
+        if (!TryAdd(database, key, value, static () => { }))
+        {
+            AddStream(database, key.ToArray(), value, static () => { });
+        }
+
+        if (!args[2].SequenceEqual("0"u8))
+        {
+            Begin(database, key).Command((args.HasWord(4, "ABSTTL"u8) ? "PEXPIREAT"u8 : "PEXPIRE"u8).ToArray(), key.ToArray(), args[2].ToArray());
         }
 
         return true;

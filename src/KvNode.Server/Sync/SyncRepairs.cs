@@ -100,33 +100,19 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <summary>Any target takes commands, but only some take the source's form of a value.</summary>
     private void AddValue(int database, byte[] key, byte[] payload, Action added)
     {
-        var isKnown = RdbPayload.TryOpen(payload, out var value) && !value.IsEmpty;
+        var isKnown = RdbPayload.TryOpen(payload, out var value, ClusterLevel.OfThisProgram) && !value.IsEmpty;
         if (isKnown && _items.TryAdd(database, key, value, added))
         {
             return;
         }
 
-        if (!isKnown || !_items.IsAmbiguous(value))
+        if (isKnown && _items.IsAmbiguous(value))
         {
-            Restore(payload);
+            _items.AddStream(database, key, value, added);
             return;
         }
 
-        AmbiguousValues.WriteStream(value, key, RestoreValue, () =>
-        {
-            added();
-            return _items.Begin(database, key);
-        });
-
-        void Restore(byte[] bytes) => _items.Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), bytes);
-
-        void RestoreValue(byte[] empty)
-        {
-            using var closed = new RespWriter { BytesMax = int.MaxValue };
-            closed.Raw(empty);
-            RdbPayload.Close(closed);
-            Restore(closed.Written.ToArray());
-        }
+        _items.Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload);
     }
 
     private static string TextOf(SourceKey key) => string.Create(CultureInfo.InvariantCulture, $"{key.Database} {key.Name}");

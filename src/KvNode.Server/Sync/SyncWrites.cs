@@ -53,6 +53,11 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
         var databaseOfSource = database;
         database = rules.DatabaseOf(database, target);
+        if (spec.Name == "RESTORE" && TryReplaceRestore(args, database, offset))
+        {
+            return;
+        }
+
         if (spec.Flags.HasFlag(CommandFlags.AnyKey) || spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal))
         {
             if (target is { IsCluster: true, Count: > 0 })
@@ -176,6 +181,12 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
         _ => rules.Databases.Count > 0 && spec.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
     };
+
+    private bool TryReplaceRestore(CommandArgs args, int database, long offset)
+    {
+        using var items = new SyncItems(target, refusals) { Offset = offset };
+        return args.Count > 1 && rules.Keys.Has(args[1]) && items.TryReplaceRestore(database, rules.Keys.NameOf(args[1]), args);
+    }
 
     private void AddPlain(CommandSpec spec, CommandArgs args, int database, long offset)
     {

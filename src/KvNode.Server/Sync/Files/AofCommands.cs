@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Server.Commands;
 using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
+using KvNode.Server.Sources;
 
 namespace KvNode.Server.Sync;
 
@@ -49,7 +50,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
         ContinuesTransaction = _transactionAt >= 0;
         while (TryFindCommand())
         {
-            args = ReadWords();
+            args = SourceStream.WithPlainRestore(ReadWords());
             spec = CommandTable.Default.TryFindForClients(args, out var found) ? found : null;
             if (spec?.ArityFits(args.Count) == false)
             {

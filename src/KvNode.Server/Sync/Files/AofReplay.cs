@@ -165,11 +165,6 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
         {
             _rewritten.Command("FUNCTION"u8.ToArray(), "RESTORE"u8.ToArray(), args[2].ToArray(), "REPLACE"u8.ToArray());
         }
-        else if (spec?.Name is "RESTORE" or "RESTORE-ASKING" && args.HasWord(4, "ABSTTL"u8) && CommandNumbers.TryParse(args[2], out var timeMs) && timeMs > 0)
-        {
-            HasTimes = true;
-            Replace(args, 2, CommandNumbers.Text(HeldTimes.Hold(timeMs)));
-        }
         else if (spec?.Name == "SET" && args.Count > 4 && Ascii.EqualsIgnoreCase(args[^2], "EXAT"u8) && CommandNumbers.TryParse(args[^1], out var seconds))
         {
             HasTimes = true;
