@@ -164,6 +164,29 @@ public sealed class UserFlagsTests : IDisposable
         _ = Assert.ThrowsAny<IOException>(() => early.Text("GET", "k"));
     }
 
+    [Fact]
+    public void ConfigSetSaysOkOnlyForAPasswordThatCounts()
+    {
+        using var node = Start();
+        using var client = node.Connect();
+
+        // The users leave no room for a password.
+        for (var (i, length) = (0, 60_000); length > 0; i++)
+        {
+            length = client.Text("ACL", "SETUSER", $"u{i}", "~" + new string('k', length)) == "+OK" ? length : length / 2;
+        }
+
+        Assert.Contains("too long", client.Text("CONFIG", "SET", "requirepass", "pw"), StringComparison.Ordinal);
+        Assert.Equal(":1", client.Text("ACL", "DELUSER", "u0"));
+
+        // As a rule, this password would remove a hash.
+        var password = "!" + new string('a', 64);
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "requirepass", password));
+        using var stranger = node.Connect();
+        Assert.Equal(NoAuth, stranger.Text("PING"));
+        Assert.Equal("+OK", stranger.Text("AUTH", password));
+    }
+
     private static void WaitForLine(NodeProcess node, string text) =>
         Assert.True(SpinWait.SpinUntil(() => node.ErrorText.Contains(text, StringComparison.Ordinal), Patience), node.ErrorText);
 

@@ -175,6 +175,22 @@ public sealed class AclFileTests : IDisposable
         Assert.Equal(saved, File.ReadAllText(FilePath));
     }
 
+    /// <summary>The entries of this node have level 1.</summary>
+    [Fact]
+    public void LevelOneKeepsItsReplies()
+    {
+        using var node = NodeAt(ClusterLevel.First);
+        using var admin = node.Connect();
+        Assert.Equal("-ERR Error in ACL SETUSER modifier 'alldbs': Syntax error\r\n", admin.Ask("ACL", "SETUSER", "a", "alldbs"));
+        for (var (i, length) = (0, 60_000); length > 0; i++)
+        {
+            length = admin.Ask("ACL", "SETUSER", $"u{i}", "~" + new string('k', length)) == Ok ? length : length / 2;
+        }
+
+        Assert.Equal(Ok, admin.Ask("CONFIG", "SET", "requirepass", "pw"));
+        Assert.True(node.Services.Node.Users.Default.Rights.IsOpen);
+    }
+
     [Fact]
     public void UserLinesAndRequirepassMustAgree()
     {

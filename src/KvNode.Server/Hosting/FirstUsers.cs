@@ -52,9 +52,7 @@ internal sealed class FirstUsers
         }
 
         var listed = lines.Finish();
-        var password = options.Password.Length == 0 ? null
-            : options.Password[0] == '#' && UserRights.IsHash(options.Password) ? options.Password
-            : "#" + UserRights.Hash(Encoding.UTF8.GetBytes(options.Password));
+        var password = options.Password.Length == 0 ? null : UserRights.PasswordRule(Encoding.UTF8.GetBytes(options.Password));
 
         // Redis's CONFIG REWRITE writes both.
         if (password is not null && listed.Index().FirstOrDefault(static one => IsDefault(one.Item)) is (var at, { } ofDefault)

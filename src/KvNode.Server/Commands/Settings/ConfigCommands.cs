@@ -94,18 +94,29 @@ internal static class ConfigCommands
     {
         if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
         {
+            if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
+            {
+                RespError.SettingRefused(cx.Reply, "requirepass", problem);
+                return;
+            }
+
             changed.Save(cx.Db);
             cx.Stats?.Apply(changed);
             cx.Channels.Events.Kinds = changed.KeyEvents;
             cx.Db.KeyWatcher = cx.Channels.Events.Watcher;
-            if (PasswordAt(cx.Args) > 0)
+            if (cx.Level < ClusterLevel.Second)
             {
-                _ = cx.State.Users.TryChange(cx.Db, "default"u8, changed.Password.Length > 0 ? ["resetpass", changed.Password] : ["nopass"]);
+                // Level 1 ignores a password for which the users have no room.
+                _ = TrySetPassword(ref cx, changed);
             }
 
             cx.Reply.Ok();
         }
     }
+
+    /// <returns>The problem, or null.</returns>
+    private static string? TrySetPassword(ref WriteContext cx, ClusterSettings settings) => PasswordAt(cx.Args) == 0 ? null
+        : cx.State.Users.TryChange(cx.Db, "default"u8, settings.Password.Length > 0 ? ["resetpass", settings.Password] : ["nopass"]);
 
     private static void ResetStatistics(ref LocalContext cx)
     {
@@ -142,7 +153,7 @@ internal static class ConfigCommands
         writer.ArrayHeader(args.Count);
         for (var i = 0; i < args.Count; i++)
         {
-            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(ClusterSettings.PasswordRule(Encoding.Latin1.GetString(args[i]))) : args[i]);
+            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(UserRights.PasswordRule(args[i])) : args[i]);
         }
 
         return writer.Written.ToArray();

@@ -117,6 +117,10 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <summary>The SHA-256 of a password, as rules have it.</summary>
     public static string Hash(ReadOnlySpan<byte> password) => Convert.ToHexStringLower(SHA256.HashData(password));
 
+    /// <summary>The rule for a value of <c>requirepass</c>. The value may be that rule already, because CONFIG GET shows it so.</summary>
+    public static string PasswordRule(ReadOnlySpan<byte> password) =>
+        Encoding.Latin1.GetString(password) is var text && (text is "" || (text[0] == '#' && IsHash(text))) ? text : "#" + Hash(password);
+
     /// <summary>Whether a rule names a password by its hash.</summary>
     public static bool IsHash(string rule) =>
         rule.Length == 1 + (2 * SHA256.HashSizeInBytes) && rule[0] is ('#' or '!') && !rule.AsSpan(1).ContainsAnyExcept(HexDigits);
