@@ -15,6 +15,7 @@ public static class Linux
     public const int EIO = 5;
     public const int ENOMEM = 12;
     public const int EACCES = 13;
+    public const int EBUSY = 16;
     public const int EINVAL = 22;
     public const int ENOSPC = 28;
     public const int EROFS = 30;

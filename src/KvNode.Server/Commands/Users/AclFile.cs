@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Native;
 
 namespace KvNode.Server.Commands;
 
@@ -12,39 +11,13 @@ internal static class AclFile
     /// <inheritdoc cref="TextFile.Read" path="/exception"/>
     public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, Limits.UserFileBytesMax));
 
-    /// <summary>Replaces the file in one step. It keeps its permissions, and a symbolic link keeps its target.</summary>
+    /// <summary>Replaces the file in one step.</summary>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
     public static void Write(string path, IReadOnlyList<ListedUser> users)
     {
         var text = Encoding.Latin1.GetBytes(string.Concat(users.Select(static user => $"user {user.Name} {user.Rights.Written}\n")));
         CheckSame(path, text, users);
-        var target = File.Exists(path) ? File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path : path;
-        var mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        if (File.Exists(target))
-        {
-            // Renaming would also replace a file that its owner has made read-only.
-            using var old = File.OpenHandle(target, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-            mode = File.GetUnixFileMode(old);
-        }
-
-        var aside = $"{target}.{Path.GetRandomFileName()}";
-        var file = new FileStream(aside, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode });
-        try
-        {
-            using (file)
-            {
-                File.SetUnixFileMode(file.SafeFileHandle, mode);
-                file.Write(text);
-                file.Flush(flushToDisk: true);
-            }
-
-            File.Move(aside, target, overwrite: true);
-            Libc.SyncDirectory(Path.GetDirectoryName(Path.GetFullPath(target))!);
-        }
-        finally
-        {
-            File.Delete(aside);
-        }
+        FileReplacement.Write(path, text);
     }
 
     /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>

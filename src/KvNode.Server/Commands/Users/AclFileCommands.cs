@@ -9,10 +9,6 @@ internal static class AclFileCommands
     private const string NoChange = " WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
     private const int UsersAt = 2;
 
-    // Linux: the file is a mount point, as in a container, or its file system is read-only.
-    private const int Busy = 16;
-    private const int ReadOnlyFileSystem = 30;
-
     public static CommandSpec[] OfNodes { get; } =
     [
         new WriteCommand("ACL.REPLACE", -4, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
@@ -71,7 +67,7 @@ internal static class AclFileCommands
             await Task.Run(() => AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))]));
             cx.Reply.Ok();
         }
-        catch (Exception e) when (e is UnauthorizedAccessException or IOException { HResult: Busy or ReadOnlyFileSystem })
+        catch (Exception e) when (FileReplacement.IsForbidden(e))
         {
             // A read-only file is the operator's choice, and the users are durable all the same.
             users.Warn($"ACL SAVE leaves '{path}' as it is, so ACL LOAD would undo later changes: {e.Message}");
