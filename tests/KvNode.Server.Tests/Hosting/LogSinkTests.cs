@@ -72,8 +72,8 @@ public sealed class LogSinkTests
     [InlineData(true)]
     public void NoByteOfAClientForgesALine(bool asJson)
     {
-        var text = Written(asJson ? LogFormat.Json : LogFormat.Text, static logger => Log.ClientClosed(logger, "a\nb\u001b[2J", "\r\0"));
-        Assert.Equal(1, text.Count(static c => char.IsControl(c)));
+        var text = Written(asJson ? LogFormat.Json : LogFormat.Text, static logger => Log.ClientClosed(logger, "a\nb\u001b[2J", "\r\0\u2028\u202e"));
+        Assert.Equal(1, text.Count(static c => char.IsControl(c) || c > '~'));
         Assert.EndsWith("\n", text, StringComparison.Ordinal);
     }
 
