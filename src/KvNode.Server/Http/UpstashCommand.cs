@@ -10,7 +10,10 @@ namespace KvNode.Server.Http;
 /// </summary>
 internal static class UpstashCommand
 {
-    public static bool IsNamedBy(CommandPath path) => CommandTable.Default.TryFind(path.Word.Span, out _);
+    /// <summary>A command that only Redis has counts too. The body of <c>/json.set/k/$</c> is a value, although the answer is an error.</summary>
+    public static bool IsNamedBy(CommandPath path) =>
+        CommandTable.Default.TryFind(path.Word.Span, out _)
+        || (path.Count > 1 && ForeignCommands.Contains(Encoding.Latin1.GetString(path.Word.Span), isAllowed: false));
 
     /// <summary>Writes the command as RESP. An empty body is no argument.</summary>
     /// <param name="query">With its question mark, or empty.</param>

@@ -53,7 +53,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
         if (!target.StartsWith('/'))
         {
             // The form that proxies get: http://host/path.
-            var path = target[(target.IndexOf("//") + 2)..];
+            var path = target.IndexOf("//") is >= 0 and var slashes ? target[(slashes + 2)..] : [];
             target = path.IndexOf('/') is >= 0 and var slash ? path[slash..] : "/";
         }
 
