@@ -176,9 +176,14 @@ internal sealed class Node : IAsyncDisposable
 
     private static void ConvertEarlierFiles(NodeOptions options, ILogger log)
     {
+        var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
+        if (!conversion.HasFiles)
+        {
+            return;
+        }
+
         using var logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         using var dataLock = DirectoryLock.Acquire(options.DataDirectory);
-        var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
         if (conversion.IsNeeded)
         {
             var clock = Stopwatch.StartNew();

@@ -13,6 +13,9 @@ internal sealed class Conversion(string dataDirectory, string logDirectory)
     private readonly string _storeFolder = Store.FolderIn(dataDirectory);
     private readonly string _logFolder = EarlierLog.FolderIn(logDirectory);
 
+    /// <summary>False: the directories are those of a new node. The caller needs no lock for this.</summary>
+    public bool HasFiles => Directory.Exists(_storeFolder) || Directory.Exists(_logFolder);
+
     /// <summary>The files are those of release 0.1.0.</summary>
     public bool IsNeeded => EarlierStore.IsMissingIn(dataDirectory) ? EarlierLog.IsIn(logDirectory) : EarlierStore.IsIn(dataDirectory);
 

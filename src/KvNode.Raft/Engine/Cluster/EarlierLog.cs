@@ -30,9 +30,9 @@ public sealed class EarlierLog
         _node = identity?.NodeId;
         Report = WalInspector.Inspect(_disk, applied, installed, isEarlier: true, checkOwner: image =>
         {
-            // Such a log does not name its node, and it is blank until the node is in a cluster.
+            // Such a log does not name its node, and it is blank until the node has a first entry or has noted a first snapshot.
             _image = image;
-            var isLost = image.Used.Count == 0 && (applied?.Index > 0 || identity is { IsMember: true });
+            var isLost = image.Used.Count == 0 && ((applied?.Index > 0 && !installed) || identity is { IsMember: true });
             if (identity is null || isLost)
             {
                 OwnLog.Check(image, _disk.Location, _node, applied?.Index ?? 0);

@@ -103,7 +103,7 @@ internal sealed class CommandLine
         _data = Add<string>("--data", "DIR", "data",
             "Directory of the store and its backups; made if missing.", ValueParsers.Path);
         _logDirectory = Add<string>("--log-dir", "DIR", "",
-            "Directory of the log; without it, that of `--data`.", ValueParsers.Text);
+            "Directory of the log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
         _ = Add<string>("--join", "HOST:PORT", "",
             "Any member of the cluster to join, or `wait` to be added by one; without it, an empty directory begins a new cluster.",
             JoinTarget, static (options, value) => options with { Join = string.IsNullOrEmpty(value) ? null : value });
