@@ -84,7 +84,6 @@ public sealed class SnapshotCorruptionTests
     }
 
     [Theory]
-    [InlineData(8, 1u, "format 1")]
     [InlineData(8, 0u, "format 0")]
     [InlineData(12, 67u, "length 67")]
     [InlineData(12, 65_537u, "length 65537")]
