@@ -150,6 +150,14 @@ public sealed class RedisSettingsTests : IDisposable
     }
 
     [Fact]
+    public void WithoutDirTheDumpOfARedisIsInTheWorkingDirectory()
+    {
+        _folder.Write("keys.rdb", "REDIS");
+        var relative = Path.GetRelativePath(".", _folder.Sub("keys.rdb"));
+        Assert.Contains($"'./{relative}'", Assert.Single(_folder.Options($"dbfilename {relative}").Warnings), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void TheFlagDataStillStartsBesideADumpAndSaysSo()
     {
         _folder.Write("dump.rdb", "REDIS");

@@ -94,6 +94,7 @@ internal sealed class ConfigFile
         var unused = _lines.All.Select(static line => line.Name).Where(name => name is "bind" or "port" && isSet("--addr"));
         return options with
         {
+            RedisFiles = _hasOnlyFlags ? options.RedisFiles : RedisFiles.Of(_lines),
             IgnoredSettings = [.. options.IgnoredSettings, .. unused.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
         };
@@ -119,7 +120,7 @@ internal sealed class ConfigFile
     /// <summary>Redis's quoting decides, except where a file of release 1.0.0 depends on its literal value.</summary>
     private string TextOf(ConfigLine line)
     {
-        if (line.Name is "data" or "log-dir" && line.Literal.AsSpan().ContainsAny("'\"\\#=; \t") && Directory.Exists(line.Literal))
+        if (line.Name is "data" or "log-dir" && Directory.Exists(line.Literal))
         {
             // The node's data is there, however odd the name is.
             return line.Literal;

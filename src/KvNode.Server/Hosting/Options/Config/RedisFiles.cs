@@ -3,7 +3,7 @@ using KvNode.Raft.Engine;
 namespace KvNode.Server.Hosting;
 
 /// <summary>The files in which a Redis keeps its keys. A node does not load them, and must not start empty beside them in silence.</summary>
-/// <param name="Directory">The <c>dir</c> of a redis.conf; empty without one.</param>
+/// <param name="Directory">The directory of that Redis; empty without a redis.conf.</param>
 /// <param name="Names">The one that Redis would load comes first.</param>
 internal sealed record RedisFiles(string Directory, string[] Names)
 {
@@ -19,7 +19,8 @@ internal sealed record RedisFiles(string Directory, string[] Names)
 
         // With `appendonly no` Redis loads the dump, and append-only files are left over from earlier.
         var loadsDump = lines.Last("appendonly")?.Value().Equals("yes", StringComparison.OrdinalIgnoreCase) != true;
-        return new RedisFiles(lines.RedisDirectory, loadsDump ? [names[2], names[0], names[1]] : names) { Source = lines.Last("dir")?.Source };
+        var dir = lines.Last("dir");
+        return new RedisFiles(dir is null ? "." : lines.RedisDirectory, loadsDump ? [names[2], names[0], names[1]] : names) { Source = dir?.Source };
     }
 
     /// <summary>Adds a warning if there are such files.</summary>

@@ -65,7 +65,6 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     {
         Security = options.Security with { UserLines = _users },
         Wanted = new WantedSettings(_ofCluster, SourceOf(lines.Last("replicaof", "slaveof"))),
-        RedisFiles = RedisFiles.Of(lines),
     };
 
     private static ClusterSetting? ClusterRowOf(string name)
