@@ -42,7 +42,7 @@ internal static class ReplicaTail
         {
             if (stream.Expired.Some(int.MaxValue) is [_, ..] expired)
             {
-                Write(Path.Combine(directory, ExpiredName), expired.Select(Encode));
+                Write(Path.Combine(directory, ExpiredName), expired.ConvertAll(Encode));
             }
 
             Write(Path.Combine(directory, TailName), [tail]);
@@ -79,7 +79,7 @@ internal static class ReplicaTail
         return bytes;
     }
 
-    private static void Write(string path, IEnumerable<byte[]> pieces)
+    private static void Write(string path, List<byte[]> pieces)
     {
         using var file = File.Create(path);
         var checksum = new Crc64();
