@@ -1,4 +1,3 @@
-using KvNode.Server.Commands;
 using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
 
