@@ -11,6 +11,11 @@ internal static class FileReplacement
     /// <summary>The file keeps its permissions, and a symbolic link keeps its target.</summary>
     public static void Write(string path, byte[] bytes)
     {
+        if (OperatingSystem.IsWindows())
+        {
+            throw new PlatformNotSupportedException("files have no Unix permissions here");
+        }
+
         var target = File.Exists(path) ? File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path : path;
         var mode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         if (File.Exists(target))
