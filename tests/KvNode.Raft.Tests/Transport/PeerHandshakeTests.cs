@@ -100,6 +100,20 @@ public sealed class PeerHandshakeTests
     }
 
     [Fact]
+    public async Task NodeWithoutAClusterLevelIsRefusedAndNamedInTheLog()
+    {
+        using var called = new TestNode(1);
+        var hello = Hello(cluster: 7, id: 2);
+        hello[15] = 0;
+        BinaryPrimitives.WriteUInt32LittleEndian(hello.AsSpan(^4..), Crc32C.Of(hello.AsSpan(..^4)));
+        var answer = await TalkAsync(called, hello);
+        Assert.Equal((byte)PeerRefusal.Version, answer[10]);
+        AssertUntouched(called);
+        var notice = Assert.Single(called.Notices, static n => n.Kind == PeerNoticeKind.Refused);
+        Assert.Contains("node 0000000000000002 runs release 0.1.0", notice.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task WithoutAnyProofOnlyThisMachineIsDealtWith()
     {
         using var called = new TestNode(
