@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Testing;
 using static KvNode.Conformance.RedisServers;
 
@@ -7,11 +8,12 @@ namespace KvNode.Conformance;
 public sealed class SyncClusterTests : IDisposable
 {
     private const int SlotOfB = 3300;
+    private const int FirstSlotOfSecond = 8192;
 
     private readonly RedisServers _servers = new();
     private readonly RedisProcess _single;
 
-    public SyncClusterTests() => _single = _servers.Start("--repl-ping-replica-period", "3600");
+    public SyncClusterTests() => _single = StartSingle();
 
     public void Dispose() => _servers.Dispose();
 
@@ -50,12 +52,18 @@ public sealed class SyncClusterTests : IDisposable
         Assert.Equal(":1", Do(cluster[0], "LLEN {b}list"));
     }
 
-    /// <summary>The master that loses the batch need not be the one with the checkpoint of the whole, so both lose one in turn.</summary>
+    /// <summary>The checkpoint of the whole is at another master, so it does not show the loss.</summary>
     [Fact]
     public void BatchesThatAMasterLosesComeAgain()
     {
         var cluster = _servers.StartCluster(masters: 2, hasReplica: true);
-        var sync = _servers.StartSync(_single, cluster[0]);
+        var source = _single;
+        while (int.Parse(Do(cluster[0], $"CLUSTER KEYSLOT kvnode-sync:{Address(source)}").AsSpan(1), CultureInfo.InvariantCulture) >= FirstSlotOfSecond)
+        {
+            source = StartSingle();
+        }
+
+        var sync = _servers.StartSync(source, cluster[0]);
         Write(cluster[1], expected: 1);
         Write(cluster[1], expected: 2);
         CutOff(cluster[2], cluster[1]);
@@ -70,13 +78,13 @@ public sealed class SyncClusterTests : IDisposable
         Write(cluster[2], expected: 5);
         sync.Kill9();
         Promote(cluster[1], cluster[2]);
-        _ = SyncOnce(_single, cluster[0]);
+        _ = SyncOnce(source, cluster[0]);
         Assert.Equal(("\"5\"", "\"5\""), (Do(cluster[1], "GET {a}n"), Do(cluster[0], "GET {b}n")));
-        Assert.Contains("sync_full:1\r\n", Info(_single), StringComparison.Ordinal);
+        Assert.Contains("sync_full:1\r\n", Info(source), StringComparison.Ordinal);
 
         void Write(RedisProcess master, int expected)
         {
-            _ = Do(_single, "INCR {a}n", "INCR {b}n");
+            _ = Do(source, "INCR {a}n", "INCR {b}n");
             Until(master, "GET {a}n", $"\"{expected}\"", sync);
             Until(cluster[0], "GET {b}n", $"\"{expected}\"", sync);
         }
@@ -141,6 +149,9 @@ public sealed class SyncClusterTests : IDisposable
         Assert.Equal($"\"{Moves}\"", follower.Text("GET", "{b}n0"));
         Assert.Contains("sync_full:2\r\n", Info(cluster[1]), StringComparison.Ordinal);
     }
+
+    /// <summary>No PING of this source makes the program write to the target.</summary>
+    private RedisProcess StartSingle() => _servers.Start("--repl-ping-replica-period", "3600");
 
     /// <summary>As <c>redis-cli --cluster reshard</c> does it.</summary>
     private static void Move(RedisProcess from, RedisProcess to)

@@ -81,6 +81,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         bool Has(params string[] words) => !connection.Ask(words).IsUnavailable;
     }
 
+    /// <summary>Returns when the source answers, with whatever reply. Its stream alone does not tell an idle source from one that is gone.</summary>
+    public void Ping() => _ = Twice(() => PeerAt(address).Connection.Ask("PING"));
+
     /// <summary>The ids of the source in its cluster, and of its master if it is a replica.</summary>
     public string[] ReadShard() => Twice(ReadShardOnce);
 
@@ -188,7 +191,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         if (!_peers.TryGetValue(node, out var peer))
         {
             _peers.Add(node, peer = new Peer(ServerConnection.Open(node)));
-            peer.Id = IsCluster ? peer.Connection.Require("CLUSTER", "MYID").ToString() : "";
+            peer.Id = IsCluster && IsReadable ? peer.Connection.Require("CLUSTER", "MYID").ToString() : "";
         }
 
         return peer;

@@ -156,6 +156,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         using var writes = new SyncWrites(target, options.Rules, refusals, progress, place, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
             Repairs = repairs,
+            CheckSource = source.Ping,
             SourceOffset = sourceOffset,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;

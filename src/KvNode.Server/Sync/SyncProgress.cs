@@ -14,6 +14,7 @@ internal enum SyncPhase
 internal sealed class SyncProgress(Action<string> say, CancellationToken stopping)
 {
     private static readonly TimeSpan BusyPause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan BusyMax = TimeSpan.FromMinutes(1);
 
     // An idle target is asked once a second.
     private static readonly TimeSpan QuietMax = TimeSpan.FromSeconds(3);
@@ -102,16 +103,17 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
 
     public void Say(string text) => say(text);
 
-    /// <summary>Repeats an attempt as long as the target says that a later one will succeed.</summary>
+    /// <summary>Repeats an attempt for a minute at most, while the target says that a later one will succeed.</summary>
     public T WhileBusy<T>(Func<T> attempt)
     {
+        var began = Stopwatch.GetTimestamp();
         while (true)
         {
             try
             {
                 return attempt();
             }
-            catch (TargetBusyException e)
+            catch (TargetBusyException e) when (Stopwatch.GetElapsedTime(began) < BusyMax)
             {
                 Note(e.Message);
                 Pause(BusyPause);

@@ -16,6 +16,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>Null: the source cannot be asked for single keys.</summary>
     public SyncRepairs? Repairs { get; init; }
 
+    /// <summary>Makes sure that a silent source is still there.</summary>
+    public Action? CheckSource { get; init; }
+
     /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
     public long SourceOffset { get; init; }
 
@@ -106,6 +109,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         if (!isNew)
         {
             target.Check();
+            CheckSource?.Invoke();
         }
 
         if (offset >= SourceOffset)
