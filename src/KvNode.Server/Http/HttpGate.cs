@@ -57,11 +57,16 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     public static Task RefuseAsync(HttpResponse response, int status, string reason)
     {
         response.StatusCode = status;
+        return HttpBody.WriteAsync(response, "application/json", ErrorOf(reason));
+    }
+
+    private static byte[] ErrorOf(string reason)
+    {
         using var json = new RespWriter();
         json.Raw("{\"error\":"u8);
         JsonText.Write(json, Encoding.UTF8.GetBytes(reason));
         json.Raw("}\n"u8);
-        return HttpBody.WriteAsync(response, "application/json", json.Written.ToArray());
+        return json.Written.ToArray();
     }
 
     private static async ValueTask<HttpCaller?> RefuseAsync(HttpContext context, int status, string reason)

@@ -48,9 +48,9 @@ internal static class ServerStream
         {
             return Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
         }
-        catch (OperationCanceledException)
+        catch (OperationCanceledException e)
         {
-            throw new IOException("no connection in time");
+            throw new IOException("no connection in time", e);
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {
