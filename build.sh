@@ -11,8 +11,9 @@ root=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)
 program=$root/artifacts/kvnode/kvnode
 stamp=$root/artifacts/kvnode.stamp
 
-# Nothing of a build stays running after it.
+# Nothing of a build stays running after it, except a compiler process that the caller names and will end.
 no_servers=(-nodeReuse:false -p:UseSharedCompilation=false)
+[ -z "${KVNODE_COMPILER:-}" ] || no_servers=(-nodeReuse:false -p:SharedCompilationId="$KVNODE_COMPILER")
 
 say() { printf 'build: %s\n' "$*" >&2; }
 
@@ -122,7 +123,7 @@ publish() {
     picture=$(sources)
     say "building (a minute the first time)"
     quietly dotnet restore "$root/src/KvNode.Server" --locked-mode "${no_servers[@]}" &&
-        quietly dotnet publish "$root/src/KvNode.Server" --no-restore --configuration Release \
+        quietly dotnet publish "$root/src/KvNode.Server" --no-restore --configuration Release -p:RunAnalyzers=false \
             --output "$root/artifacts/kvnode.new" "${no_servers[@]}" ||
         die 1 "failed (see above)"
     # A node that runs keeps its old files open; the new ones take their place under the name.

@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
 # Everything the tests need, then all tests. Last line: "N passed, N failed" (and ", N skipped" where some were).
-#   ./test.sh                  everything
-#   ./test.sh Storage Tidy     only the test projects whose name contains one of these words
-#   ./test.sh Release          only what ./build.sh release makes: its packages, and the conformance suite on its program
+#   ./test.sh                       everything
+#   ./test.sh lint                  one stage: the format check, the analyzers, and the tests of the pages
+#   ./test.sh unit                  one stage: each project from inside, and the simulation
+#   ./test.sh cluster               one stage: processes under faults, and client libraries
+#   ./test.sh release               one stage: the packages of ./build.sh release, and the conformance suite on their program
+#   ./test.sh Storage Tidy          only the test projects whose name contains one of these words
+#   ./test.sh quick Server [CLASS]  the loop of edit and test: see tests/quick.sh
 set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tests/tools.sh"
@@ -10,13 +14,25 @@ cd "$root"
 [ "${1:-}" != quick ] || exec tests/quick.sh "${@:2}"
 
 results=$root/artifacts/test
-project_seconds_max=1200
-passed=0
-failed=0
-skipped=0
+project_seconds_max=2400
+wanted=("$@")
+
+# note passed failed skipped: in a file, because some steps run beside others.
+note() { printf '%s %s %s\n' "$@" >>"$results/sums"; }
+
+print_slowest() {
+    compgen -G "$results/*.xml" >/dev/null || return 0
+    printf 'slowest tests:\n'
+    sed 's/<test /\n&/g' "$results"/*.xml | sed -n 's/^<test [^>]* time="\([0-9.]*\)"[^>]* type="\([^"]*\)" method="\([^"]*\)".*/\1 \2.\3/p' |
+        sort -rn | awk 'NR <= 10 { printf "%6.1f s  %s\n", $1, $2 }'
+}
 
 finish() {
-    local line="$passed passed, $failed failed"
+    local passed failed skipped line
+    wait
+    print_slowest
+    read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$results/sums")
+    line="$passed passed, $failed failed"
     [ "$skipped" = 0 ] || line="$line, $skipped skipped"
     printf '%s\n' "$line"
     [ "$failed" = 0 ] && [ "$passed" != 0 ]
@@ -33,7 +49,7 @@ step() {
     else
         cat "$log"
         printf '%s: FAILED (%s s)\n' "$name" $((SECONDS - started))
-        failed=$((failed + 1))
+        note 0 1 0
         return 1
     fi
 }
@@ -41,12 +57,11 @@ step() {
 # count report attribute: one number of an xunit XML report.
 count() { sed -n "s/^.*<assembly [^>]* $2=\"\([0-9]*\)\".*$/\1/p" "$1" | head -n 1; }
 
-# run_project project [name]: runs one test project, prints its line under that name, adds to the sums.
+# run_project name: runs one test project, prints its line, adds to the sums.
 run_project() {
-    local project=$1 name=${2:-$1} started=$SECONDS code=0
+    local name=$1 started=$SECONDS code=0
     local log=$results/$name.log report=$results/$name.xml
-    rm -f "$report"
-    timeout --kill-after=20 "$project_seconds_max" dotnet exec "artifacts/bin/$project/release/$project.dll" \
+    timeout --kill-after=20 "$project_seconds_max" dotnet exec "artifacts/bin/$name/release/$name.dll" \
         -noLogo -noColor -xml "$report" >"$log" 2>&1 </dev/null || code=$?
     local ok=0 bad=0 left=0 broken=0
     if [ -f "$report" ]; then
@@ -72,48 +87,88 @@ run_project() {
     grep -A 1 -F '[SKIP]' "$log" || true
     printf '%s: %s passed, %s failed, %s skipped (%s s)%s\n' \
         "$name" "$ok" "$bad" "$left" $((SECONDS - started)) "${trouble:+: $trouble}"
-    passed=$((passed + ok))
-    failed=$((failed + bad))
-    skipped=$((skipped + left))
+    note "$ok" "$bad" "$left"
 }
 
-is_wanted() { # name words...
-    local name=$1 word
-    shift
-    [ $# = 0 ] && return 0
-    for word in "$@"; do
-        [[ $name == *"$word"* ]] && return 0
+stage_of() { # project
+    case $1 in
+        KvNode.Tidy) echo lint ;;
+        KvNode.Cluster.Tests | KvNode.Crash.Tests | KvNode.Clients.Tests) echo cluster ;;
+        KvNode.Conformance) echo release ;;
+        *) echo unit ;;
+    esac
+}
+
+has_stage() { [ "${#wanted[@]}" = 0 ] || [[ " ${wanted[*]} " == *" $1 "* ]]; }
+
+is_wanted() { # project
+    local word
+    has_stage "$(stage_of "$1")" && return 0
+    for word in "${wanted[@]}"; do
+        [[ $1 == *"$word"* ]] && return 0
     done
     return 1
 }
 
+# with_compiler command...: its builds share one compiler process, which saves half of their time and ends with them.
+with_compiler() {
+    local code=0 name=kvnode-$BASHPID
+    local no_servers=(-nodeReuse:false -p:SharedCompilationId="$name")
+    KVNODE_COMPILER=$name "$@" || code=$?
+    dotnet exec "$DOTNET_ROOT/sdk/$(dotnet --version)/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$name" >/dev/null 2>&1 || true
+    return "$code"
+}
+
+build_all() {
+    step restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" &&
+        step build dotnet build KvNode.sln --no-restore --configuration Release -p:RunAnalyzers=false "${no_servers[@]}" &&
+        step program ./build.sh || return
+    ! is_wanted KvNode.Cluster.Tests || step next-program build_next || return
+    ! { has_stage cluster || has_stage release; } || step release ./build.sh release
+}
+
+analyze() { step analyzers dotnet build KvNode.sln --configuration Release -p:ArtifactsPath="$root/artifacts/lint" "${no_servers[@]}"; }
+
+# No step here has a deadline, so they take only the processor time that the other tests leave.
+run_in_idle_time() {
+    renice -n 19 -p "$BASHPID" >/dev/null || true
+    if has_stage lint; then
+        step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
+        with_compiler analyze || true
+    fi
+    ! is_wanted KvNode.Simulation || run_project KvNode.Simulation
+}
+
+# run_on_release stage project: a stage tests the program that people install. It also starts ten times as fast.
+run_on_release() {
+    if has_stage "$1"; then
+        KVNODE_BIN=$root/artifacts/release/kvnode run_project "$2"
+    else
+        run_project "$2"
+    fi
+}
+
+rm -rf "$results"
 mkdir -p "$results"
+note 0 0 0
 need_test_tools
+with_compiler build_all || finish
 
-step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
-step restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" || finish
-step program ./build.sh || finish
-step build dotnet build KvNode.sln --no-restore --configuration Release "${no_servers[@]}" || finish
-if is_wanted KvNode.Cluster.Tests "$@"; then
-    step next-program build_next || finish
-fi
-
-if is_wanted KvNode.Clients.Tests "$@"; then
+run_in_idle_time &
+if is_wanted KvNode.Clients.Tests; then
     # Without the libraries their tests fail in continuous integration, and are skipped elsewhere.
     quietly tests/clients.sh || true
 fi
 
 for project in tests/*/*.csproj; do
     name=$(basename "$project" .csproj)
-    # One run of this long suite is enough: below, on the program that people install.
-    [ "$name" = KvNode.Conformance ] && is_wanted Release "$@" && continue
-    if grep -q '<IsTestProject>true' "$project" && is_wanted "$name" "$@"; then
-        run_project "$name"
-    fi
+    grep -q '<IsTestProject>true' "$project" && is_wanted "$name" || continue
+    case $name in
+        KvNode.Simulation) ;;
+        KvNode.Clients.Tests | KvNode.Cluster.Tests | KvNode.Conformance) run_on_release "$(stage_of "$name")" "$name" ;;
+        *) run_project "$name" ;;
+    esac
 done
 
-if is_wanted Release "$@" && step release ./build.sh release; then
-    step packages tests/packages.sh || true
-    KVNODE_BIN=$root/artifacts/release/kvnode run_project KvNode.Conformance KvNode.Conformance.Release
-fi
+! has_stage release || step packages tests/packages.sh || true
 finish
