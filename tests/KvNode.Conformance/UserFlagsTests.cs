@@ -2,7 +2,7 @@ using KvNode.Testing;
 
 namespace KvNode.Conformance;
 
-/// <summary>The flags that give a cluster its users. A node never serves with fewer restrictions than they ask for.</summary>
+/// <summary>The flags that give a cluster its users.</summary>
 public sealed class UserFlagsTests : IDisposable
 {
     private const string NoAuth = "-NOAUTH Authentication required.";
@@ -132,8 +132,10 @@ public sealed class UserFlagsTests : IDisposable
         Assert.Equal("+OK", later.Text("AUTH", "ann", "new"));
     }
 
-    [Fact]
-    public void ANodeThatJoinsServesNobodyUntilItsClusterHasAPassword()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ANodeThatJoinsServesNobodyUntilItKnowsTheUsersAndChangesNone(bool hasPassword)
     {
         var port = Ports.Free();
         using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--requirepass", "pw");
@@ -142,12 +144,20 @@ public sealed class UserFlagsTests : IDisposable
         Assert.StartsWith("-LOADING", early.Text("CONFIG", "GET", "dir"), StringComparison.Ordinal);
         Assert.StartsWith("-LOADING", early.Text("AUTH", "default", "guess"), StringComparison.Ordinal);
 
-        using var first = Spawn("first", port);
+        using var first = Spawn("first", port, hasPassword ? ["--requirepass", "pw"] : []);
         Assert.True(SpinWait.SpinUntil(() => !early.Text("PING").StartsWith("-LOADING", StringComparison.Ordinal), Patience), joiner.ErrorText);
-        Assert.Equal(NoAuth, early.Text("GET", "k"));
-        Assert.Equal("+OK", early.Text("AUTH", "pw"));
+        if (hasPassword)
+        {
+            Assert.Equal(NoAuth, early.Text("GET", "k"));
+            Assert.Equal("+OK", early.Text("AUTH", "pw"));
+        }
+        else
+        {
+            WaitForLine(joiner, "this cluster serves clients without a password");
+        }
+
         using var stranger = first.Connect();
-        Assert.Equal(NoAuth, stranger.Text("GET", "k"));
+        Assert.Equal(hasPassword ? NoAuth : ":0", stranger.Text("EXISTS", "k"));
     }
 
     [Fact]

@@ -9,7 +9,8 @@ using KvNode.Storage;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Gives a cluster its first users, tells connections of changes, and the log of failed logins.</summary>
-/// <remarks>A node whose flags restrict the user <c>default</c> serves no client until the cluster restricts that user too.</remarks>
+/// <remarks>A node whose flags restrict the user <c>default</c> serves no client until it knows the cluster's users. Only a node that is
+/// alone stores its own: the flag of one member must not lock out the clients of all others.</remarks>
 internal sealed class UserWatch : IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
@@ -47,7 +48,7 @@ internal sealed class UserWatch : IAsyncDisposable
         };
     }
 
-    /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes need their leader.</summary>
+    /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes catch up first.</summary>
     /// <exception cref="TextFileException">The ACL file of a new cluster is empty.</exception>
     public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
     {
@@ -71,7 +72,7 @@ internal sealed class UserWatch : IAsyncDisposable
             Log.WaitingForUsers(_log);
         }
 
-        _settling = SettleAsync(engine, proposer);
+        _settling = SettleAsync(engine, proposer, isAlone);
     }
 
     /// <summary>Says once that the cluster has other users than the flags, or that they leave it open. Every second.</summary>
@@ -83,7 +84,12 @@ internal sealed class UserWatch : IAsyncDisposable
         }
 
         _isCompared = true;
-        if (!_first.AreIn(_users))
+        if (_first.AreStricterThan(_users))
+        {
+            Log.UserWarning(_log, "this cluster serves clients without a password, although the flags of this node forbid that. Users belong to "
+                + "the cluster: run CONFIG SET requirepass, or ACL LOAD at this node");
+        }
+        else if (!_first.AreIn(_users))
         {
             Log.UsersDiffer(_log);
         }
@@ -110,7 +116,7 @@ internal sealed class UserWatch : IAsyncDisposable
         && (barrier.Ok || (barrier.Outcome.Status == ProposalStatus.NotLeader && engine.Status is var status
             && HasCaughtUp(status) && status.Members.Any(member => member.Id == status.NodeId)));
 
-    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer)
+    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer, bool isAlone)
     {
         try
         {
@@ -120,7 +126,7 @@ internal sealed class UserWatch : IAsyncDisposable
                 if (isCurrent)
                 {
                     _mayBeStale = false;
-                    if (await TryStoreAsync(proposer).WaitAsync(_stop.Token))
+                    if (!isAlone || await TryStoreAsync(proposer).WaitAsync(_stop.Token))
                     {
                         _users.IsPending = false;
                         return;
@@ -141,7 +147,7 @@ internal sealed class UserWatch : IAsyncDisposable
     /// <returns>False: they are still missing.</returns>
     private async Task<bool> TryStoreAsync(Proposer proposer)
     {
-        // Another node or a client may set the user default meanwhile. The transaction then has no effect.
+        // An entry that is not applied yet may set the user default. The transaction then has no effect.
         var revision = RevisionOfDefault();
         if (_first.IsEmpty || (revision != 0 && !_first.AreStricterThan(_users)))
         {

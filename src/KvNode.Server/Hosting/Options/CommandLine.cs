@@ -258,7 +258,7 @@ internal sealed class CommandLine
     private (Setting<ListenAddress?> Address, Setting<HttpSettings?> Settings) AddHttp()
     {
         var address = Add<ListenAddress?>("--http", "HOST:PORT", "",
-            "Address for HTTP: commands as in Webdis, health and figures. Without it there is no web server.", ListenAddress.TryParseOptional);
+            "Address for HTTP: commands as in Webdis, health and metrics. Without it there is no web server.", ListenAddress.TryParseOptional);
         var settings = Add<HttpSettings?>("--http-config", "FILE", "",
             "Settings of the HTTP port: a `webdis.json`. Its address counts if `--http` is not set.", HttpSettingsFile.TryRead);
         _ = Add<ListenAddress?>("--sync-http", "HOST:PORT", "",

@@ -173,7 +173,7 @@ internal sealed class SecuritySettings
         _authority = add("--tls-ca", "FILE",
             "Certificates of the authorities that sign those of all nodes, PEM. Clients may show none.", NotEmpty);
         _password = add("--requirepass", "PASSWORD",
-            "Password of the user `default`, if the cluster has none for that user. `CONFIG SET requirepass` changes it later.",
+            "Password of the user `default`, if a cluster of one node has none. `CONFIG SET requirepass` changes it later.",
             NotEmpty);
         _userFile = add("--acl-file", "FILE",
             "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.", NotEmpty);
