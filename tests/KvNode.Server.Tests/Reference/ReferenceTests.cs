@@ -13,7 +13,7 @@ public sealed class ReferenceTests : IDisposable
 
     private readonly TempDirectory _directory = new("reference");
 
-    public static TheoryData<int> Levels { get; } = [.. Enumerable.Range(1, ClusterLevel.First)];
+    public static TheoryData<int> Levels { get; } = [.. Enumerable.Range(1, ClusterLevel.OfThisProgram)];
 
     public void Dispose() => _directory.Dispose();
 
