@@ -1,5 +1,5 @@
 global using Xunit;
 
-// One cluster at a time: the tests count on having the machine for themselves.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// Most tests wait for most of their time. Those that cannot share the machine are in the collection Timing.
+[assembly: CollectionBehavior(MaxParallelThreads = 2)]
 [assembly: CaptureConsole]

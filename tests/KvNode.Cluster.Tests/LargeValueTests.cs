@@ -5,6 +5,7 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Large commands on slow links. The leader stays, and the small commands of other clients are answered meanwhile.</summary>
+[Collection<Timing>]
 public sealed class LargeValueTests
 {
     private const int MiB = 1 << 20;

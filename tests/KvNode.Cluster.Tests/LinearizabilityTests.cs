@@ -5,6 +5,7 @@ using KvNode.Testing.Linearizability;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>The judge judged.</summary>
+[Collection<Timing>]
 public sealed class LinearizabilityTests
 {
     [Fact]

@@ -4,6 +4,7 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Writes that walk the whole keyspace take as long as it takes, and the cluster goes on meanwhile.</summary>
+[Collection<Timing>]
 public sealed class LongWriteTests
 {
     private const int Keys = 600_000;

@@ -4,6 +4,7 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Nodes in network namespaces, where packets are really lost.</summary>
+[Collection<Timing>]
 public sealed class NamespaceTests
 {
     [Fact]

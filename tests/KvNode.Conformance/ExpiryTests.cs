@@ -4,6 +4,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>Keys expire by the clock of the log, and clients cannot tell: nobody writes, and they are gone in time.</summary>
+[Collection<Timing>]
 public sealed class ExpiryTests(NodeFixture fixture) : IClassFixture<NodeFixture>
 {
     [Fact]

@@ -5,6 +5,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>Garbage, half frames, oversize headers: an error or a closed connection, and nobody else notices.</summary>
+[Collection<Timing>]
 public sealed class HostileInputTests(NodeFixture fixture) : IClassFixture<NodeFixture>
 {
     [Fact]

@@ -6,6 +6,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>Large values, many connections, clients that do not read: bounded memory, and everybody else is served.</summary>
+[Collection<Timing>]
 public sealed class LimitsTests
 {
     private const int MiB = 1 << 20;

@@ -3,6 +3,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>Paging with PIVOT covers every key exactly once, whatever is written around them.</summary>
+[Collection<Timing>]
 public sealed class PagingTests(NodeFixture fixture) : IClassFixture<NodeFixture>
 {
     private const int Count = 20_000;

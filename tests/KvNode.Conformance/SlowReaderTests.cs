@@ -6,6 +6,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>Clients that take long answers slowly: they cannot make the store's file grow, nor keep others from theirs.</summary>
+[Collection<Timing>]
 public sealed class SlowReaderTests
 {
     private const int MiB = 1 << 20;
