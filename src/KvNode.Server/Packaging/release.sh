@@ -29,7 +29,7 @@ need_tools() {
     need_archive libssl.a libssl-dev
 }
 
-# Compiled apart from the program of every day, so that neither build disturbs the other. The analyzers have their say there.
+# Compiled apart from the program of every day, so that neither build disturbs the other.
 options=(--configuration Release --output "$new" -p:RunAnalyzers=false "${no_servers[@]}")
 
 make_program() {
@@ -56,7 +56,7 @@ write_licences() {
 
 # The README names the other pages by their place beside it.
 copy_pages() { # directory
-    install -D -m 644 --target-directory "$1" "$root/README.md"
+    install -D -m 644 --target-directory "$1" "$root"/*.md
     install -D -m 644 --target-directory "$1/docs" "$root"/docs/*
 }
 
@@ -108,7 +108,7 @@ make_release() {
 
 contents() {
     sources
-    (cd "$root" && stat --format='%n %s %Y' README.md LICENSE docs/*)
+    (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE docs/*)
 }
 
 is_released() { [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
