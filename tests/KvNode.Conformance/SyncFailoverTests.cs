@@ -93,8 +93,12 @@ public sealed class SyncFailoverTests : IDisposable
         _ = Do(_target, "REPLICAOF NO ONE", "FLUSHALL");
         var sync = _servers.StartSync(_source, _target);
         Until(_target, "GET k", "\"1\"", sync);
-        _ = Do(_target, $"REPLICAOF 127.0.0.1 {_source.Port}");
         _ = Do(_source, "INCR k");
+        Until(_target, "GET k", "\"2\"", sync);
+        _ = Do(_target, $"REPLICAOF 127.0.0.1 {_source.Port}");
+
+        // The batch for this has nothing but the checkpoint.
+        _ = Do(_source, "PUBLISH __sentinel__:hello master");
         Assert.Equal(74, sync.WaitForExit(Patience));
         Assert.Contains("is a replica of the source", sync.OutputText + sync.ErrorText, StringComparison.Ordinal);
         Assert.Equal(("\"2\"", ":1"), (Do(_source, "GET k"), Do(_source, "DBSIZE")));

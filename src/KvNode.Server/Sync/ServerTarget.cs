@@ -241,7 +241,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         if (result.IsError)
         {
             var isKnown = refused >= 0 && refused < _sent.Count;
-            _ = Require(isKnown ? refusal! : result);
+            _ = Require(refusal ?? result);
             refusals.Add(isKnown ? _sent.NameOf(refused) : throw WholeRefused($"{result}"), refusal!.ToString());
             _sent.Remove(refused);
             return false;
