@@ -139,12 +139,14 @@ run_in_idle_time() {
     ! is_wanted KvNode.Simulation || run_project KvNode.Simulation
 }
 
-# run_on_release stage project: a stage tests the program that people install. It also starts ten times as fast.
-run_on_release() {
-    if has_stage "$1"; then
-        KVNODE_BIN=$root/artifacts/release/kvnode run_project "$2"
+# A stage that starts processes tests the program that people install. It also starts ten times as fast.
+run_in_its_stage() { # project
+    local stage
+    stage=$(stage_of "$1")
+    if [[ $stage =~ cluster|release ]] && has_stage "$stage"; then
+        KVNODE_BIN=$root/artifacts/release/kvnode run_project "$1"
     else
-        run_project "$2"
+        run_project "$1"
     fi
 }
 
@@ -163,11 +165,7 @@ fi
 for project in tests/*/*.csproj; do
     name=$(basename "$project" .csproj)
     grep -q '<IsTestProject>true' "$project" && is_wanted "$name" || continue
-    case $name in
-        KvNode.Simulation) ;;
-        KvNode.Clients.Tests | KvNode.Cluster.Tests | KvNode.Conformance) run_on_release "$(stage_of "$name")" "$name" ;;
-        *) run_project "$name" ;;
-    esac
+    [ "$name" = KvNode.Simulation ] || run_in_its_stage "$name"
 done
 
 ! has_stage release || step packages tests/packages.sh || true
