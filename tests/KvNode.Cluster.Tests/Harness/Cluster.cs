@@ -43,6 +43,9 @@ internal sealed class Cluster : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
+    /// <summary>Between the cluster's time as two nodes know it.</summary>
+    private static readonly TimeSpan ClocksApartMax = TimeSpan.FromSeconds(1);
+
     // Replaced as a whole: clients' threads read it while nodes come and go.
     private volatile ClusterNode[] _nodes = [];
     private readonly ClusterOptions _options;
@@ -200,18 +203,23 @@ internal sealed class Cluster : IDisposable
     /// </summary>
     public void RequireEqualStates()
     {
-        ulong applied;
-        (int Index, string Digest)[] digests;
-        do
+        // A key can expire between the reads of two nodes, and such a read writes no entry. So a difference counts when it lasts.
+        (int Index, string Digest)[] before = [];
+        while (true)
         {
-            // A key that expires meanwhile does so by an entry of the log.
-            applied = WaitUntilLevel();
-            digests = [.. _nodes.Select(static node => (node.Index, DigestOf(node)))];
+            _ = WaitUntilLevel();
+            (int Index, string Digest)[] digests = [.. _nodes.Select(static node => (node.Index, DigestOf(node)))];
+            if (digests.DistinctBy(static pair => pair.Digest, StringComparer.Ordinal).Count() == 1)
+            {
+                return;
+            }
+
+            Require(
+                !digests.SequenceEqual(before),
+                $"the states differ: {string.Join(", ", digests.Select(static pair => $"{pair.Index}: {pair.Digest}"))}");
+            before = digests;
+            Thread.Sleep(ClocksApartMax);
         }
-        while (WaitUntilLevel() != applied);
-        Require(
-            digests.Select(static pair => pair.Digest).Distinct(StringComparer.Ordinal).Count() == 1,
-            $"the states differ: {string.Join(", ", digests.Select(static pair => $"{pair.Index}: {pair.Digest}"))}");
     }
 
     /// <summary>Of the keys and values a node has by itself, whoever leads.</summary>
