@@ -39,8 +39,8 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>Replies put aside, by run.</summary>
     private readonly Queue<(int Run, byte[] Bytes, int Length)> _held = new();
 
-    /// <summary>Runs whose reads have found an expired key.</summary>
-    private readonly Queue<(int Run, OldReads Reads)> _old = new();
+    /// <summary>For each connection whose reads have found an expired key: that run, and its later ones.</summary>
+    private readonly Dictionary<IReplySink, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>Set once the engine has taken the batch: nothing is added any more.</summary>
     public bool Sealed { get; private set; }
@@ -119,11 +119,23 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         }
     }
 
-    /// <summary>A key that expires at this time has expired, and the batch is no entry that moves the state's clock.</summary>
-    public bool IsBehindClock(long expireAtMs) => _payloadLength == 0 && expireAtMs <= owner.TimeMs;
+    /// <summary>The batch is no entry that moves the state's clock, and this run or an earlier one of its connection has found an expired key.
+    /// This node had not applied the key's time of expiry when the reads came.</summary>
+    /// <param name="expireAtMs">The run's <see cref="KeyspaceView.EarliestExpiryMs"/>.</param>
+    public bool IsOld(int run, long expireAtMs) => _payloadLength == 0
+        && ((expireAtMs != long.MaxValue && expireAtMs <= owner.TimeMs) || (_old.Count > 0 && _old.ContainsKey(_runs[run].Sink)));
 
-    /// <summary>The reads of a run have found an expired key: this node had not applied its time of expiry when they came. Apply thread.</summary>
-    public void NoteOld(int run, OldReads reads) => _old.Enqueue((run, reads));
+    /// <summary>Keeps the reads of a run that <see cref="IsOld"/>. Apply thread.</summary>
+    public void NoteOld(OldReads reads)
+    {
+        var sink = _runs[reads.Run].Sink;
+        if (!_old.TryGetValue(sink, out var runs))
+        {
+            _old[sink] = runs = [];
+        }
+
+        runs.Add(reads);
+    }
 
     public override ReadOnlyMemory<byte> Seal() => owner.Seal(this);
 
@@ -226,6 +238,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public void Reset()
     {
         Array.Clear(_runs, 0, _runCount);
+        _old.Clear();
         _runCount = 0;
         _operations = 0;
         _readsLength = 0;
@@ -255,16 +268,23 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         return selects;
     }
 
-    /// <summary>The reads of an old run go into the next entry, and their replies are dropped. Replies that were put aside cannot be.</summary>
+    /// <summary>All old runs of a connection go into the next entry together, and their replies are dropped. Replies that were put aside
+    /// cannot be.</summary>
     private bool TryRepeat(int run)
     {
-        if (_old.Peek().Run != run)
+        var sink = _runs[run].Sink;
+        if (!_old.TryGetValue(sink, out var runs) || run < runs[0].Run)
         {
             return false;
         }
 
-        var reads = _old.Dequeue().Reads;
-        return !(_held.TryPeek(out var held) && held.Run == run) && owner.TryRepeat(_runs[run].Sink, reads);
+        if (run > runs[0].Run || (!_held.Any(held => ReferenceEquals(_runs[held.Run].Sink, sink) && held.Run >= run) && owner.TryRepeat(sink, runs)))
+        {
+            return true;
+        }
+
+        _ = _old.Remove(sink);
+        return false;
     }
 
     // Room for the header, which is written when the batch is closed.
@@ -347,8 +367,9 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     }
 }
 
-/// <summary>Consecutive reads of one connection that have found an expired key.</summary>
+/// <summary>Consecutive reads of one connection that must run again.</summary>
+/// <param name="Run">Their index in <see cref="CommandBatch.Runs"/>.</param>
 /// <param name="Raw">As in <see cref="CommandBatch.Reads"/>, with the SELECT before each read of another database.</param>
 /// <param name="FirstDatabase">The database that was selected before them.</param>
 /// <param name="LastDatabase">The database that is selected after them.</param>
-internal sealed record OldReads(byte[] Raw, int Count, int FirstDatabase, int LastDatabase);
+internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabase, int LastDatabase);

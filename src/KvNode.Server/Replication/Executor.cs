@@ -259,15 +259,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             }
 
             batch.EndRun(r);
-            if (view.EarliestExpiryMs != long.MaxValue)
+            if (batch.IsOld(r, view.EarliestExpiryMs))
             {
-                if (batch.IsBehindClock(view.EarliestExpiryMs))
-                {
-                    batch.NoteOld(r, new OldReads(ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database));
-                }
-
-                view.ResetEarliestExpiry();
+                batch.NoteOld(new OldReads(r, ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database));
             }
+
+            view.ResetEarliestExpiry();
         }
     }
 

@@ -114,11 +114,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Runs reads again, behind an entry that moves the state's clock.</summary>
     /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
-    public bool TryRepeat(IReplySink sink, OldReads reads)
+    public bool TryRepeat(IReplySink sink, List<OldReads> runs)
     {
         lock (_lock)
         {
-            if (ExpectsRefusal || !sink.MayRepeat(reads.Count))
+            if (ExpectsRefusal || !sink.MayRepeat(runs.Sum(static reads => reads.Count)))
             {
                 return false;
             }
@@ -126,7 +126,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             var isOpen = IsOpen(makesEntry: true);
             var batch = isOpen ? _open! : Open();
             var before = batch.HeldBytes;
-            batch.AddAgain(sink, reads);
+            runs.ForEach(reads => batch.AddAgain(sink, reads));
             Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
             if (!isOpen)
             {

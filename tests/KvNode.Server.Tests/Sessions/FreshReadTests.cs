@@ -121,6 +121,10 @@ public sealed class FreshReadTests : IDisposable
     [InlineData("SELECT 2|MGET k k", "+OK *2 $-1 $-1")]
     [InlineData("MULTI|GET a|EXISTS k|EXEC", "+OK +QUEUED +QUEUED *2 1 :0")]
     [InlineData("DBSIZE", ":1")]
+    [InlineData("GET k|PING|GET a", "$-1 +PONG 1")]
+    [InlineData("GET a|PING|GET k|PING|GET a|PING|GET k|PING", "1 +PONG $-1 +PONG 1 +PONG $-1 +PONG")]
+    [InlineData("GET k|MULTI|GET a|EXEC", "$-1 +OK +QUEUED *1 1")]
+    [InlineData("MULTI|GET k|EXEC|MULTI|GET a|EXEC", "+OK +QUEUED *1 $-1 +OK +QUEUED *1 1")]
     public void AKeyIsGoneThatExpiredBeforeTheNodeHeardOfIt(string commands, string expected)
     {
         _node.Miss("SET a 1", "SET k 1 PX 100", "COPY k k DB 2");
