@@ -77,7 +77,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
         var node = new FakeNode { Store = source.Store };
         Assert.Equal("+OK\r\n", await MigrateAsync(node, words =>
         {
-            if (words[0] == "EXISTS")
+            if (words[0] == "TIME")
             {
                 source.Put("k", "new");
             }
