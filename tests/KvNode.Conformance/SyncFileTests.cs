@@ -92,9 +92,32 @@ public sealed class SyncFileTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     [Fact]
     public void AnIncrementAloneContinuesFromWhatTheTargetHas()
     {
-        Assert.Contains("only one file", Sync(0, Write(Dump, "x.aof.1.base.rdb")), StringComparison.Ordinal);
+        var said = Sync(0, Write(Dump, "x.aof.1.base.rdb"));
+        Assert.Contains("only one file", said, StringComparison.Ordinal);
+        Assert.DoesNotContain("everything", said, StringComparison.Ordinal);
         _ = Sync(0, Write(Resp("INCR a"), "x.aof.1.incr.aof"));
         Assert.Equal("\"2\"", _target.Text("GET", "a"));
+    }
+
+    [Fact]
+    public void TheFormInWhichRedis8WritesHincrbyfloatIsApplied()
+    {
+        Do(_target, "HSET h old 1");
+        _ = Sync(0, Write(Resp("HSETEX h KEEPTTL FIELDS 1 f 1.5")));
+        Assert.Equal("[\"f\", \"1.5\"]", _target.Text("HGETALL", "h"));
+        Assert.Contains("HSETEX", Sync(74, Write(Resp($"HSETEX h PXAT {Future} FIELDS 1 f 2"))), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheCachedCountOfAHyperLogLogIsNoDifference()
+    {
+        using var source = fixture.Redis.Connect();
+        Do(source, "FLUSHALL", "PFADD p a b", "PFCOUNT p");
+        _ = Sync(0, Write(Resp("PFADD p a b", "PFCOUNT p")));
+        string[] compare = ["compare", $"127.0.0.1:{fixture.Redis.Port}", Target];
+        _ = Tool.RunOk(Repository.NodeBinary, compare);
+        Do(_target, "PFADD p c");
+        Assert.Equal(1, Tool.Run(Repository.NodeBinary, compare).ExitCode);
     }
 
     [Fact]

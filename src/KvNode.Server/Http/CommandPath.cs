@@ -27,6 +27,12 @@ internal readonly struct CommandPath
         text = isLiteral ? text : HttpFormat.Cut(text, out format);
         slash = text.Span.IndexOf((byte)'/');
         Word = slash < 0 ? text : text[..slash];
+        if (isLiteral && Word.Span.Contains((byte)'%'))
+        {
+            var decoded = new byte[Word.Length];
+            Word = decoded.AsMemory(0, Decode(Word.Span, decoded, isPlusSpace: false));
+        }
+
         Count = 1 + text.Span.Count((byte)'/');
         Format = format;
         _arguments = slash < 0 ? default : text[(slash + 1)..];

@@ -117,6 +117,9 @@ internal sealed class ServerConnection : IDisposable
         return Read();
     }
 
+    /// <summary>The server says that it has no such command.</summary>
+    public bool Lacks(string command) => Ask("COMMAND", "INFO", command).Items is [{ Items: [] }];
+
     /// <exception cref="IOException">The reply is an error, or there is none.</exception>
     public ServerReply Require(params string[] words)
     {

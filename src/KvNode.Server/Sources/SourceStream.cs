@@ -39,11 +39,8 @@ internal sealed class SourceStream(SourceLine line, long offset, int database, I
     private int _database = database;
     private bool _isWithinTransaction;
 
-    /// <summary>RESTORE-ASKING has brought a key from another node of the source's cluster. The copy of that node may have brought it already.</summary>
-    /// <returns>A RESTORE in its place; any other command as it is.</returns>
-    public static CommandArgs WithPlainRestore(CommandArgs args) => Ascii.EqualsIgnoreCase(args[0], "RESTORE-ASKING"u8)
-        ? CommandReader.Parse(CommandArgs.Encode(["RESTORE"u8.ToArray(), .. args.CopyFrom(1), "REPLACE"u8.ToArray()]))
-        : args;
+    /// <summary>The target has TTLs of hash fields.</summary>
+    public bool HasFieldTimes { get; init; }
 
     public void Dispose()
     {
@@ -87,7 +84,7 @@ internal sealed class SourceStream(SourceLine line, long offset, int database, I
 
     private void Take(CommandArgs args)
     {
-        args = WithPlainRestore(args);
+        args = PlainCommands.Of(args, HasFieldTimes);
         _ = CommandTable.Default.TryFindForClients(args, out var spec);
         switch (spec?.Name)
         {

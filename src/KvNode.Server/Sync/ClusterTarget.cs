@@ -43,6 +43,8 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public bool IsCluster => true;
 
+    public bool HasFieldTimes { get; init; }
+
     public int Count { get; private set; }
 
     public int Bytes => _bytes + (_open is null ? 0 : _open.Bytes - _openedAt);

@@ -12,6 +12,9 @@ internal interface ISyncTarget : IDisposable
     /// <summary>Has hash slots: the keys of one command have to be in the same one.</summary>
     bool IsCluster { get; }
 
+    /// <summary>Has TTLs of hash fields, or does not say it.</summary>
+    bool HasFieldTimes { get; }
+
     /// <summary>Commands that wait for <see cref="Commit"/>.</summary>
     int Count { get; }
 

@@ -31,6 +31,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public bool IsCluster => false;
 
+    public bool HasFieldTimes { get; init; }
+
     public int Count => _gathering.Count;
 
     public int Bytes => _gathering.Bytes;

@@ -62,9 +62,10 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
 
         // A KvNode with --cluster-mode has no slots of its own.
         var about = connection.Ask("INFO");
+        var hasFieldTimes = !connection.Lacks("HPEXPIREAT");
         return about.Field("cluster_enabled") == "1" && about.Field("kvnode_version") is null
-            ? new ClusterTarget(addresses, key, refusals, progress)
-            : new ServerTarget(addresses, key, refusals, progress);
+            ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes }
+            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes };
     }
 
     public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)
@@ -160,7 +161,10 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             SourceOffset = sourceOffset,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
-        using var stream = new SourceStream(line, place.Offset, place.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        using var stream = new SourceStream(line, place.Offset, place.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        {
+            HasFieldTimes = target.HasFieldTimes,
+        };
         stream.Run();
         Close(target, forgets: false, progress);
     }

@@ -17,6 +17,7 @@ public sealed class UpstashPathTests(UpstashPathTests.Fixture fixture) : IClassF
     [InlineData("/set/comment", "FLUSHALL")]
     [InlineData("/SET/comment", """["FLUSHALL"]""")]
     [InlineData("/sync/set/comment", "DEL/bystander")]
+    [InlineData("/%73et/comment", "FLUSHALL")]
     [InlineData("//set/comment", "/FLUSHDB")]
     [InlineData("/0/set/comment", "a+b%20c/d?e.txt\r\n\0\u00ff")]
     [InlineData("/set/comment?_token=secret", "FLUSHALL")]

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Server.Commands;
-using KvNode.Server.Rdb;
 using KvNode.Server.Sources;
 using KvNode.Server.Sync;
 using KvNode.Storage;

@@ -44,7 +44,8 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             }
 
             Report();
-            Say(_refusals.HasAny ? $"the target has everything except what was left out: {_refusals.Text}" : "the target has everything");
+            var result = file is { IsOneOfSeveral: true } ? "the target has this one file of the directory" : "the target has everything";
+            Say(_refusals.HasAny ? $"{result} except what was left out: {_refusals.Text}" : result);
             return ExitCodes.Ok;
         }
         catch (Exception e) when (Explain(e) is { } failure)

@@ -26,6 +26,9 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     private long _transactionAt = -1;
     private long _earlierBytes;
 
+    /// <inheritdoc cref="SourceStream.HasFieldTimes"/>
+    public bool HasFieldTimes { get; init; }
+
     /// <summary>The database that the file has selected.</summary>
     public int Database { get; private set; }
 
@@ -50,7 +53,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
         ContinuesTransaction = _transactionAt >= 0;
         while (TryFindCommand())
         {
-            args = SourceStream.WithPlainRestore(ReadWords());
+            args = PlainCommands.Of(ReadWords(), HasFieldTimes);
             spec = CommandTable.Default.TryFindForClients(args, out var found) ? found : null;
             if (spec?.ArityFits(args.Count) == false)
             {

@@ -13,7 +13,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
 {
     private static readonly CommandSpec Delete = CommandTable.Default.TryFindFull("DEL"u8, out var spec) ? spec : throw new InvalidOperationException("no DEL");
 
-    private readonly AofCommands _commands = new(files.Parts, plan.CommandsAt);
+    private readonly AofCommands _commands = new(files.Parts, plan.CommandsAt) { HasFieldTimes = target.HasFieldTimes };
     private readonly SyncWrites _writes = new(target, rules, refusals, progress, place with { HoldsTimes = true }, goal: long.MaxValue);
     private readonly DatabaseSwaps _swaps = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };

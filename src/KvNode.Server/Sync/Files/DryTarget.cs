@@ -5,7 +5,7 @@ using KvNode.Server.Sources;
 namespace KvNode.Server.Sync;
 
 /// <summary>The target of a dry run: it writes nothing, and notes the commands and databases that the real one needs.</summary>
-internal sealed class DryTarget(bool isCluster) : ISyncTarget
+internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 {
     // A damaged file can have any number of names.
     private const int NamesMax = 1000;
@@ -17,7 +17,9 @@ internal sealed class DryTarget(bool isCluster) : ISyncTarget
 
     public HashSet<int> Databases { get; } = [];
 
-    public bool IsCluster => isCluster;
+    public bool IsCluster => real.IsCluster;
+
+    public bool HasFieldTimes => real.HasFieldTimes;
 
     public int Count => 0;
 

@@ -12,6 +12,9 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
     /// <summary>The target may have a part of the data.</summary>
     public bool HasWritten { get; private set; }
 
+    /// <inheritdoc cref="FileSet.IsOneOfSeveral"/>
+    public bool IsOneOfSeveral { get; private set; }
+
     /// <exception cref="InvalidDataException">A file is damaged.</exception>
     /// <exception cref="IOException">A file is truncated or missing, or the target is away.</exception>
     /// <exception cref="SyncException">Somebody has to do something first.</exception>
@@ -20,8 +23,9 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         using var files = FileSet.Open(options.File!, directory);
         var plan = FilePlan.Read(files, options.Rules.Keys);
         using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
-        var isEmpty = Check(files, plan, target.IsCluster);
-        if (files.IsOneOfSeveral)
+        var isEmpty = Check(files, plan, target);
+        IsOneOfSeveral = files.IsOneOfSeveral;
+        if (IsOneOfSeveral)
         {
             progress.Say($"{options.File} is only one file of an append-only directory; name the directory to apply all of them");
         }
@@ -49,9 +53,9 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
 
     /// <summary>Finds what the rules or the target would refuse.</summary>
     /// <returns>The target is known to have no keys when the first one comes.</returns>
-    private bool Check(FileSet files, FilePlan plan, bool isCluster)
+    private bool Check(FileSet files, FilePlan plan, ISyncTarget target)
     {
-        using var dry = new DryTarget(isCluster);
+        using var dry = new DryTarget(target);
         var refused = new SyncRefusals(options.Pair.SkipsUnknown);
         using (var replay = new AofReplay(files, plan, dry, options.Rules, refused, new SyncProgress(static _ => { }, default), SyncPlace.Start(options.Number)))
         {
@@ -73,7 +77,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             refused.Add("value of a module, or hash whose fields expire", "the target does not take it");
         }
 
-        foreach (var name in dry.Names.Where(name => server.Ask("COMMAND", "INFO", name).Items is [{ Items: [] }]))
+        foreach (var name in dry.Names.Where(server.Lacks))
         {
             refused.Add(name.ToUpperInvariant(), "the target does not know this command");
         }
@@ -83,7 +87,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
         }
 
-        var isEmpty = options.Pair.Flushes || (!isCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerConnection.DatabasesIn(about).Length == 0);
+        var isEmpty = options.Pair.Flushes || (!target.IsCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerConnection.DatabasesIn(about).Length == 0);
         return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? isEmpty
             : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or --flush");
     }

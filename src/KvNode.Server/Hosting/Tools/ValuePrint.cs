@@ -1,8 +1,10 @@
 using System.IO.Hashing;
+using KvNode.Server.Commands;
+using KvNode.Server.Rdb;
 using KvNode.Server.Resp;
 using KvNode.Storage;
 
-namespace KvNode.Server.Rdb;
+namespace KvNode.Server.Hosting;
 
 /// <summary>Stands for a value: equal values have the same, in whatever form and order a server keeps them.</summary>
 internal readonly record struct ValuePrint(ValueKind Kind, long Elements, UInt128 Sum)
@@ -34,7 +36,9 @@ internal readonly record struct ValuePrint(ValueKind Kind, long Elements, UInt12
             }
 
             var isSecond = hasPairs && elements % 2 == 1;
-            var print = isSecond && value.Kind == ValueKind.SortedSet ? PrintOfScore(element) : XxHash128.HashToUInt128(element);
+            var print = isSecond && value.Kind == ValueKind.SortedSet ? PrintOfScore(element)
+                : value.Kind == ValueKind.String && HyperLogLog.IsOne(element) ? PrintOfRegisters(element)
+                : XxHash128.HashToUInt128(element);
             pair = isSecond ? Follow(pair, print) : print;
             sum = isList ? Follow(sum, print) : isSecond || !hasPairs ? sum + pair : sum;
             elements++;
@@ -44,6 +48,10 @@ internal readonly record struct ValuePrint(ValueKind Kind, long Elements, UInt12
     }
 
     private static UInt128 Follow(UInt128 before, UInt128 print) => (before * 0x9E37_79B9_7F4A_7C15) + print + 1;
+
+    /// <summary>The header of a HyperLogLog caches its count. PFCOUNT writes that in Redis, and not in KvNode.</summary>
+    private static UInt128 PrintOfRegisters(ReadOnlySpan<byte> value) =>
+        XxHash128.HashToUInt128(value[HyperLogLog.HeaderBytes..], seed: HyperLogLog.IsSparse(value) ? 1 : 2);
 
     private static UInt128 PrintOfScore(ReadOnlySpan<byte> text) =>
         RespDouble.TryParse(text, out var score) ? (UInt128)(ulong)BitConverter.DoubleToInt64Bits(score + 0.0) : XxHash128.HashToUInt128(text);
