@@ -278,12 +278,25 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             return false;
         }
 
-        if (run > runs[0].Run || (!_held.Any(held => ReferenceEquals(_runs[held.Run].Sink, sink) && held.Run >= run) && owner.TryRepeat(sink, runs)))
+        if (run > runs[0].Run || (!HasHeld(sink, run) && owner.TryRepeat(sink, runs)))
         {
             return true;
         }
 
         _ = _old.Remove(sink);
+        return false;
+    }
+
+    private bool HasHeld(IReplySink sink, int firstRun)
+    {
+        foreach (var held in _held)
+        {
+            if (held.Run >= firstRun && ReferenceEquals(_runs[held.Run].Sink, sink))
+            {
+                return true;
+            }
+        }
+
         return false;
     }
 

@@ -116,9 +116,15 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
     public bool TryRepeat(IReplySink sink, List<OldReads> runs)
     {
+        var count = 0;
+        foreach (var reads in runs)
+        {
+            count += reads.Count;
+        }
+
         lock (_lock)
         {
-            if (ExpectsRefusal || !sink.MayRepeat(runs.Sum(static reads => reads.Count)))
+            if (ExpectsRefusal || !sink.MayRepeat(count))
             {
                 return false;
             }
@@ -126,7 +132,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             var isOpen = IsOpen(makesEntry: true);
             var batch = isOpen ? _open! : Open();
             var before = batch.HeldBytes;
-            runs.ForEach(reads => batch.AddAgain(sink, reads));
+            foreach (var reads in runs)
+            {
+                batch.AddAgain(sink, reads);
+            }
+
             Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
             if (!isOpen)
             {
