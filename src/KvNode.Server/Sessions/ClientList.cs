@@ -163,10 +163,14 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             return;
         }
 
+        // The sum is taken again. A large client may have left meanwhile, and the others must not go in its place.
+        held = 0;
         var holders = new List<(RespSession Session, long Bytes)>();
         foreach (var (_, session) in _sessions)
         {
-            if (session.HeldBytes is > 0 and var bytes && !session.Info.NoEvict)
+            var bytes = session.HeldBytes;
+            held += bytes;
+            if (bytes > 0 && !session.Info.NoEvict)
             {
                 holders.Add((session, bytes));
             }
