@@ -47,6 +47,12 @@ public static class Linux
     public const int MAP_ANONYMOUS = 0x20;
     public const int MADV_HUGEPAGE = 14;
 
+    public const int POSIX_FADV_RANDOM = 1;
+    public const int POSIX_FADV_WILLNEED = 3;
+    public const int POSIX_FADV_DONTNEED = 4;
+    public const uint SYNC_FILE_RANGE_WRITE = 2;
+    public const uint SYNC_FILE_RANGE_WAIT_AFTER = 4;
+
     public const int FUTEX_WAIT_PRIVATE = 128;
     public const int FUTEX_WAKE_PRIVATE = 129;
     public const int sizeof_timespec = 16;

@@ -313,6 +313,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 SyncInterval = _options.SyncInterval,
                 ResumeInterval = _options.ResumeInterval,
                 EntryRefusal = () => machine.EntryRefusal,
+                IsDiskBusy = static () => DiskShare.IsBusy,
             },
             OnPersisted);
         var identity = _identity!;

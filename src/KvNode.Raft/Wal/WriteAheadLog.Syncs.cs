@@ -90,6 +90,7 @@ internal sealed partial class WriteAheadLog
         }
 #endif
 
+        DiskShare.NoteLogSync();
         var started = Stopwatch.GetTimestamp();
         try
         {

@@ -314,7 +314,7 @@ internal sealed class PersistStage
 
     private bool IsShort()
     {
-        if (_isClosed || _log.UsualSyncMicroseconds >= _options.ShortSyncMicroseconds)
+        if (_isClosed || _log.UsualSyncMicroseconds >= _options.ShortSyncMicroseconds || _options.IsDiskBusy())
         {
             return false;
         }
@@ -448,6 +448,9 @@ internal sealed record PersistOptions
 
     /// <summary>While syncs usually take less, the thread that serves clients writes the log. The others of its clients wait as long.</summary>
     public long ShortSyncMicroseconds { get; init; } = 300;
+
+    /// <summary>True while a sync may have to wait behind the writes of a background job. It is never that thread's work then.</summary>
+    public Func<bool> IsDiskBusy { get; init; } = static () => false;
 
     /// <summary>Larger writes are never its work.</summary>
     public long ShortWriteBytes { get; init; } = 256 << 10;

@@ -1,0 +1,93 @@
+using System.Diagnostics;
+using KvNode.Native;
+using Microsoft.Win32.SafeHandles;
+
+namespace KvNode;
+
+/// <summary>Tells the log and the background jobs of a process about each other, because they usually share a disk. Any thread.</summary>
+public static class DiskShare
+{
+    // A job or the log counts as active for so long after its last write.
+    private const int ActiveMilliseconds = 100;
+
+    private static long s_logActiveUntilMs;
+    private static long s_jobActiveUntilMs;
+
+    /// <summary>A background job writes to the disk, so a sync of the log may take longer than usual.</summary>
+    public static bool IsBusy => Environment.TickCount64 < Volatile.Read(ref s_jobActiveUntilMs);
+
+    /// <summary>Clients wait for syncs of the log.</summary>
+    public static bool IsLogActive => Environment.TickCount64 < Volatile.Read(ref s_logActiveUntilMs);
+
+    public static void NoteLogSync() => Volatile.Write(ref s_logActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+
+    /// <summary>Runs one short step of a background job, and then leaves the disk to the log for a while.</summary>
+    /// <param name="urgency">0: the job takes a third of the disk's time. 1: the job does not rest.</param>
+    public static TResult Step<TState, TResult>(double urgency, TState state, Func<TState, TResult> step)
+    {
+        const double RestsOfStep = 2;
+        const double RestMillisecondsMax = 50;
+
+        Volatile.Write(ref s_jobActiveUntilMs, Environment.TickCount64 + ActiveMilliseconds);
+        var began = Stopwatch.GetTimestamp();
+        var result = step(state);
+        if (IsLogActive)
+        {
+            var rest = Stopwatch.GetElapsedTime(began).TotalMilliseconds * RestsOfStep * (1 - Math.Clamp(urgency, 0, 1));
+            if ((int)Math.Round(Math.Min(rest, RestMillisecondsMax)) is > 0 and var milliseconds)
+            {
+                Thread.Sleep(milliseconds);
+            }
+        }
+
+        return result;
+    }
+}
+
+/// <summary>
+/// Brings what a background job writes to the disk in small steps. The kernel would gather hundreds of megabytes and write them at once, and
+/// the log's next sync would wait behind them.
+/// </summary>
+/// <remarks>One thread at a time, and one that may block. The job still syncs its file at the end.</remarks>
+/// <param name="file">Stays the caller's.</param>
+public sealed class WriteBack(SafeFileHandle file)
+{
+    private const long StepBytesBesideLog = 512 << 10;
+
+    // Larger steps use the disk better, and the first write of a client still waits for one step only.
+    private const long StepBytesAlone = 8 << 20;
+
+    private long _dirtyBytes;
+
+    /// <summary>A step follows after so many bytes.</summary>
+    public static long StepBytes => DiskShare.IsLogActive ? StepBytesBesideLog : StepBytesAlone;
+
+    /// <inheritdoc cref="DiskShare.Step" path="/param[@name='urgency']"/>
+    public double Urgency { get; set; }
+
+    /// <summary>The job has written so many more bytes to the file.</summary>
+    /// <exception cref="SyncFailedException">As for <see cref="Step"/>.</exception>
+    public void Wrote(long bytes)
+    {
+        _dirtyBytes += bytes;
+        if (_dirtyBytes >= StepBytes)
+        {
+            Step();
+        }
+    }
+
+    /// <summary>Writes the file's dirty pages now.</summary>
+    /// <exception cref="SyncFailedException">The disk lost a write. The final sync of this handle would not report it again.</exception>
+    public void Step()
+    {
+        _dirtyBytes = 0;
+
+        // Other errors say that this file or kernel lacks the call.
+        if (DiskShare.Step(Urgency, file, PageCache.WriteDirtyPages) is (Linux.EIO or Linux.ENOSPC or Linux.EDQUOT) and var error)
+        {
+            throw new SyncFailedException("sync_file_range", Name, error);
+        }
+    }
+
+    private string Name => new FileInfo($"/proc/self/fd/{file.DangerousGetHandle()}").LinkTarget ?? "a file";
+}
