@@ -25,6 +25,9 @@ internal static class Tables
 
     public const int Count = 68;
 
+    /// <summary>Stands for <c>sys</c> in lists of changed records. No table has this number.</summary>
+    public const byte SystemRecords = Count;
+
     /// <summary>Name of the table in LMDB.</summary>
     public static byte[] Name(int table) => table switch
     {

@@ -54,6 +54,15 @@ internal sealed class DiskKeyspace : IDisposable
         CoverAllPages();
     }
 
+    /// <summary>Hears of each change of the transactions that begin from now on. Any thread.</summary>
+    public IDiskWatcher? Watcher
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    public DiskOptions Options => _options;
+
     private string DataPath => Path.Combine(_directory, DataFile);
 
     /// <summary>Opens or creates the keyspace in a directory that no other process uses (see

@@ -136,6 +136,12 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
         return new DiskCursor(this, table);
     }
 
+    /// <summary>A cursor over the records of <c>sys</c>. Dispose it before the reader is returned.</summary>
+    public LmdbCursor OpenSystemCursor() => _transaction.OpenCursor(_databases.System);
+
+    /// <summary>LMDB's records and pages of one table.</summary>
+    public LmdbStatistics StatisticsOf(byte table) => _transaction.Statistics(_databases[table]);
+
     /// <summary>Says that the store is damaged.</summary>
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));

@@ -17,6 +17,7 @@ internal sealed partial class DiskWriter : IDisposable
     private readonly TableCursor?[] _cursors = new TableCursor?[Tables.Count];
     private LmdbTransaction? _transaction;
     private DiskDatabases _databases;
+    private IDiskWatcher? _watcher;
     private DiskState _state;
     private ulong _nextBucketId;
     private int _threadId;
@@ -68,6 +69,7 @@ internal sealed partial class DiskWriter : IDisposable
     {
         Invariant.Check(key.Length <= Layout.TableKeyBytesMax, "a key is within its limit");
         var transaction = Active();
+        _watcher?.Change(table, key, value.Length);
         if (key.IsEmpty)
         {
             var cursor = transaction.OpenCursor(_databases.System);
@@ -87,6 +89,7 @@ internal sealed partial class DiskWriter : IDisposable
     /// <returns>True when the key existed.</returns>
     public bool Delete(byte table, ReadOnlySpan<byte> key)
     {
+        _watcher?.Change(table, key, 0);
         if (key.IsEmpty)
         {
             return DeleteSystem(Tables.EmptyKeyNames[table]);
@@ -127,6 +130,7 @@ internal sealed partial class DiskWriter : IDisposable
             }
             else
             {
+                _watcher?.Change(Tables.Items, items.Key, 0);
                 Check(items.Delete(), "delete");
                 more = items.Move(LmdbCursorOperation.Next);
             }
@@ -145,12 +149,16 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <summary>Stores a record of <c>sys</c> that has no checksum.</summary>
-    public void PutSystem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> record) =>
+    public void PutSystem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
+    {
+        _watcher?.Change(Tables.SystemRecords, name, record.Length);
         Check(Active().Put(_databases.System, name, record), "write of a system record");
+    }
 
     /// <returns>True when there was one.</returns>
     public bool DeleteSystem(ReadOnlySpan<byte> name)
     {
+        _watcher?.Change(Tables.SystemRecords, name, 0);
         var error = Active().Delete(_databases.System, name);
         if (error == LmdbNative.MDB_NOTFOUND)
         {
@@ -217,6 +225,7 @@ internal sealed partial class DiskWriter : IDisposable
             _owner.ThrowCommitFailed(error);
         }
 
+        _watcher?.Committed();
         _owner.OnCommitted();
     }
 
@@ -246,6 +255,9 @@ internal sealed partial class DiskWriter : IDisposable
             Abort();
             throw new DiskFormatException("the state record is absent or damaged");
         }
+
+        _watcher = _owner.Watcher;
+        _watcher?.Begin();
     }
 
     private static bool Take(LmdbCursor cursor, out ReadOnlySpan<byte> value)
