@@ -6,6 +6,8 @@ namespace KvNode;
 /// <remarks>
 /// The functions of <see cref="Math"/> come from the machine's C library and processor, and differ in the last bit.
 /// Here the calculation has about 40 bits more than a double, so the result is almost always the nearest double.
+/// <see cref="Precise"/> overflows beyond 2^996 and loses bits near the subnormal numbers. A function whose name ends with
+/// <c>Unguarded</c> does not keep its arguments away from there. Scripts of cluster level 1 use these, so their results must stay.
 /// </remarks>
 public static class PortableMath
 {
@@ -19,6 +21,15 @@ public static class PortableMath
 
     /// <summary>Beyond it e^x is too large for <see cref="Precise"/>, and e^-x too small to matter.</summary>
     private const double HyperbolicMax = 600;
+
+    /// <summary>A power with a greater exponent is 0, 1 or infinite.</summary>
+    private const double ExponentMax = 1e100;
+
+    /// <summary>Below it an angle is equal to its sine and its tangent.</summary>
+    private const double TinyAngle = 1e-200;
+
+    /// <summary>Of two sides whose binary exponents differ by more, the shorter one does not show beside a right angle.</summary>
+    private const int SidesBitsMax = 200;
 
     private static readonly BigInteger Pi = ComputePi(TwoByPiBits);
     private static readonly BigInteger TwoByPi = (BigInteger.One << ((2 * TwoByPiBits) + 1)) / Pi;
@@ -42,7 +53,9 @@ public static class PortableMath
 
     public static double Log10(double x) => IsRegular(x) ? (LogOf(x) / Ln10).High : LogOfSpecial(x);
 
-    public static double Pow(double x, double y)
+    public static double Pow(double x, double y) => PowUnguarded(x, Math.Abs(y) > ExponentMax ? y * double.PositiveInfinity : y);
+
+    public static double PowUnguarded(double x, double y)
     {
         if (y == 0 || x == 1)
         {
@@ -109,9 +122,29 @@ public static class PortableMath
         return Math.Abs(x) > 30 ? Math.Sign(x) : (HyperbolicOf(x, sign: -1) / HyperbolicOf(x, sign: 1)).High;
     }
 
-    public static double Atan(double x) => double.IsNaN(x) || x == 0 ? x : AtanOf(x).High;
+    public static double Atan(double x) =>
+        Math.Abs(x) < TinyAngle ? x : AtanUnguarded(Math.Abs(x) > 1 / TinyAngle ? x * double.PositiveInfinity : x);
+
+    public static double AtanUnguarded(double x) => double.IsNaN(x) || x == 0 ? x : AtanOf(x).High;
 
     public static double Atan2(double y, double x)
+    {
+        if (!IsRegular(Math.Abs(x)) || !IsRegular(Math.Abs(y)))
+        {
+            return Atan2Unguarded(y, x);
+        }
+
+        // Only the ratio counts, so both sides are scaled until x is near 1.
+        var exponent = Math.ILogB(x);
+        return (Math.ILogB(y) - exponent) switch
+        {
+            > SidesBitsMax => Math.CopySign(HalfPi.High, y),
+            < -SidesBitsMax => x > 0 ? y / x : Math.CopySign(2 * HalfPi.High, y),
+            _ => Atan2Unguarded(Math.ScaleB(y, -exponent), Math.ScaleB(x, -exponent)),
+        };
+    }
+
+    public static double Atan2Unguarded(double y, double x)
     {
         if (double.IsNaN(x) || double.IsNaN(y))
         {
@@ -126,7 +159,9 @@ public static class PortableMath
         return Math.CopySign((isBehind ? HalfPi.Scale(2) - angle : angle).High, y);
     }
 
-    public static double Asin(double x)
+    public static double Asin(double x) => Math.Abs(x) < TinyAngle ? x : AsinUnguarded(x);
+
+    public static double AsinUnguarded(double x)
     {
         if (!(Math.Abs(x) <= 1))
         {

@@ -77,7 +77,8 @@ public sealed class FunctionLibrary
 
     private static LibraryOutcome Register(string name, Closure main, IScriptHost host, in ScriptSettings settings)
     {
-        using var run = new ScriptRun(Environments.Functions, host, settings, "");
+        // A stored library is loaded again at later cluster levels, and must have the same functions then.
+        using var run = new ScriptRun(Environments.Functions, host, settings with { HasUnguardedMath = true }, "");
         var problem = run.Load(main, out var defect);
         LibraryFunction[] functions = [.. run.Machine.Functions.Select(static function =>
             new LibraryFunction(function.Name, function.Description?.Bytes, function.Flags))];

@@ -12,6 +12,9 @@ public readonly record struct ScriptSettings
     /// <summary>The seed of <c>math.random</c>, unless the script chooses one itself.</summary>
     public int RandomSeed { get; init; }
 
+    /// <summary>As at cluster level 1: <c>^</c>, <c>pow</c>, <c>asin</c>, <c>atan</c> and <c>atan2</c> are wrong for extreme numbers.</summary>
+    public bool HasUnguardedMath { get; init; }
+
     /// <summary>The protocol of the reply: 2 or 3.</summary>
     public int Protocol { get; init; }
 }

@@ -42,6 +42,30 @@ public sealed class PortableMathTests
     }
 
     [Theory]
+    [MemberData(nameof(Functions))]
+    public void FunctionIsRightForNumbersOfEverySize(string name)
+    {
+        var (ours, machine, _) = Pairs[name];
+        foreach (var x in NumbersOfEverySize(exponentStep: 1))
+        {
+            Assert.True(IsNear(ours(x), machine(x)), $"{name}({x:R}): {ours(x):R}, not {machine(x):R}");
+        }
+    }
+
+    [Fact]
+    public void PowerAndAngleAreRightForPairsOfEverySize()
+    {
+        var numbers = NumbersOfEverySize(exponentStep: 67);
+        foreach (var (x, y) in numbers.SelectMany(x => numbers.Select(y => (x, y))))
+        {
+            if (!IsNear(PortableMath.Pow(x, y), Math.Pow(x, y)) || !IsNear(PortableMath.Atan2(x, y), Math.Atan2(x, y)))
+            {
+                Assert.Fail($"({x:R}, {y:R}): pow {PortableMath.Pow(x, y):R} for {Math.Pow(x, y):R}, atan2 {PortableMath.Atan2(x, y):R} for {Math.Atan2(x, y):R}");
+            }
+        }
+    }
+
+    [Theory]
     [InlineData(2, 10, 1024)]
     [InlineData(10, 22, 1e22)]
     [InlineData(10, -3, 0.001)]
@@ -69,4 +93,22 @@ public sealed class PortableMathTests
     [InlineData(double.PositiveInfinity, double.NegativeInfinity)]
     [InlineData(1, double.NegativeInfinity)]
     public void AngleHasTheRightQuarter(double y, double x) => Assert.Equal(Math.Atan2(y, x), PortableMath.Atan2(y, x));
+
+    private static double[] NumbersOfEverySize(int exponentStep)
+    {
+        double[] edges =
+        [
+            0, double.Epsilon, 3 * double.Epsilon, 1e-310, 2.2250738585072014e-308, 1e-300, 0.5, Math.BitDecrement(1), 1, Math.BitIncrement(1), 2, 3,
+            600.5, 709.7, 710.4, 710.5, 745, 746, 1023.5, 1074, 9007199254740991, 1e300, 2e300, 1e305, double.MaxValue, double.PositiveInfinity, double.NaN,
+        ];
+        var powers = Enumerable.Range(0, 2098).Where(i => i % exponentStep == 0).Select(static i => Math.ScaleB(1, i - 1074));
+        return [.. powers.SelectMany(static x => (double[])[x, x * 1.7]).Concat(edges).SelectMany(static x => (double[])[x, -x])];
+    }
+
+    /// <summary>Zeros, infinities and "not a number" must be the same. Other numbers may differ in the last two bits.</summary>
+    private static bool IsNear(double actual, double expected)
+    {
+        var distance = Int128.Abs((Int128)BitConverter.DoubleToInt64Bits(actual) - BitConverter.DoubleToInt64Bits(expected));
+        return double.IsNaN(expected) ? double.IsNaN(actual) : distance <= (expected == 0 || actual == 0 || double.IsInfinity(expected) ? 0 : 4);
+    }
 }

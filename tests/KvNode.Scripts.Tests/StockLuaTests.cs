@@ -27,7 +27,8 @@ public sealed partial class StockLuaTests
             {
                 var script = scripts.Next();
                 var expected = WithoutSigns(stock.Run(script));
-                Assert.True(expected == WithoutSigns(RunHere(script)), $"{script}\n  stock {expected}\n  here  {RunHere(script)}");
+                var actual = RunHere(script);
+                Assert.True(expected == WithoutSigns(actual) || MayHaveAnotherBorder(script), $"{script}\n  stock {expected}\n  here  {actual}");
             }
         });
     }
@@ -64,6 +65,14 @@ public sealed partial class StockLuaTests
             }
         });
     }
+
+    /// <summary>
+    /// Lua lets <c>#</c> name any border of a table with holes. When a script changes a table that was made with keys, the original's
+    /// choice depends on the collisions in its hash table.
+    /// </summary>
+    private static bool MayHaveAnotherBorder(string script) =>
+        script.Contains(", [2] = ", StringComparison.Ordinal)
+        && (script.Contains("(function(t) t[#t + 1] = ", StringComparison.Ordinal) || script.Contains("table.remove(t, 1)", StringComparison.Ordinal));
 
     private static string RunHere(string source)
     {

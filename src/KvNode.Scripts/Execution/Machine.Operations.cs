@@ -95,7 +95,7 @@ internal sealed partial class Machine
     {
         if (left.TryGetNumber(this, out var x) && right.TryGetNumber(this, out var y))
         {
-            return operation.Calculate(x, y);
+            return operation.Calculate(this, x, y);
         }
 
         var handler = Metamethods.OfEither(left, right, operation.Metamethod);

@@ -11,6 +11,7 @@ internal sealed partial class Machine
 
     private LuaTable? _globals;
     private Dictionary<object, int>? _addresses;
+    private bool _hasUnguardedMath;
 
     /// <summary>The globals that a source sees which the script itself compiles.</summary>
     public ScriptEnvironment Environment => _environment;
@@ -29,6 +30,9 @@ internal sealed partial class Machine
 
     /// <summary>A library is loaded again for a call of its function. Its log lines have been written the first time.</summary>
     public bool IsReloading { get; set; }
+
+    /// <summary>See <see cref="ScriptSettings.HasUnguardedMath"/>. A library must register the same functions each time it is loaded.</summary>
+    public bool HasUnguardedMath => _hasUnguardedMath || IsReloading;
 
     /// <summary>The coroutine that runs; null outside of all.</summary>
     public Coroutine? Coroutine { get; set; }
@@ -76,6 +80,7 @@ internal sealed partial class Machine
         Protocol = 2;
         CallerLine = 0;
         IsInHost = false;
+        _hasUnguardedMath = settings.HasUnguardedMath;
         Random.Seed(settings.RandomSeed);
         Refill(settings.StepsMax, settings.BytesMax);
     }

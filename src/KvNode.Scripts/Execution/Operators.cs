@@ -46,13 +46,6 @@ internal readonly struct Remainder : ICalculation
     public static double Calculate(double left, double right) => left - (Math.Floor(left / right) * right);
 }
 
-internal readonly struct Power : ICalculation
-{
-    public static LuaString Metamethod => Metamethods.Power;
-
-    public static double Calculate(double left, double right) => PortableMath.Pow(left, right);
-}
-
 /// <summary>An operator on two numbers; see <see cref="Arithmetic{T}"/>.</summary>
 internal abstract class Arithmetic(Expression left, Expression right) : Expression
 {
@@ -62,7 +55,7 @@ internal abstract class Arithmetic(Expression left, Expression right) : Expressi
 
     public abstract LuaString Metamethod { get; }
 
-    public abstract double Calculate(double left, double right);
+    public abstract double Calculate(Machine machine, double left, double right);
 }
 
 /// <summary>One class for each operator, so that the calculation is part of its code.</summary>
@@ -71,7 +64,7 @@ internal sealed class Arithmetic<T>(Expression left, Expression right) : Arithme
 {
     public override LuaString Metamethod => T.Metamethod;
 
-    public override double Calculate(double left, double right) => T.Calculate(left, right);
+    public override double Calculate(Machine machine, double left, double right) => T.Calculate(left, right);
 
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
@@ -91,7 +84,7 @@ internal sealed class ArithmeticWithConstant<T>(Expression left, Constant right)
 
     public override LuaString Metamethod => T.Metamethod;
 
-    public override double Calculate(double left, double right) => T.Calculate(left, right);
+    public override double Calculate(Machine machine, double left, double right) => T.Calculate(left, right);
 
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
@@ -99,6 +92,31 @@ internal sealed class ArithmeticWithConstant<T>(Expression left, Constant right)
         return x.IsNumber
             ? T.Calculate(x.Number, _right)
             : machine.Calculate(this, x, _right, new Operands(Left, Right, Line));
+    }
+}
+
+/// <summary><c>x ^ y</c>: its result depends on <see cref="Machine.HasUnguardedMath"/>.</summary>
+internal sealed class Power(Expression left, Expression right) : Arithmetic(left, right)
+{
+    public override LuaString Metamethod => Metamethods.Power;
+
+    /// <summary>The power of two numbers of the source, if it is the same in every run; else null.</summary>
+    public static Constant? Fold(Expression left, Expression right) =>
+        left is Constant { Value: { IsNumber: true } x } && right is Constant { Value: { IsNumber: true } y }
+            && PortableMath.PowUnguarded(x.Number, y.Number) is var power && power.Equals(PortableMath.Pow(x.Number, y.Number))
+            ? new Constant(power)
+            : null;
+
+    public override double Calculate(Machine machine, double left, double right) =>
+        machine.HasUnguardedMath ? PortableMath.PowUnguarded(left, right) : PortableMath.Pow(left, right);
+
+    public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
+    {
+        var x = Left.Evaluate(machine, frame);
+        var y = Right.Evaluate(machine, frame);
+        return x.IsNumber && y.IsNumber
+            ? Calculate(machine, x.Number, y.Number)
+            : machine.Calculate(this, x, y, new Operands(Left, Right, Line));
     }
 }
 

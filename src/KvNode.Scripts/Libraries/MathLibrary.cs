@@ -11,9 +11,9 @@ internal static class MathLibrary
     public static LuaTable Table { get; } = LibraryTable.Make(
         ("abs", Of(Math.Abs)),
         ("acos", Of(PortableMath.Acos)),
-        ("asin", Of(PortableMath.Asin)),
-        ("atan", Of(PortableMath.Atan)),
-        ("atan2", Of(PortableMath.Atan2)),
+        ("asin", Of(PortableMath.Asin, PortableMath.AsinUnguarded)),
+        ("atan", Of(PortableMath.Atan, PortableMath.AtanUnguarded)),
+        ("atan2", Of(PortableMath.Atan2, PortableMath.Atan2Unguarded)),
         ("ceil", Of(Math.Ceiling)),
         ("cos", Of(PortableMath.Cos)),
         ("cosh", Of(PortableMath.Cosh)),
@@ -31,7 +31,7 @@ internal static class MathLibrary
         ("mod", Of(static (x, y) => x % y)),
         ("modf", LibraryTable.Function(SplitFraction)),
         ("pi", Math.PI),
-        ("pow", Of(PortableMath.Pow)),
+        ("pow", Of(PortableMath.Pow, PortableMath.PowUnguarded)),
         ("rad", Of(static x => x / DegreesPerRadian)),
         ("random", LibraryTable.Function(Random)),
         ("randomseed", LibraryTable.Function(static (in arguments) =>
@@ -45,23 +45,23 @@ internal static class MathLibrary
         ("tan", Of(PortableMath.Tan)),
         ("tanh", Of(PortableMath.Tanh)));
 
-    private static LuaValue Of(Func<double, double> function) => LibraryTable.Function((in arguments) =>
+    private static LuaValue Of(Func<double, double> function, Func<double, double>? unguarded = null) => LibraryTable.Function((in arguments) =>
     {
         const double Large = 1e9;
         var number = arguments.Number(1);
 
         // The trigonometric functions first take whole turns away from a large number.
         arguments.Machine.Spend(Math.Abs(number) > Large ? 2 * PortableMath.Steps : PortableMath.Steps);
-        return function(number);
+        return (arguments.Machine.HasUnguardedMath ? unguarded ?? function : function)(number);
     });
 
-    private static LuaValue Of(Func<double, double, double> function) => LibraryTable.Function((in arguments) =>
+    private static LuaValue Of(Func<double, double, double> function, Func<double, double, double>? unguarded = null) => LibraryTable.Function((in arguments) =>
     {
         arguments.Machine.Spend(PortableMath.Steps);
 
         // Redis checks the second one first.
         var second = arguments.Number(2);
-        return function(arguments.Number(1), second);
+        return (arguments.Machine.HasUnguardedMath ? unguarded ?? function : function)(arguments.Number(1), second);
     });
 
     private static LuaValue Max(in Arguments arguments)

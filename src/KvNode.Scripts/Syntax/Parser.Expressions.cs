@@ -106,7 +106,7 @@ internal sealed partial class Parser
         TokenKind.Star => Calculate<Multiplication>(left, right),
         TokenKind.Slash => Calculate<Division>(left, right),
         TokenKind.Percent => Calculate<Remainder>(left, right),
-        _ => Calculate<Power>(left, right),
+        _ => (Expression?)Power.Fold(left, right) ?? new Power(left, right) { Line = _lastLine },
     };
 
     private Expression Calculate<T>(Expression left, Expression right)

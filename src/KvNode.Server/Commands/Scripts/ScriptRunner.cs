@@ -103,7 +103,7 @@ internal sealed class ScriptRunner(CommandTable table, ClusterState state)
             return;
         }
 
-        var settings = ClusterSettings.In(view).ForScripts;
+        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = level < ClusterLevel.Second };
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
         var host = TakeHost();
