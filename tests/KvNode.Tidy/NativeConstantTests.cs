@@ -18,7 +18,7 @@ public sealed partial class NativeConstantTests
 
     private static readonly string[] Headers =
     [
-        "errno.h", "fcntl.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
+        "errno.h", "fcntl.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
         "sys/stat.h", "sys/syscall.h", LmdbHeader,
     ];
 
@@ -26,7 +26,7 @@ public sealed partial class NativeConstantTests
     private static readonly string[] OwnNumbers =
     [
         "EventsMax", "HugePageBytes", "NanosecondsPerMillisecond", "ProcessIdBytesMax", "UnacknowledgedMilliseconds", "KeepAliveSeconds",
-        "KeepAliveProbes", "CopyBytes", "UnsyncedBytesMax", "MessageMillisecondsMax",
+        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax",
     ];
 
     /// <summary>LMDB's structures, and their fields in the order of ours.</summary>

@@ -26,6 +26,12 @@ public static class Linux
     public const int O_CREAT = 0x40;
     public const int O_CLOEXEC = 0x80000;
     public const int AT_FDCWD = -100;
+    public const int AT_EMPTY_PATH = 0x1000;
+    public const int F_SETSIG = 10;
+    public const int F_SETLEASE = 1024;
+    public const int F_WRLCK = 1;
+    public const int F_UNLCK = 2;
+    public const int SIGURG = 23;
     public const int LOCK_EX = 2;
     public const int LOCK_NB = 4;
 
@@ -35,9 +41,11 @@ public static class Linux
     public const uint S_IROTH = 4;
     public const uint S_IRWXO = 7;
 
+    public const uint STATX_NLINK = 4;
     public const uint STATX_UID = 8;
     public const uint STATX_GID = 0x10;
     public const int sizeof_statx = 256;
+    public const int offsetof_statx__stx_nlink = 16;
     public const int offsetof_statx__stx_uid = 20;
     public const int offsetof_statx__stx_gid = 24;
 

@@ -22,10 +22,6 @@ public sealed class SnapshotDirectory
 
     private const int CopyBytes = 1024 * 1024;
 
-    /// <summary>Dirty pages beyond this are pushed to the disk while writing: one sync of gigabytes at the end would
-    /// hold up the log's syncs on the same disk.</summary>
-    private const long UnsyncedBytesMax = 32 * 1024 * 1024;
-
     private readonly string _root;
     private readonly int _keep;
     private readonly TimeProvider _time;
@@ -111,7 +107,7 @@ public sealed class SnapshotDirectory
             }
             catch (Exception e)
             {
-                RemoveLeftover(temporary);
+                RemoveLeftover(temporary, isUrgent: () => end.IsCancellationRequested || _room.SpareBytes < CopyBytes);
                 var isFull = e is IOException { HResult: Linux.ENOSPC or Linux.EDQUOT };
                 if (isFull || e is SyncFailedException)
                 {
@@ -125,7 +121,7 @@ public sealed class SnapshotDirectory
             Step(SaveStep.SyncRoot);
             Libc.SyncDirectory(_root);
             Step(SaveStep.RemoveOld);
-            RemoveOld(id);
+            RemoveOld(id, end);
             Step(SaveStep.Done);
             return info;
         }
@@ -210,10 +206,9 @@ public sealed class SnapshotDirectory
     private (long Size, ulong Crc) WriteState(string path, ISnapshotReader reader, CancellationToken end)
     {
         var buffer = new byte[CopyBytes];
-        long size = 0;
-        long synced = 0;
         var crc = Crc64Xz.Begin();
         using var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.Write);
+        var writer = new BulkWriter(file);
         int count;
         while ((count = reader.Read(buffer)) > 0)
         {
@@ -224,31 +219,25 @@ public sealed class SnapshotDirectory
             }
 
             var bytes = buffer.AsSpan(0, count);
-            RandomAccess.Write(file, bytes, size);
+            writer.Append(bytes);
             crc.Append(bytes);
-            size += count;
-            if (size - synced >= UnsyncedBytesMax)
-            {
-                Libc.SyncData(file, path);
-                synced = size;
-            }
         }
 
         Step(SaveStep.SyncState);
         Libc.SyncAll(file, path);
-        return (size, crc.GetCurrentHashAsUInt64());
+        return (writer.Length, crc.GetCurrentHashAsUInt64());
     }
 
     private void Step(SaveStep step) => Failpoint?.Invoke(step);
 
     /// <summary>Best effort: the error that brought us here matters more, and the next start tries again.</summary>
-    private static void RemoveLeftover(string temporary)
+    private static void RemoveLeftover(string temporary, Func<bool> isUrgent)
     {
         try
         {
             if (Directory.Exists(temporary))
             {
-                Directory.Delete(temporary, recursive: true);
+                LargeFile.DeleteDirectory(temporary, isUrgent);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -261,7 +250,7 @@ public sealed class SnapshotDirectory
     /// Removes complete snapshots of ours beyond the number to keep, never the one just made. Damaged ones, and those
     /// of the original kvnode, do not count and stay for a person to see.
     /// </summary>
-    private void RemoveOld(SnapshotId saved)
+    private void RemoveOld(SnapshotId saved, CancellationToken end)
     {
         var kept = 1;
         foreach (var info in List())
@@ -285,7 +274,7 @@ public sealed class SnapshotDirectory
             // A power loss may keep the removal of files and lose a rename before it: the rename must be durable first,
             // or what is left looks like a damaged snapshot.
             Libc.SyncDirectory(_root);
-            RemoveLeftover(path + TemporarySuffix);
+            RemoveLeftover(path + TemporarySuffix, () => end.IsCancellationRequested);
         }
     }
 

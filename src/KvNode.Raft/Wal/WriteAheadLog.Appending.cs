@@ -46,6 +46,7 @@ internal sealed partial class WriteAheadLog
 
         _blank = false;
         _offset = start + buffer.Length;
+        _pool.NoteFill(_offset, _capacity);
         _chain = chain;
         _nextSequence++;
         _state = state;

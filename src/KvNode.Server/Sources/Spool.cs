@@ -166,23 +166,30 @@ internal sealed class Spool(string directory) : IDisposable
     }
 
     /// <summary>A file of many blocks. It has no name, so it is gone when all of them are taken, and with the process.</summary>
-    private sealed class SpoolFile(string directory) : IDisposable
+    private sealed class SpoolFile : IDisposable
     {
         private const long BytesMax = 256 * BlockBytes;
 
-        private readonly FileStream _stream = CreateFile(directory);
-        private long _length;
+        private readonly FileStream _stream;
+        private readonly BulkWriter _writer;
 
         // The blocks that are in it, and the spool while it adds some.
         private int _users = 1;
 
-        public bool IsFull => _length >= BytesMax;
+        public SpoolFile(string directory)
+        {
+            _stream = CreateFile(directory);
+
+            // The writer does not rest, because the source would give up.
+            _writer = new BulkWriter(_stream.SafeFileHandle) { Urgency = 1 };
+        }
+
+        public bool IsFull => _writer.Length >= BytesMax;
 
         public void Write(Block block)
         {
-            RandomAccess.Write(_stream.SafeFileHandle, block.Bytes, _length);
-            (block.File, block.Place, block.Bytes) = (this, _length, []);
-            _length += BlockBytes;
+            _writer.Append(block.Bytes);
+            (block.File, block.Place, block.Bytes) = (this, _writer.Length - BlockBytes, []);
             _users++;
         }
 

@@ -159,7 +159,7 @@ public sealed class StoreInstall : IDisposable
 
         try
         {
-            Directory.Delete(_directory, recursive: true);
+            LargeFile.DeleteDirectory(_directory);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -27,6 +27,7 @@ internal sealed class OutgoingSnapshot : ISnapshotSource, IDisposable
         _room = room;
         var copy = TryCreate(path);
         var keepsView = copy is null;
+        var writer = copy is null ? null : new BulkWriter(copy);
         try
         {
             var buffer = new byte[CopyBytes];
@@ -38,7 +39,7 @@ internal sealed class OutgoingSnapshot : ISnapshotSource, IDisposable
                 stopping.ThrowIfCancellationRequested();
                 var piece = buffer.AsSpan(0, count);
                 crc.Append(piece);
-                if (!keepsView && !TryWrite(copy!, piece, size))
+                if (!keepsView && !TryWrite(writer!, piece))
                 {
                     keepsView = true;
                     copy!.Dispose();
@@ -115,7 +116,7 @@ internal sealed class OutgoingSnapshot : ISnapshotSource, IDisposable
         }
     }
 
-    private bool TryWrite(SafeFileHandle copy, ReadOnlySpan<byte> piece, long offset)
+    private bool TryWrite(BulkWriter copy, ReadOnlySpan<byte> piece)
     {
         if (_room.SpareBytes < piece.Length)
         {
@@ -124,7 +125,7 @@ internal sealed class OutgoingSnapshot : ISnapshotSource, IDisposable
 
         try
         {
-            RandomAccess.Write(copy, piece, offset);
+            copy.Append(piece);
             return true;
         }
         catch (IOException)

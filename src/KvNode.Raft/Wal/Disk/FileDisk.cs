@@ -67,6 +67,8 @@ internal sealed class FileDisk : IDisk
 
     public void Delete(string name) => File.Delete(PathOf(name));
 
+    public void DeleteInSteps(string name, Func<bool> isUrgent) => LargeFile.Delete(PathOf(name), isUrgent);
+
     public void SyncDirectory() => Libc.SyncDirectory(Location);
 
     private static void CreateDurably(string directory)
@@ -125,6 +127,8 @@ internal sealed class FileDisk : IDisk
         public void Write(long offset, ReadOnlySpan<byte> data) => RandomAccess.Write(_handle, data, offset);
 
         public void SyncData() => Libc.SyncData(_handle, _path);
+
+        public void WriteBackStep(double urgency) => new WriteBack(_handle) { Urgency = urgency }.Step();
 
         public void Dispose() => _handle.Dispose();
     }

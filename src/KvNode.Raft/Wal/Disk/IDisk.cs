@@ -31,6 +31,10 @@ internal interface IDisk
 
     void Delete(string name);
 
+    /// <summary>Deletes a file, and gives way to the log while it frees the blocks.</summary>
+    /// <param name="isUrgent">True: the rest goes at once.</param>
+    void DeleteInSteps(string name, Func<bool> isUrgent) => Delete(name);
+
     void SyncDirectory();
 }
 
@@ -49,4 +53,11 @@ internal interface IDiskFile : IDisposable
 
     /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>
     void SyncData();
+
+    /// <summary>Hands what was written to the disk, and then gives way to the log. It makes nothing durable.</summary>
+    /// <param name="urgency">As <see cref="WriteBack.Urgency"/>.</param>
+    /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>
+    void WriteBackStep(double urgency)
+    {
+    }
 }

@@ -11,8 +11,13 @@ namespace KvNode.Raft.Wal;
 /// </remarks>
 internal sealed class SegmentPool : IDisposable
 {
-    private const int ZeroChunkBytes = 1 << 20;
-    private const int SyncEveryBytes = 8 << 20;
+    private const int ZeroChunkBytes = 512 << 10;
+
+    /// <summary>Zeros between two write-backs when the log is about to need them: small steps would not keep up with it.</summary>
+    private const int UrgentStepBytes = 4 << 20;
+
+    /// <summary>The next segment is urgent when this share of the active one is used.</summary>
+    private const double UrgentFill = 0.5;
 
     private static readonly byte[] Zeros = new byte[ZeroChunkBytes];
 
@@ -28,6 +33,7 @@ internal sealed class SegmentPool : IDisposable
     private Exception? _fatal;
     private volatile bool _stopping;
     private long _bytes;
+    private double _urgency;
 
     public SegmentPool(IDisk disk, WalOptions options)
     {
@@ -91,10 +97,14 @@ internal sealed class SegmentPool : IDisposable
         }
     }
 
+    /// <summary>The log has used so much of its active segment. The fuller that is, the less the work on the next one rests.</summary>
+    public void NoteFill(long usedBytes, long segmentBytes) => Volatile.Write(ref _urgency, usedBytes / (UrgentFill * segmentBytes));
+
     /// <summary>Hands out a blank segment, waiting for it if need be.</summary>
     /// <exception cref="DiskFullException">There is no room for one. Ask again later.</exception>
     public (IDiskFile File, long Bytes) Take(ulong id)
     {
+        Volatile.Write(ref _urgency, 1);
         Prepare(id);
         lock (_gate)
         {
@@ -115,6 +125,7 @@ internal sealed class SegmentPool : IDisposable
             var file = _disk.Open(WalFormat.SegmentName(id));
             _ = _ready.Remove(id);
             _bytes -= bytes;
+            Volatile.Write(ref _urgency, 0);
             return (file, bytes);
         }
     }
@@ -159,11 +170,11 @@ internal sealed class SegmentPool : IDisposable
     }
 
     /// <summary>Overwrites a range with zeros and syncs it.</summary>
-    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false);
+    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, static () => 1);
 
-    private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping)
+    private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping, Func<double> urgency)
     {
-        var unsynced = 0L;
+        var dirty = 0L;
         while (from < to)
         {
             if (stopping())
@@ -174,12 +185,11 @@ internal sealed class SegmentPool : IDisposable
             var count = (int)Math.Min(ZeroChunkBytes, to - from);
             file.Write(from, Zeros.AsSpan(0, count));
             from += count;
-            unsynced += count;
-            if (unsynced >= SyncEveryBytes)
+            dirty += count;
+            if (dirty >= Math.Max(WriteBack.StepBytes, urgency() < 1 ? 0 : UrgentStepBytes))
             {
-                // In portions, so that the log's own syncs do not queue behind one large one.
-                file.SyncData();
-                unsynced = 0;
+                file.WriteBackStep(urgency());
+                dirty = 0;
             }
         }
 
@@ -267,7 +277,7 @@ internal sealed class SegmentPool : IDisposable
         }
         else
         {
-            _disk.Delete(WalFormat.SegmentName(id));
+            _disk.DeleteInSteps(WalFormat.SegmentName(id), IsDeletionUrgent);
         }
 
         // One by one, oldest first: a power loss must not leave a gap in the middle of the log.
@@ -277,6 +287,10 @@ internal sealed class SegmentPool : IDisposable
             AddSpare(id);
         }
     }
+
+    /// <summary>The next segment waits for this thread, or the disk is nearly full.</summary>
+    private bool IsDeletionUrgent() =>
+        _stopping || (Volatile.Read(ref _wanted) != 0 && Volatile.Read(ref _urgency) >= 1) || _disk.FreeBytes < _options.SegmentBytes;
 
     private void MakeWanted(ulong id)
     {
@@ -327,7 +341,7 @@ internal sealed class SegmentPool : IDisposable
         {
             using (file)
             {
-                if (!WriteZeros(file, 0, bytes, () => _stopping))
+                if (!WriteZeros(file, 0, bytes, () => _stopping, () => Volatile.Read(ref _urgency)))
                 {
                     return 0;
                 }

@@ -1,0 +1,32 @@
+using Microsoft.Win32.SafeHandles;
+using static KvNode.Native.Linux;
+
+namespace KvNode.Native;
+
+/// <summary>Finds out whether anybody else can still read a file.</summary>
+internal static unsafe class FileUsers
+{
+    private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
+        (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
+
+    private static readonly delegate* unmanaged<int, int, nint, int> ControlPointer =
+        (delegate* unmanaged<int, int, nint, int>)Libc.Export("fcntl");
+
+    /// <summary>The file has no name, and no process has it open or mapped except through this handle. False also if the system does not tell.</summary>
+    /// <param name="file">Stays open during the call.</param>
+    public static bool IsLastUser(SafeFileHandle file)
+    {
+        var descriptor = (int)file.DangerousGetHandle();
+        var status = stackalloc byte[sizeof_statx];
+        byte noPath = 0;
+        if (StatusPointer(descriptor, &noPath, AT_EMPTY_PATH, STATX_NLINK, status) != 0 || *(uint*)(status + offsetof_statx__stx_nlink) != 0)
+        {
+            return false;
+        }
+
+        // The kernel grants a write lease only to the sole user of a file. An open during the lease sends a signal: SIGIO would end the process.
+        return ControlPointer(descriptor, F_SETSIG, SIGURG) == 0
+            && ControlPointer(descriptor, F_SETLEASE, F_WRLCK) == 0
+            && ControlPointer(descriptor, F_SETLEASE, F_UNLCK) == 0;
+    }
+}
