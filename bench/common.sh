@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 REPS=${REPS:-3}
 GATE_NS=${GATE_NS:-150}
 GATE_SECONDS=${GATE_SECONDS:-1000000}
-VALUE_BYTES=100
+VALUE_BYTES=${VALUE_BYTES:-100}
 work=$(mktemp -d)
 results=$work/results.csv
 gate_spent=0

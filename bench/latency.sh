@@ -1,0 +1,127 @@
+#!/usr/bin/env bash
+# Latency at a fixed rate with the data in memory, beside Redis and Valkey that sync each write: bench/latency.sh [part...]
+#
+#   steady            the load alone, over several flushes
+#   snapshot join compact   the load for as long as RAFTSNAPSHOT, the join of an empty node or RAFT COMPACT takes
+#   fill              only loads the keys
+#   (none)            all parts
+#
+#   SERVERS="redis valkey kvnode cluster"   cluster is three nodes on one disk; also baseline, a second KvNode program
+#   KVNODE= BASELINE= REDIS=redis-server VALKEY=valkey-server   the programs; without KVNODE the script builds it
+#   KVNODE_FLAGS=     more flags for each node
+#   DATA=             directory in which the loaded keys stay for the next run
+#   TIMELINES=        directory that gets p99 and the worst latency of each 250 ms, a file for each row
+#   PLOT=artifacts/latency.svg   the plot of kvnode beside valkey
+#   KEYS=1000000 VALUE_BYTES=1000 CLIENTS=50 RATE=10000 WRITE_PERCENT=50
+#   WARM_SECONDS=2 STEADY_SECONDS=60
+#   PATIENCE_SECONDS=900   longest wait for a start or a job
+set -euo pipefail
+VALUE_BYTES=${VALUE_BYTES:-1000}
+. "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+
+all_parts="steady snapshot join compact"
+parts=${*:-$all_parts}
+SERVERS=${SERVERS:-redis valkey kvnode cluster}
+TIMELINES=${TIMELINES:-$work}
+PLOT=${PLOT:-artifacts/latency.svg}
+KEYS=${KEYS:-1000000}
+CLIENTS=${CLIENTS:-50}
+RATE=${RATE:-10000}
+WRITE_PERCENT=${WRITE_PERCENT:-50}
+WARM_SECONDS=${WARM_SECONDS:-2}
+STEADY_SECONDS=${STEADY_SECONDS:-60}
+. bench/stores.sh
+
+declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
+    [steady]="" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
+peer_p999='' # the best so far
+
+# Every run begins alike: nothing is dirty, and a store has been read into the page cache.
+start_warm() {
+    local node
+    sync -f "$data"
+    for node in $(nodes "$server"); do
+        evict "$(directory "$node")"
+        if is_kvnode "$server"; then cat "$(directory "$node")/lmdb/data.mdb" >/dev/null; fi
+    done
+    start_server "$server"
+    (paced "$WARM_SECONDS") >/dev/null
+}
+
+paced() { # seconds [timeline]
+    exec "$work/paced" "${port[$leader]}" "$RATE" "$1" "$KEYS" "$VALUE_BYTES" "$WRITE_PERCENT" 0 "$CLIENTS" "${@:2}"
+}
+
+compact() {
+    [ "$(ask "$leader" raft compact)" = OK ] || give_up "RAFT COMPACT was refused"
+    await "the end of the compaction" info_is "$leader" persistence store_compact_in_progress 0
+}
+
+# A job gets a second of load before and after it.
+row() { # part [job...]
+    local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed ratio=''
+    ! is_kvnode "$server" || flushed=$(flushes)
+    if [ $# = 1 ]; then
+        (paced "$STEADY_SECONDS" "$timeline") >"$work/line"
+    else
+        paced "$PATIENCE_SECONDS" "$timeline" >"$work/line" &
+        local load=$!
+        sleep 1
+        "${@:2}"
+        sleep 1
+        kill $load
+        wait $load
+    fi
+    [ -z "$flushed" ] || flushed=$(($(flushes) - flushed))
+    IFS=, read -r p50 p99 p999 worst requests failed <"$work/line"
+    if ! is_kvnode "$server"; then
+        peer_p999=$(awk -v a="$p999" -v b="${peer_p999:-$p999}" 'BEGIN {print a < b ? a : b}')
+    elif [ -n "$peer_p999" ]; then
+        ratio=$(awk -v a="$p999" -v b="$peer_p999" 'BEGIN {printf "%.2f", a / b}')
+    fi
+    echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $p50 | $p99 | $p999 | $worst | $ratio |"
+}
+
+run_jobs() {
+    if has "$parts" snapshot; then
+        row snapshot take_snapshot
+        remove_snapshots
+    fi
+    if has "$parts" join; then
+        row join join_nodes "$server" 1
+        remove_joiners "$server" 1
+    fi
+    has "$parts" compact || return 0
+    if [ -n "$(info "$leader" persistence store_compact_in_progress)" ]; then row compact compact; else say "$server has no RAFT COMPACT"; fi
+}
+
+plot() {
+    local name lines=()
+    for name in kvnode valkey; do
+        if has "$SERVERS" $name; then lines+=("name=${title[$name]}" "$TIMELINES/$name-steady.csv"); fi
+    done
+    [ ${#lines[@]} != 0 ] || return 0
+    mkdir -p "$(dirname "$PLOT")"
+    awk -f bench/plot.awk "${lines[@]}" >"$PLOT"
+    say "plot: $PLOT"
+}
+
+check_words "$all_parts fill" "$parts"
+check_words "redis valkey kvnode cluster baseline" "$SERVERS"
+set_up keyload paced
+for server in $SERVERS; do fill "$server"; done
+[ "$parts" != fill ] || exit 0
+mkdir -p "$TIMELINES"
+echo "| $KEYS keys of $VALUE_BYTES bytes, $RATE requests a second, $WRITE_PERCENT % writes | seconds | flushes | failed requests" \
+    "| p50 ms | p99 ms | p99.9 ms | worst ms | p99.9 to the better peer's |"
+echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"
+# The peers come first, so that each later row has its ratio at once.
+for server in redis valkey baseline kvnode cluster; do
+    has "$SERVERS" $server || continue
+    is_kvnode $server || has "$parts" steady || continue
+    start_warm
+    if has "$parts" steady; then row steady; fi
+    if is_kvnode $server; then run_jobs; fi
+    stop_server $server
+done
+if has "$parts" steady; then plot; fi

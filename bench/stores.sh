@@ -1,0 +1,193 @@
+#!/usr/bin/env bash
+# Servers on data that may outlast a run, for latency.sh and large.sh. Sourced after common.sh, once KEYS and VALUE_BYTES are set.
+set -euo pipefail
+. bench/clusters.sh
+
+DATA=${DATA:-$work}
+PATIENCE_SECONDS=${PATIENCE_SECONDS:-900}
+data=$DATA/${KEYS}x$VALUE_BYTES
+kvrocks_cache_mb=256
+group=([cluster]="cluster-1 cluster-2 cluster-3") # here kvnode is one node
+declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASELINE:-}
+    [redis]=${REDIS:-redis-server} [valkey]=${VALKEY:-valkey-server} [kvrocks]=${KVROCKS:-kvrocks})
+
+has() { [[ " $1 " = *" $2 "* ]]; } # list word
+
+is_kvnode() { has "kvnode baseline cluster" "$1"; }
+
+nodes() { echo "${group[$1]:-$1}"; } # server
+
+# The two programs that are compared use the same files.
+directory() { echo "$data/${1/#baseline/kvnode}"; } # node
+
+ask() { redis-cli -e -p "${port[$1]}" "${@:2}"; } # node command...
+
+info() { ask "$1" info "$2" | tr -d '\r' | sed -n "s/^$3://p"; } # node section field
+
+info_is() { [ "$(info "$1" "$2" "$3")" = "$4" ]; } # node section field value
+
+seconds_since() { awk -v began="$1" -v now="$EPOCHREALTIME" 'BEGIN {printf "%.2f", now - began}'; } # $EPOCHREALTIME
+
+give_up() { # cause
+    say "bench: $1; the servers' last words:"
+    tail -n 5 "$work"/*.log >&2
+    exit 70
+}
+
+# As until_true, for what takes minutes. It asks seldom, so that it does not disturb a measurement.
+await() { # what command...
+    local deadline=$((SECONDS + PATIENCE_SECONDS)) name pause=0.02
+    for (( ; SECONDS < deadline; )); do
+        "${@:2}" && return
+        for name in "${!pid[@]}"; do kill -0 "${pid[$name]}" 2>/dev/null || give_up "$name ended before $1"; done
+        sleep $pause
+        [ $((SECONDS + PATIENCE_SECONDS - deadline)) -lt 2 ] || pause=0.2
+    done
+    give_up "$1 did not happen within $PATIENCE_SECONDS s"
+}
+
+check_words() { # known given
+    local word
+    for word in $2; do has "$1" "$word" || { say "bench: '$word' is none of: $1"; exit 64; }; done
+}
+
+# Finds the programs of $SERVERS, and builds the tools.
+set_up() { # tool...
+    local name
+    require gcc gcc
+    require redis-cli redis-tools
+    for name in $SERVERS; do
+        if [ -z "${program[$name]}" ] && [ "$name" != baseline ]; then
+            ./build.sh >&2
+            program[kvnode]=artifacts/kvnode/kvnode program[cluster]=artifacts/kvnode/kvnode
+        fi
+        command -v "${program[$name]}" >/dev/null || { say "bench: no program for $name: bench/README.md says how to name it"; exit 69; }
+        say "$name: ${program[$name]}, $("${program[$name]}" --version)"
+    done
+    for name in "$@"; do gcc -O2 -o "$work/$name" "bench/native/$name.c" -lm; done
+    mkdir -p "$data"
+}
+
+start_kvnode() { # server node [member to join]
+    # shellcheck disable=SC2086
+    launch "$2" "${program[$1]}" --addr "127.0.0.1:${port[$2]}" --data "$(directory "$2")" ${3:+--join "127.0.0.1:${port[$3]}"} ${KVNODE_FLAGS:-}
+}
+
+# Starts the nodes of a server. Their ports are kept with the data, because a cluster knows its members by address.
+start_nodes() { # server
+    local node dir first=''
+    for node in $(nodes "$1"); do
+        dir=$(directory "$node")
+        mkdir -p "$dir"
+        [ -s "$dir.port" ] || free_port >"$dir.port"
+        port[$node]=$(<"$dir.port")
+        ! (exec 3<>"/dev/tcp/127.0.0.1/${port[$node]}") 2>/dev/null || { say "bench: port ${port[$node]} of $dir is in use"; exit 75; }
+        case $1 in
+            redis | valkey) launch "$node" "${program[$1]}" --bind 127.0.0.1 --port "${port[$node]}" --dir "$dir" --save "" \
+                --appendonly yes --appendfsync always --auto-aof-rewrite-percentage 0 ;;
+            kvrocks)
+                # Without the two last settings it keeps 16 GB of old logs for replicas.
+                printf '%s\n' "bind 127.0.0.1" "port ${port[$node]}" "dir $dir" "log-dir stdout" "workers 8" \
+                    "rocksdb.block_cache_size $kvrocks_cache_mb" "rocksdb.write_options.sync yes" \
+                    "rocksdb.wal_ttl_seconds 0" "rocksdb.wal_size_limit_mb 0" >"$work/kvrocks.conf"
+                launch "$node" "${program[$1]}" -c "$work/kvrocks.conf"
+                ;;
+            *) start_kvnode "$1" "$node" "$first" ;;
+        esac
+        first=${first:-$node}
+    done
+}
+
+has_voters() { [ "$(ask "$1" info raft 2>/dev/null | grep -c ',voter=1,')" = "$2" ]; } # node count
+
+# Starts a server and sets "leader", the node to which clients connect.
+start_server() { # server
+    local node
+    if is_kvnode "$1" && [ -e "$(directory "$1").joined" ]; then forget_joiners "$1"; fi
+    start_nodes "$1"
+    for node in $(nodes "$1"); do await "the start of $node" ping_ok "${port[$node]}"; done
+    leader=$1
+    [ "$1" = cluster ] || return 0
+    await "the cluster of three" has_voters cluster-1 3
+    find_roles cluster
+}
+
+stop_server() { # server
+    local node
+    for node in $(nodes "$1"); do [ -z "${pid[$node]:-}" ] || stop "$node" TERM; done
+}
+
+# Takes files out of the page cache. No process may have them mapped.
+evict() { # path...
+    find "$@" -type f -exec sync {} + -exec sh -c 'for f; do dd if="$f" iflag=nocache count=0 status=none; done' sh {} +
+}
+
+is_compacted() { info_is "$1" rocksdb is_compacting no && info_is "$1" rocksdb num_running_compactions 0; } # node
+
+# Loads the keys, unless an earlier run has, and leaves the server stopped.
+fill() { # server
+    local mark node began=$EPOCHREALTIME
+    mark=$(directory "$1").filled
+    [ ! -e "$mark" ] || return 0
+    for node in $(nodes "$1"); do rm -rf "$(directory "$node")"; done
+    rm -f "$(directory "$1").joined"
+    start_server "$1"
+    "$work/keyload" "${port[$leader]}" fill "$KEYS" "$VALUE_BYTES" >/dev/null
+    if is_kvnode "$1"; then
+        for node in $(nodes "$1"); do ask "$node" raftshrinklog >/dev/null; done
+    elif [ "$1" = kvrocks ]; then
+        ask kvrocks compact >/dev/null
+        await "the end of the compaction" is_compacted kvrocks
+    fi
+    stop_server "$1"
+    touch "$mark"
+    say "$1: $KEYS keys of $VALUE_BYTES bytes loaded in $(seconds_since "$began") s"
+}
+
+# Starts empty nodes and waits until they vote. The mark tells the next run that this one did not remove them.
+join_nodes() { # server count
+    local i members
+    members=$(info "$leader" raft raft_members)
+    touch "$(directory "$1").joined"
+    for i in $(seq "$2"); do
+        port[joiner-$i]=$(free_port)
+        start_kvnode "$1" "joiner-$i" "$leader"
+    done
+    await "the join" has_voters "$leader" $((members + $2))
+    for i in $(seq "$2"); do await "the keys at joiner-$i" has_all_keys "joiner-$i"; done
+}
+
+has_all_keys() { [[ $(info "$1" keyspace db0 2>/dev/null) = "keys=$KEYS,"* ]]; } # node
+
+remove_joiners() { # server count
+    local i
+    for i in $(seq "$2"); do
+        until_true "the removal of joiner-$i" ask "$leader" raft server remove "127.0.0.1:${port[joiner-$i]}" >/dev/null
+        kill -KILL "${pid[joiner-$i]}" 2>/dev/null || true # a removed node also ends by itself
+        wait "${pid[joiner-$i]}" 2>/dev/null || true
+        unset "pid[joiner-$i]"
+    done
+    rm -rf "$data"/joiner-* "$(directory "$1").joined"
+    sync -f "$data"
+}
+
+# Mends the data of a run that ended during a join.
+forget_joiners() { # server
+    local dir
+    dir=$(directory "$1")
+    [ "$1" != cluster ] || { say "bench: a run ended during a join: remove $dir*"; exit 65; }
+    "${program[$1]}" recover --force-new-cluster --data "$dir" --advertise "127.0.0.1:$(<"$dir.port")" >&2
+    rm -rf "$data"/joiner-* "$dir.joined"
+}
+
+take_snapshot() {
+    ask "$leader" raftsnapshot >/dev/null
+    await "the end of the snapshot" info_is "$leader" persistence rdb_bgsave_in_progress 0
+}
+
+remove_snapshots() {
+    rm -rf "$(directory "$leader")"/snapshots/*
+    sync -f "$data"
+}
+
+flushes() { info "$leader" persistence store_flushes; }
