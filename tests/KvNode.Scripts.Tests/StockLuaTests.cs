@@ -20,15 +20,16 @@ public sealed partial class StockLuaTests
 
         Seeds.Run(nameof(RandomScriptsAnswerAsInStockLua), random =>
         {
-            var scripts = new ScriptGenerator((ulong)random.NextInt64());
+            var seed = (ulong)random.NextInt64();
+            var (scripts, watchedScripts) = (new ScriptGenerator(seed), new ScriptGenerator(seed, isWatched: true));
             var clock = Stopwatch.StartNew();
             var time = Soak.Time(TimeSpan.FromSeconds(2));
             for (var count = 0; count < 2000 || clock.Elapsed < time; count++)
             {
-                var script = scripts.Next();
+                var (script, watched) = (scripts.Next(), watchedScripts.Next());
                 var expected = WithoutSigns(stock.Run(script));
                 var actual = RunHere(script);
-                Assert.True(expected == WithoutSigns(actual) || MayHaveAnotherBorder(script), $"{script}\n  stock {expected}\n  here  {actual}");
+                Assert.True(expected == WithoutSigns(actual) || IsResultOpen(stock, watched), $"{script}\n  stock {expected}\n  here  {actual}");
             }
         });
     }
@@ -67,12 +68,28 @@ public sealed partial class StockLuaTests
     }
 
     /// <summary>
-    /// Lua lets <c>#</c> name any border of a table with holes. When a script changes a table that was made with keys, the original's
-    /// choice depends on the collisions in its hash table.
+    /// Lua leaves two things open that a script can show. The sign of "not a number" is the processor's. <c>#</c> may name any border of a
+    /// table with holes, and after a change of the table the original's choice depends on the collisions in its hash table.
     /// </summary>
-    private static bool MayHaveAnotherBorder(string script) =>
-        script.Contains(", [2] = ", StringComparison.Ordinal)
-        && (script.Contains("(function(t) t[#t + 1] = ", StringComparison.Ordinal) || script.Contains("table.remove(t, 1)", StringComparison.Ordinal));
+    /// <param name="watched">The script, with calls of <c>watch</c>.</param>
+    private static bool IsResultOpen(StockLua stock, string watched)
+    {
+        const string Watch = """
+            met = {}
+            function watch(...)
+                local v = ...
+                met.nan = met.nan or v ~= v
+                for k in pairs(type(v) == 'table' and v or {}) do
+                    met.hole = met.hole or (type(k) == 'number' and k > 1 and v[k - 1] == nil)
+                end
+                return ...
+            end
+            """;
+        _ = stock.Run(Watch);
+        _ = stock.Run(watched);
+        return stock.Run("return tostring(met.nan)") == "true"
+            || (stock.Run("return tostring(met.hole)") == "true" && watched.Contains("(function(t)", StringComparison.Ordinal));
+    }
 
     private static string RunHere(string source)
     {

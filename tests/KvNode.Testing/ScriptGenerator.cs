@@ -4,7 +4,8 @@ namespace KvNode.Testing;
 
 /// <summary>Random scripts of one line that call most of Lua's libraries. A seed gives the same scripts for ever.</summary>
 /// <remarks>Each script returns one string: the values of its expression, or the error's text.</remarks>
-public sealed class ScriptGenerator(ulong seed)
+/// <param name="isWatched">The same scripts, but each number and table that they calculate passes a global function <c>watch</c>.</param>
+public sealed class ScriptGenerator(ulong seed, bool isWatched = false)
 {
     private const int DepthMax = 4;
 
@@ -50,6 +51,8 @@ public sealed class ScriptGenerator(ulong seed)
     }
 
     private string Pick(string[] list) => list[Random(list.Length)];
+
+    private string Watched(string template) => isWatched ? $"watch({template})" : template;
 
     private void Any(StringBuilder to, int depth)
     {
@@ -121,7 +124,8 @@ public sealed class ScriptGenerator(ulong seed)
             "(S):len()", "string.find(S, P)", "(S + N)", "select(2, math.modf(N))", "math.frexp(N)", "tonumber(S, 16)", "(B and N or N)",
             "table.getn(T)", "math.ldexp(N, 3)", "#(T)",
         ];
-        Fill(to, depth > DepthMax ? Pick(Numbers) : Random(3) == 0 ? Pick(Numbers) : Pick(templates), depth);
+        var isPlain = depth > DepthMax || Random(3) == 0;
+        Fill(to, isPlain ? Pick(Numbers) : Watched(Pick(templates)), depth);
     }
 
     private void Text(StringBuilder to, int depth)
@@ -158,6 +162,6 @@ public sealed class ScriptGenerator(ulong seed)
             "(function(t) for w in (S):gmatch(P) do t[#t + 1] = w end return t end)({})", "{select(2, A, A, A)}", "{pcall(error, (A))}",
             "(function(t) for i = 1, math.min(9, N) do t[i] = i O N end return t end)({})", "{math.modf(N)}", "{(S):gsub(P, S)}",
         ];
-        Fill(to, depth > DepthMax ? "{1, 2, 3}" : Pick(templates), depth);
+        Fill(to, depth > DepthMax ? "{1, 2, 3}" : Watched(Pick(templates)), depth);
     }
 }
