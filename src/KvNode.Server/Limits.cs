@@ -23,6 +23,12 @@ internal static class Limits
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
+    /// <summary>
+    /// The bounds that are properties are halved so often on a node with little memory (<see cref="Hosting.MemoryPlan"/>). It is set once,
+    /// before the node starts. It differs between nodes, so these bounds must not decide the result of a log entry.
+    /// </summary>
+    public static int Halvings { get; set; }
+
     /// <summary>The longest key. Longer keys are refused, whatever <c>--max-value</c> says.</summary>
     public const int KeyBytesMax = StoreLimits.KeyBytesMax;
 
@@ -97,7 +103,7 @@ internal static class Limits
 
     /// <summary>Messages that a node has not handed to its subscribers yet. Beyond, the subscribers of further ones are
     /// disconnected; publishers of this node wait long before.</summary>
-    public const int MessagesWaitingBytesMax = 256 * MiB;
+    public static int MessagesWaitingBytesMax => (256 * MiB) >> Halvings;
 
     /// <summary>A subscriber that has not taken so much is disconnected: Redis's hard limit for them.</summary>
     public const int SubscriberBytesMax = 32 * MiB;
@@ -111,7 +117,7 @@ internal static class Limits
     public const int TrackedKeysMax = 1_000_000;
 
     /// <summary>The memory that they take. When there is no more, the clients of the oldest key are told to forget it.</summary>
-    public const long TrackedBytesMax = 512L * MiB;
+    public static long TrackedBytesMax => (512L * MiB) >> Halvings;
 
     /// <summary>The memory of such a key, beside its own bytes.</summary>
     public const int TrackedKeyBytes = 256;
@@ -169,7 +175,7 @@ internal static class Limits
     public const long ReplicaBacklogBytes = 64L * MiB;
 
     /// <summary>A replica that is behind by more is disconnected, unless the backlog is greater: Redis's hard limit.</summary>
-    public const long ReplicaLagBytesMax = 256L * MiB;
+    public static long ReplicaLagBytesMax => (256L * MiB) >> Halvings;
 
     /// <summary>If an entry changes more, the replicas get a new copy.</summary>
     public const int ReplicaEntryBytesMax = 768 * MiB;
@@ -367,7 +373,7 @@ internal static class Limits
 
     /// <summary>All long ones together, at one time, but for one that is alone. Their answers take two or three times as much again. Beyond,
     /// a request gets the status 503.</summary>
-    public const long HttpLongBytesMax = 256L * MiB;
+    public static long HttpLongBytesMax => (256L * MiB) >> Halvings;
 
     /// <summary>A node that has more committed entries to apply is not ready.</summary>
     public const int ReadyLagEntriesMax = 10_000;
@@ -406,13 +412,16 @@ internal static class Limits
     public const int LargeCommandBytes = EntryBytesSoft;
 
     /// <summary>Large writes on their way, over all clients; beyond, further ones are not read to their end.</summary>
-    public const int LargeCommandsBytesMax = 64 * MiB;
+    public static int LargeCommandsBytesMax => FullQueueBytes >> Halvings;
 
     /// <summary>Reads that wait together and are more than this run on a thread that nothing else waits for.</summary>
     public const int LongReadsBytes = 64 * KiB;
 
     /// <summary>Waiting for the log, over all clients, large writes aside; beyond, clients wait before they may add more.</summary>
-    public const int UncommittedBytesMax = 64 * MiB;
+    public static int UncommittedBytesMax => FullQueueBytes >> Halvings;
+
+    /// <summary>Each of these two on a node with enough memory.</summary>
+    public const int FullQueueBytes = 64 * MiB;
 
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
@@ -429,6 +438,9 @@ internal static class Limits
     /// <summary>Buffers up to this size go back to the shared pool, which keeps what it is given; larger ones are left to the
     /// garbage collector.</summary>
     public const int PooledBufferBytesMax = 4 * MiB;
+
+    /// <summary>Such buffers that nobody uses, together; the short ones aside.</summary>
+    public static long PooledBytesMax => (128L * MiB) >> Halvings;
 
     /// <summary>
     /// Replies streamed at one time. Each holds a view, and with it one of the store's readers: without this limit enough
@@ -486,6 +498,9 @@ internal static class Limits
     /// <summary><c>--write-buffer</c>: writes gathered in memory before they are flushed into LMDB in one commit.</summary>
     public static Bounds WriteBufferBytes { get; } = new(1 * MiB, 128 * MiB, 1024 * MiB);
 
+    /// <summary><c>--memory</c>: the least that it may say.</summary>
+    public const long MemoryBytesMin = 160 * MiB;
+
     /// <summary><c>--wal-segment-size</c>: one file of the log, zero-filled before use.</summary>
     public static Bounds WalSegmentBytes { get; } = new(1 * MiB, 64 * MiB, 1024 * MiB);
 
@@ -510,7 +525,7 @@ internal static class Limits
         }
 
         Require(KeyBytesMax < CommandBytesAroundValue);
-        Require(EntryBytesSoft * 16 < UncommittedBytesMax);
+        Require(EntryBytesSoft * 16 <= UncommittedBytesMax);
         Require(HeldReplyBytes < PooledBufferBytesMax);
         Require(AcceptRoomMin < ConnectionsBesideClients);
         Require(CommandBytesAroundValue + ValueBytes.Min <= QueryBufferBytes.Min);

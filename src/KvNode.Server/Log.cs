@@ -13,6 +13,10 @@ internal static partial class Log
     [LoggerMessage(1001, LogLevel.Information, "Store and backups in {DataDirectory}, log in {LogDirectory}")]
     public static partial void Directories(ILogger logger, string dataDirectory, string logDirectory);
 
+    [LoggerMessage(1014, LogLevel.Information,
+        "The memory limit is {LimitMiB} MiB ({Source}). With a write buffer of {WriteBufferMiB} MiB the node takes up to {BoundMiB} MiB, without its clients' buffers")]
+    public static partial void Memory(ILogger logger, long limitMiB, string source, int writeBufferMiB, long boundMiB);
+
     [LoggerMessage(1002, LogLevel.Information,
         "Recovered {Keys} keys up to entry {Index} of term {Term}, {Replayed} entries of it from the log, in {Milliseconds} ms")]
     public static partial void Recovered(

@@ -50,8 +50,9 @@ public sealed record RaftOptions
     /// <summary>An entry takes proposals until it has this much; one larger proposal is an entry by itself.</summary>
     internal int EntryBytesSoft { get; init; } = 1 << 20;
 
-    /// <summary>Proposals wait while more than this is in the leader's log and not applied.</summary>
-    internal long UncommittedBytesMax { get; init; } = 64 << 20;
+    /// <summary>Proposals wait while more than this is in the leader's log and not applied. The log's other bounds in memory
+    /// follow from it.</summary>
+    public long UncommittedBytesMax { get; init; } = 64 << 20;
 
     /// <summary>How often a full disk is tried again.</summary>
     public TimeSpan ResumeInterval { get; init; } = TimeSpan.FromMilliseconds(250);

@@ -9,6 +9,7 @@ internal static class KvNodeHost
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
+        Limits.Halvings = options.Memory.Halvings;
         var (sink, logging) = LogSink.Open(options);
         using var sinkEnd = sink;
         using var loggingEnd = logging;

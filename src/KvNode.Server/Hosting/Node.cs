@@ -41,6 +41,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly LongAnswers _answers;
     private readonly CertificateWatch? _certificates;
     private readonly Timer _watch;
+    private readonly MemoryWatch _memory;
     private readonly OutageWatch _outages;
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private SizeLimit? _sizeLimit;
@@ -63,7 +64,7 @@ internal sealed class Node : IAsyncDisposable
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, log) : null;
         _certificates?.Look(DateTimeOffset.UtcNow);
-        _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds));
+        _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.Memory.ClientBytes };
         var fatal = new FatalExit();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         _store = Store.Open(options.DataDirectory, new StoreOptions
@@ -110,6 +111,7 @@ internal sealed class Node : IAsyncDisposable
                 ElectionTimeout = TimeSpan.FromMilliseconds(options.ElectionMs),
                 SegmentBytes = options.WalSegmentBytes,
                 LogBytesMax = options.LogKeepBytes,
+                UncommittedBytesMax = options.Memory.QueueBytes,
             },
             _snapshots,
             _security,
@@ -120,6 +122,7 @@ internal sealed class Node : IAsyncDisposable
         _sentinel = new SentinelNews(Announce);
         _engine.LeaderChanged += OnLeaderChanged;
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
+        _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients);
     }
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
@@ -130,6 +133,7 @@ internal sealed class Node : IAsyncDisposable
         var users = FirstUsers.Read(options.Security);
         Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
         Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
+        Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);
         foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp])
         {
             if (address is not null)
@@ -204,6 +208,7 @@ internal sealed class Node : IAsyncDisposable
     {
         var clock = Stopwatch.StartNew();
         await _watch.DisposeAsync();
+        _memory.Dispose();
         await _users.DisposeAsync();
         _alarm?.Dispose();
         _source?.Dispose();
@@ -268,6 +273,7 @@ internal sealed class Node : IAsyncDisposable
             Log.ClientsLowered(_log, allowed, _options.MaxClients, OpenFiles.Max());
         }
 
+        _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, _options.MemoryBoundBytes);
         var proposer = new Proposer(
             _engine,
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved));

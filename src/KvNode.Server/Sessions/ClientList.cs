@@ -11,8 +11,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     private int _count;
     private volatile bool _stopping;
 
-    /// <summary>The clients together may hold so much memory: unread commands, queued transactions, unsent replies. 0: half of what the
-    /// process may use.</summary>
+    /// <summary>The clients together may hold so much memory: unread commands, queued transactions, unsent replies. 0: no limit.</summary>
     public long HeldBytesMax { get; init; }
 
     public int Count => Volatile.Read(ref _count);
@@ -148,10 +147,10 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
-    /// <summary>Each client has its own limits, and many clients could take all memory together.</summary>
-    private void EvictLargest()
+    /// <summary>Each client has its own limits, and many clients could take all memory together. Any thread.</summary>
+    public void EvictLargest()
     {
-        var most = HeldBytesMax > 0 ? HeldBytesMax : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2;
+        var most = HeldBytesMax;
         var held = 0L;
         foreach (var (_, session) in _sessions)
         {

@@ -200,7 +200,7 @@ public sealed class CommandLineTests
         var others =
             "--addr :1 --data other --log-dir other --join a:1 --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
-            "--snapshots-keep 7 --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
+            "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
             "--parse-snapshot - --snapshot-format bitraft --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--cluster-mode true --hang-up true --config f --unix-socket s --enable-debug-command true "

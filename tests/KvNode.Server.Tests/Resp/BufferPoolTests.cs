@@ -14,10 +14,22 @@ public sealed class BufferPoolTests
     [Fact]
     public void BuffersOfOrdinarySizeAreUsedAgain()
     {
-        var buffer = BufferPool.Rent<byte>(Limits.PooledBufferBytesMax);
+        var buffer = BufferPool.Rent<byte>(1000);
         BufferPool.Return(buffer);
-        Assert.Same(buffer, BufferPool.Rent<byte>(Limits.PooledBufferBytesMax));
+        Assert.Same(buffer, BufferPool.Rent<byte>(1000));
         BufferPool.Return(buffer);
+    }
+
+    [Fact]
+    public void LongBuffersAreUsedAgainUpToALimit()
+    {
+        var most = (int)(Limits.PooledBytesMax / Limits.PooledBufferBytesMax);
+        byte[][] RentMany() => [.. Enumerable.Range(0, most + 8).Select(static _ => BufferPool.Rent<byte>(Limits.PooledBufferBytesMax - 1))];
+        var buffers = RentMany();
+        Array.ForEach(buffers, BufferPool.Return);
+
+        // Other tests share the pool, and may take some.
+        Assert.InRange(RentMany().Intersect(buffers).Count(), 1, most);
     }
 
     [Fact]

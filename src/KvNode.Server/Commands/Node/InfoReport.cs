@@ -154,6 +154,9 @@ internal static partial class InfoReport
         to.Add("used_memory_rss_mapped_files", process.MappedFiles);
         to.Add("write_buffer_bytes", node.StoreStatus.BufferBytes);
         to.AddBytes("total_system_memory", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+        to.AddBytes("memory_limit", node.Stats.Memory.LimitBytes);
+        to.Add("memory_limit_source", node.Stats.Memory.Source);
+        to.AddBytes("memory_bound", node.Stats.Memory.BoundBytes);
         to.AddBytes("maxmemory", settings.MaxMemoryBytes);
         to.Add("maxmemory_policy", settings.EvictionPolicy);
         to.Add("mem_fragmentation_ratio", (double)process.Resident / Math.Max(1, data));

@@ -67,6 +67,9 @@ internal sealed class ServerStats
 
     public double OutputBytesPerSecond { get; private set; }
 
+    /// <summary>The memory that the process may use, who says so, and the most that the node takes by its formula.</summary>
+    public (long LimitBytes, string Source, long BoundBytes) Memory { get; set; } = (0, "machine", 0);
+
     /// <summary>The most that <see cref="MeasureHeap"/> has found.</summary>
     public long HeapPeakBytes { get; private set; }
 

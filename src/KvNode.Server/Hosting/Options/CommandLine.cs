@@ -60,6 +60,8 @@ internal sealed class CommandLine
     private readonly Setting<int> _maxValue;
     private readonly Setting<int> _queryBuffer;
     private readonly Setting<int> _outputBuffer;
+    private readonly Setting<MemoryLimit?> _memory;
+    private readonly Setting<int> _writeBuffer;
     private readonly SecuritySettings _security;
     private readonly Setting<string> _parseSnapshot;
     private readonly Setting<SnapshotDialect> _snapshotFormat;
@@ -121,6 +123,7 @@ internal sealed class CommandLine
             "Longest command, and most unread input of one client; 1mb more than `--max-value` at least.");
         _outputBuffer = AddSize("--client-output-buffer", Limits.OutputBufferBytes,
             "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
+        (_memory, _writeBuffer) = AddMemory();
         AddStorage();
         _security = new SecuritySettings((flag, value, meaning, parse) => Add(flag, value, "", meaning, parse));
         AddSwitch("--tls-require-client-cert", "false", "Clients must show a certificate that an authority of `--tls-ca` has signed, on all ports.",
@@ -267,12 +270,16 @@ internal sealed class CommandLine
         return (address, settings);
     }
 
+    private (Setting<MemoryLimit?> Limit, Setting<int> WriteBuffer) AddMemory() => (
+        Add<MemoryLimit?>("--memory", "SIZE", "",
+            "Memory that the node may use; without it, the limit of its container or the machine's memory.", ValueParsers.Memory),
+        AddSize("--write-buffer", Limits.WriteBufferBytes,
+            "Writes held in memory before they are flushed into the store. The default is smaller with less than 1536mb of memory."));
+
     private void AddStorage()
     {
         _ = AddNumber("--snapshots-keep", Limits.SnapshotsKeep, "Snapshots kept; older ones are removed.",
             static (options, value) => options with { SnapshotsKeep = value });
-        _ = AddSize("--write-buffer", Limits.WriteBufferBytes,
-            "Writes held in memory before they are flushed into the store.", static (options, value) => options with { WriteBufferBytes = value });
         _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one file of the log.",
             static (options, value) => options with { WalSegmentBytes = value });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
@@ -349,18 +356,22 @@ internal sealed class CommandLine
         var listen = Addresses(result);
         var http = result.GetValue(_httpSettings) ?? HttpSettings.Default;
         var security = _security.Read(result);
+        var memory = new MemoryPlan(result.GetValue(_memory) ?? MemoryLimit.Read());
+        var writeBuffer = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes;
         var options = new NodeOptions
         {
             Listen = listen[0],
             ListenToo = listen[1..],
             Http = result.GetValue(_http) ?? AddressIn(http),
-            Warnings = [.. http.Warnings.Concat(security.Warnings())],
+            Warnings = [.. http.Warnings.Concat(security.Warnings()).Concat(memory.Warnings(writeBuffer))],
             HttpSettings = http,
             Advertise = OrElse(result.GetValue(_advertise), listen[0].Reachable()),
             DataDirectory = data,
             LogDirectory = OrElse(result.GetValue(_logDirectory), data),
             QueryBufferBytes = BufferBytes(result, _queryBuffer),
             OutputBufferBytes = BufferBytes(result, _outputBuffer),
+            Memory = memory,
+            WriteBufferBytes = writeBuffer,
             Security = security,
         };
         foreach (var take in _takes)

@@ -114,6 +114,12 @@ internal sealed record NodeOptions
     /// <summary><c>--write-buffer</c>.</summary>
     public int WriteBufferBytes { get; init; }
 
+    /// <summary><c>--memory</c>, or what the system allows.</summary>
+    public MemoryPlan Memory { get; init; } = MemoryPlan.Ample;
+
+    /// <inheritdoc cref="MemoryPlan.BoundBytes"/>
+    public long MemoryBoundBytes => Memory.BoundBytes(WriteBufferBytes);
+
     /// <summary><c>--wal-segment-size</c>.</summary>
     public int WalSegmentBytes { get; init; }
 

@@ -82,6 +82,13 @@ internal static class ValueParsers
         return null;
     };
 
+    /// <summary>Empty, or the size of the process's memory.</summary>
+    public static string? Memory(string text, out MemoryLimit? value)
+    {
+        value = MemorySize.TryParse(text, out var bytes) && bytes >= Limits.MemoryBytesMin ? new MemoryLimit(bytes, MemoryLimit.OfFlag) : null;
+        return value is null && text.Length > 0 ? $"'{text}' is not a size of {SizeText(Limits.MemoryBytesMin)} or more, such as 512mb or 4gb" : null;
+    }
+
     public static string? Consistency(string text, out ReadLevel value) =>
         OneOf(text, out value, [("low", ReadLevel.Local), ("medium", ReadLevel.LeaderLease), ("high", ReadLevel.Linearizable)]);
 

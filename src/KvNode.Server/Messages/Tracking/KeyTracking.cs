@@ -6,11 +6,11 @@ namespace KvNode.Server.Messages;
 /// <summary>Client-side caching: tells this node's clients which of the keys that they have cached have changed, at whatever node.</summary>
 /// <remarks>The store names each key that an entry writes. When clients can see what the entry wrote, <see cref="Release"/> finds those that
 /// have cached it. Nobody pays for this while no client caches.</remarks>
-internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long bytesMax = Limits.TrackedBytesMax)
+internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long? bytesMax = null)
 {
     private readonly Lock _lock = new();
     private readonly InvalidationCourier _courier = new();
-    private readonly TrackedKeys _keys = new(keysMax, bytesMax);
+    private readonly TrackedKeys _keys = new(keysMax, bytesMax ?? Limits.TrackedBytesMax);
     private readonly PrefixClients _prefixes = new();
     private readonly HashSet<TrackingClient> _clients = [];
     private volatile int _count;

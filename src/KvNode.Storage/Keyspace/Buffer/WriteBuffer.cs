@@ -37,6 +37,9 @@ internal sealed unsafe class WriteBuffer
     private const ulong AddressMask = (1UL << TagShift) - 1;
     private const int InitialSlots = 4096;
 
+    // A node of the sorted set, and the head of an array.
+    private const int ExpiringKeyBytes = 80;
+
     // A step over a deleted item takes some 25 ns. To flush a byte that a write left here takes about four times as long.
     private const long StepsLostMin = 4_000_000;
     private const int StepsLostPerByte = 4;
@@ -54,6 +57,7 @@ internal sealed unsafe class WriteBuffer
     private Table _table;
     private int _references = 1;
     private long _tableBytes;
+    private long _expiringBytes;
 
     // Heights in the skip lists. Nobody can know them, and so choose keys that make a list slow.
     private uint _random = (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
@@ -95,7 +99,7 @@ internal sealed unsafe class WriteBuffer
     public int Changes => _changes.Count;
 
     /// <summary>Memory held, in bytes.</summary>
-    public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes);
+    public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes) + Volatile.Read(ref _expiringBytes);
 
     /// <summary>Walks over deleted items have taken more time than the flush that removes these.</summary>
     public bool IsWornOut => Volatile.Read(ref _stepsLost) is > StepsLostMin and var lost && lost > StepsLostMin + StepsLostPerByte * Bytes;
@@ -105,6 +109,15 @@ internal sealed unsafe class WriteBuffer
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Hash(byte table, ReadOnlySpan<byte> key) => KeyHash.Of(key) ^ (table * 0x9E37_79B9_7F4A_7C15);
+
+    /// <summary>Adds a key to <see cref="Expiring"/>, and counts its memory. Writer only.</summary>
+    public void AddExpiring(byte[] place)
+    {
+        if (Expiring!.Add(place))
+        {
+            Volatile.Write(ref _expiringBytes, _expiringBytes + ExpiringKeyBytes + place.Length);
+        }
+    }
 
     /// <summary>Counts deleted items that a walk has passed one by one. Any thread.</summary>
     public void NoteLostSteps(long steps) => Interlocked.Add(ref _stepsLost, steps);

@@ -60,9 +60,9 @@ internal sealed class DueKeys
 
     public void Add(WriteBuffer buffer, long expireAtMs, byte table, ReadOnlySpan<byte> key)
     {
-        if (buffer.Expiring is { } expiring && table < Tables.KeyTables)
+        if (buffer.Expiring is not null && table < Tables.KeyTables)
         {
-            _ = expiring.Add(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], expireAtMs, table, key).ToArray());
+            buffer.AddExpiring(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], expireAtMs, table, key).ToArray());
             if (expireAtMs < _nextMs)
             {
                 Volatile.Write(ref _nextMs, expireAtMs);

@@ -1,0 +1,90 @@
+using KvNode.Native;
+using KvNode.Server.Sessions;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Gives garbage back to the system before the process outgrows its bound.</summary>
+/// <remarks>
+/// Queues and buffers have limits, but the garbage collector and malloc keep freed memory, with long values several times as much as is in
+/// use. The collector does not count the write buffers either, which are outside of its heap.
+/// </remarks>
+internal sealed class MemoryWatch : IDisposable
+{
+    /// <summary>A node allocates up to a megabyte in a millisecond.</summary>
+    private const int BusyMilliseconds = 10;
+
+    private const int IdleMilliseconds = 100;
+
+    /// <summary>The node counts as busy for so many looks after its memory has changed by <see cref="BusyBytes"/>.</summary>
+    private const int BusyLooks = 200;
+
+    private const int BusyBytes = 4 << 20;
+
+    private readonly long _limitBytes;
+    private readonly long _boundBytes;
+    private readonly long _stepBytes;
+    private readonly ClientList _clients;
+    private readonly ManualResetEventSlim _stop = new(initialState: false, spinCount: 0);
+    private readonly Thread _thread;
+
+    // The least that the process has had since it was shrunk, and the heap since it was collected.
+    private long _inUseBytes;
+    private long _heapBytes;
+
+    public MemoryWatch(MemoryPlan plan, long boundBytes, ClientList clients)
+    {
+        (_limitBytes, _boundBytes, _stepBytes, _clients) = (plan.Limit.Bytes, boundBytes, 2 * plan.QueueBytes, clients);
+        _thread = new Thread(Run) { IsBackground = true, Name = "kv-memory" };
+        _thread.Start();
+    }
+
+    public void Dispose()
+    {
+        _stop.Set();
+        _thread.Join();
+        _stop.Dispose();
+    }
+
+    private void Run()
+    {
+        using var gauge = new AnonymousMemory();
+        var (last, busyLooks) = (0L, 0);
+        while (!_stop.Wait(busyLooks > 0 ? BusyMilliseconds : IdleMilliseconds))
+        {
+            var bytes = gauge.Read();
+            busyLooks = Math.Abs(bytes - last) > BusyBytes ? BusyLooks : Math.Max(0, busyLooks - 1);
+            last = bytes;
+            _inUseBytes = Math.Min(_inUseBytes, bytes);
+
+            // Both ways stop all threads. So each waits until it has enough to gain, also when more than the bound is in use.
+            var gain = Math.Max(_stepBytes, _inUseBytes / 8);
+            if (bytes > Math.Max(_boundBytes - _stepBytes, _inUseBytes + gain))
+            {
+                Shrink(bytes);
+                _inUseBytes = gauge.Read();
+            }
+            else if (bytes > _boundBytes - (3 * _stepBytes) && GC.GetTotalMemory(forceFullCollection: false) > _heapBytes + Math.Max(gain, _heapBytes / 4))
+            {
+                // This takes a few milliseconds. The heap keeps its memory and uses it again.
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
+                _heapBytes = GC.GetTotalMemory(forceFullCollection: false);
+            }
+
+            _heapBytes = Math.Min(_heapBytes, GC.GetTotalMemory(forceFullCollection: false));
+        }
+    }
+
+    /// <summary>Compacts the heap, and gives all free pages back to the system.</summary>
+    private void Shrink(long bytes)
+    {
+        // The sweep of the clients comes once a second. Many long commands at once can take all memory before that.
+        if (bytes > _limitBytes / 4 * 3)
+        {
+            _clients.EvictLargest();
+        }
+
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+        Malloc.Trim();
+        _heapBytes = GC.GetTotalMemory(forceFullCollection: false);
+    }
+}

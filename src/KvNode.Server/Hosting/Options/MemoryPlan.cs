@@ -1,0 +1,60 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>How a node divides its memory. docs/operation.md has the formula.</summary>
+/// <remarks>The plan differs between nodes, so no result of a log entry may depend on it.</remarks>
+internal sealed record MemoryPlan(MemoryLimit Limit)
+{
+    private const long MiB = 1024 * 1024;
+
+    /// <summary>The runtime, the threads, the pools of buffers, the index of leaves, the flush's pages, and snapshots in and out.</summary>
+    private const long FixedBytes = 96 * MiB;
+
+    /// <summary>Each of two generations may grow to 1.5 times its size. The flush sorts the keys of one.</summary>
+    private const int WriteBuffers = 4;
+
+    /// <summary>A follower keeps four such queues of entries that it has not applied. A write of its own clients has two more copies.</summary>
+    private const int Queues = 6;
+
+    /// <summary>The least memory for the full defaults, for half of them, and so on. A machine that is sold with 2 GB has the full ones.</summary>
+    private static readonly long[] LimitsBytesMin = [1536 * MiB, 768 * MiB, 384 * MiB, 256 * MiB];
+
+    /// <summary>A plan for a machine with enough memory.</summary>
+    public static MemoryPlan Ample { get; } = new(new MemoryLimit(long.MaxValue, MemoryLimit.OfMachine));
+
+    /// <summary>The defaults of buffers and queues are halved so often.</summary>
+    public int Halvings
+    {
+        get
+        {
+            var halvings = 0;
+            while (halvings < LimitsBytesMin.Length && Limit.Bytes < LimitsBytesMin[halvings])
+            {
+                halvings++;
+            }
+
+            return halvings;
+        }
+    }
+
+    /// <summary><c>--write-buffer</c> when nobody sets it.</summary>
+    public int WriteBufferBytes => (int)(Limits.WriteBufferBytes.Default >> Halvings);
+
+    /// <summary>Bytes of writes that wait for the log.</summary>
+    public long QueueBytes => Limits.FullQueueBytes >> Halvings;
+
+    /// <summary>All clients together may hold so much in unread commands and unsent replies.</summary>
+    public long ClientBytes => Limit.Source == MemoryLimit.OfMachine && Halvings == 0 ? Limit.Bytes / 2 : Limit.Bytes / 8 * 3;
+
+    /// <summary>The most memory that the node itself takes under any load of writes, without its clients' buffers.</summary>
+    public long BoundBytes(int writeBufferBytes) => FixedBytes + (WriteBuffers * (long)writeBufferBytes) + (Queues * QueueBytes);
+
+    /// <summary>A sentence for the log if the bound is above the limit; else none.</summary>
+    public string[] Warnings(int writeBufferBytes)
+    {
+        var bound = BoundBytes(writeBufferBytes);
+        var remedy = BoundBytes(Math.Min(writeBufferBytes, WriteBufferBytes)) <= Limit.Bytes ? "Lower --write-buffer, or give" : "Give";
+        return bound > Limit.Bytes
+            ? [$"The node may need {bound / MiB} MiB of memory, but its limit is {Limit.Bytes / MiB} MiB ({Limit.Source}). {remedy} it more memory"]
+            : [];
+    }
+}
