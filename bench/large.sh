@@ -46,15 +46,15 @@ setting="$KEYS keys of $VALUE_BYTES bytes"
 declare -A title=([get]=GET [mget]="MGET of 100" [append]=APPEND)
 
 record() { # row figure
-    [ "$MEMORY_MB" = 0 ] || kill -0 "${pid[holdmem]}" 2>/dev/null || give_up "the process that held the memory was killed"
+    [ "$MEMORY_MB" = 0 ] || kill -0 "${pid[holder]}" 2>/dev/null || give_up "the process that held the memory was killed"
     printf '%s\t%s\t%s\t%s\n' "$setting" "$1" "$server" "$2" >>"$RESULTS"
     say "  $server: $1: $2"
 }
 
 hold_memory() {
-    launch holdmem "$work/holdmem" "$MEMORY_MB"
-    await "the holding of memory" grep -qs '^[0-9]*,' "$work/holdmem.log"
-    say "MiB held, and left: $(<"$work/holdmem.log")"
+    launch holder "$work/holdmem" "$MEMORY_MB"
+    await "the holding of memory" grep -qs '^[0-9]*,' "$work/holder.log"
+    say "MiB held, and left: $(<"$work/holder.log")"
 }
 
 # Shows the data through a file system that delays reads. Its mount point lies outside $work, which is deleted with all in it.
@@ -106,6 +106,8 @@ make_cold() {
     stop_server "$server"
     evict "$data"
     : >"$work/pages"
+    [ "$MEMORY_MB" = 0 ] || awk -v wanted="$MEMORY_MB" '/^MemAvailable:/ && ($2 / 1024 > wanted * 1.2 || $2 / 1024 < wanted * 0.8) {
+        printf "bench: %d MiB are available, not %d: the next figures are rough\n", $2 / 1024, wanted }' /proc/meminfo >&2
 }
 
 start_cold() {
@@ -180,10 +182,10 @@ timed() { # label command...
 scan() { [ -z "$(ask "$server" keys '*nothing*')" ] || give_up "KEYS did not answer with an empty list"; }
 
 check() {
-    "${program[$server]}" check "$(directory "$server")" >"$work/check.log" 2>&1 &
-    local checker=$!
-    watch_memory $checker &
-    wait $checker || give_up "kvnode check failed"
+    launch check "${program[$server]}" check "$(directory "$server")"
+    watch_memory "${pid[check]}" &
+    wait "${pid[check]}" || give_up "kvnode check failed"
+    unset "pid[check]"
 }
 
 copy_twice() {

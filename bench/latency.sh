@@ -55,6 +55,7 @@ paced() { # seconds [timeline]
 compact() {
     [ "$(ask "$leader" raft compact)" = OK ] || give_up "RAFT COMPACT was refused"
     await "the end of the compaction" info_is "$leader" persistence store_compact_in_progress 0
+    info_is "$leader" persistence store_compact_last_status ok || give_up "RAFT COMPACT failed"
 }
 
 # A job gets a second of load before and after it.

@@ -40,7 +40,8 @@ struct pending_read {
     char *buffer;
     size_t skipped_bytes, bytes; // the part of the buffer that was asked for
     int64_t result;
-    int is_done;
+    int is_submitted, is_done;
+    struct iocb job;
 };
 
 static struct node root, *nodes;
@@ -65,13 +66,9 @@ static void reply_status(fuse_req_t request, int result) { fuse_reply_err(reques
 static void on_read(fuse_req_t request, fuse_ino_t number, size_t bytes, off_t offset, struct fuse_file_info *file) {
     struct pending_read *read = malloc(sizeof *read);
     size_t skipped = offset % PAGE_BYTES, whole = (skipped + bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
-    *read = (struct pending_read){NULL, request, now_ns() + delay_ns, aligned_alloc(PAGE_BYTES, whole), skipped, bytes, 0, 0};
-    struct iocb job = {.aio_data = (uintptr_t)read, .aio_lio_opcode = IOCB_CMD_PREAD, .aio_fildes = node_of(number)->direct,
-                       .aio_buf = (uintptr_t)read->buffer, .aio_nbytes = whole, .aio_offset = offset - skipped};
-    if (syscall(SYS_io_submit, disk, 1, &(struct iocb *){&job}) != 1) {
-        read->result = -errno;
-        read->is_done = 1;
-    }
+    *read = (struct pending_read){NULL, request, now_ns() + delay_ns, aligned_alloc(PAGE_BYTES, whole), skipped, bytes};
+    read->job = (struct iocb){.aio_data = (uintptr_t)read, .aio_lio_opcode = IOCB_CMD_PREAD, .aio_fildes = node_of(number)->direct,
+                              .aio_buf = (uintptr_t)read->buffer, .aio_nbytes = whole, .aio_offset = offset - skipped};
     pthread_mutex_lock(&reads_lock);
     *reads_end = read;
     reads_end = &read->next;
@@ -86,6 +83,20 @@ static struct pending_read *take_read(void) {
     if (!(reads = read->next)) reads_end = &reads;
     pthread_mutex_unlock(&reads_lock);
     return read;
+}
+
+// Hands the disk a read and those behind it in one call, which costs far less than a call for each.
+static void submit(struct pending_read *first) {
+    struct iocb *jobs[IN_FLIGHT_MAX] = {&first->job};
+    long count = 1;
+    pthread_mutex_lock(&reads_lock);
+    for (struct pending_read *read = reads; read && count < IN_FLIGHT_MAX; read = read->next) jobs[count++] = &read->job;
+    pthread_mutex_unlock(&reads_lock);
+    count = syscall(SYS_io_submit, disk, count, jobs);
+    for (long i = 0; i < count; i++) ((struct pending_read *)jobs[i]->aio_data)->is_submitted = 1;
+    if (count > 0) return;
+    first->result = -errno;
+    first->is_done = 1;
 }
 
 static void collect_results(void) {
@@ -103,6 +114,7 @@ static void *answer_reads(void *unused) {
     prctl(PR_SET_TIMERSLACK, 1000);
     for (;;) {
         struct pending_read *read = take_read();
+        if (!read->is_submitted) submit(read);
         if (read->due_ns > now_ns() + BATCH_NS)
             clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &(struct timespec){read->due_ns / 1000000000, read->due_ns % 1000000000}, NULL);
         while (!read->is_done) collect_results();
