@@ -90,6 +90,21 @@ internal static partial class Log
     [LoggerMessage(2004, LogLevel.Error, "No snapshot: {Reason}")]
     public static partial void SnapshotFailed(ILogger logger, string reason);
 
+    [LoggerMessage(2100, LogLevel.Information, "Compacting the store, whose file has {FileBytes} bytes")]
+    public static partial void CompactionBegins(ILogger logger, long fileBytes);
+
+    [LoggerMessage(2101, LogLevel.Information, "Compaction has copied {Bytes} of {TotalBytes} bytes ({Percent} %), time left: {Left}")]
+    public static partial void Compacting(ILogger logger, long bytes, long totalBytes, int percent, string left);
+
+    [LoggerMessage(2102, LogLevel.Information, "Compacted the store from {BytesBefore} to {Bytes} bytes in {Milliseconds} ms")]
+    public static partial void Compacted(ILogger logger, long bytesBefore, long bytes, long milliseconds);
+
+    [LoggerMessage(2103, LogLevel.Warning, "The compaction was cancelled, and the store keeps its file: {Reason}")]
+    public static partial void CompactionCancelled(ILogger logger, string reason);
+
+    [LoggerMessage(2104, LogLevel.Error, "The compaction failed, and the store keeps its file: {Reason}")]
+    public static partial void CompactionFailed(ILogger logger, string reason);
+
     [LoggerMessage(EventId = 2501, Message = "{Text}")]
     public static partial void Membership(ILogger logger, LogLevel level, string text);
 

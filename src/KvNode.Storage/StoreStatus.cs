@@ -16,6 +16,13 @@ public sealed record StoreStatus
 
     /// <summary>Bytes of data.mdb.</summary>
     public required long FileBytes { get; init; }
+
+    /// <summary>The part of it in pages that hold records.</summary>
+    public required long LiveBytes { get; init; }
+
+    /// <summary>The rest: later flushes use it, and a compaction gives it back.</summary>
+    public long FreeBytes => Math.Max(0, FileBytes - LiveBytes);
+    public required CompactionStatus Compaction { get; init; }
     public required long MapBytes { get; init; }
     public required long Flushes { get; init; }
 

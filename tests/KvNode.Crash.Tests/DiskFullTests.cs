@@ -72,6 +72,40 @@ public sealed class DiskFullTests : IDisposable
         Assert.Equal($":{stored + 2}", reader.Text("DBSIZE"));
     }
 
+    [Fact]
+    public void CompactionRefusesWithoutRoomAndGivesUpWhenTheDiskFills()
+    {
+        Mount("30m");
+        var data = Path.Combine(_mount, "data");
+        var faults = new FaultControl(_directory, Path.Combine(data, "lmdb", "compact"));
+        faults.Set("fsync=delay:150");
+        using var node = NodeProcess.Start(new NodeOptions
+        {
+            DataDirectory = data,
+            Arguments = ["--wal-segment-size", "1mb", "--write-buffer", "1mb"],
+            Environment = faults.Environment,
+        });
+        using var client = node.Connect();
+        CompactionTests.AddBallast(client, 2500);
+        Assert.Equal("+OK", client.Text("RAFTSHRINKLOG"));
+        Assert.Matches(@"^-ERR not enough disk space: the compaction needs \d+ bytes, and \d+ are free$", client.Text("RAFT", "COMPACT"));
+
+        Remount("80m");
+        Assert.Equal("+OK", client.Text("RAFT", "COMPACT"));
+        Waiting.Until(() => CompactionTests.Info(client, "store_compact_phase") == "copying", "the copy does not begin");
+        var filler = Path.Combine(_mount, "filler");
+        _ = Assert.Throws<IOException>(() => File.AppendAllBytes(filler, new byte[80 << 20]));
+        Assert.Equal("err", CompactionTests.AwaitEnd(client));
+        Assert.Matches("nearly full|no space|cut short", CompactionTests.Info(client, "store_compact_last_error"));
+        Assert.False(Directory.Exists(Path.Combine(data, "lmdb", "compact")));
+
+        File.Delete(filler);
+        faults.Set("");
+        SetWhenAccepted(client, "resumed", [1]);
+        Assert.Equal("ok", CompactionTests.Compact(client));
+        Assert.Equal(":2501", client.Text("DBSIZE"));
+    }
+
     private static int FillUntilRefused(RespClient client, int from)
     {
         for (var i = from; i < from + 100_000; i++)

@@ -54,9 +54,11 @@ public sealed partial class ArrowTests
             ["Keyspace/Layers"] = ["Keyspace", "Keyspace/Disk", "Keyspace/Buffer"],
             ["Keyspace/Values"] = ["Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers"],
             ["Keyspace/Check"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Values"],
+            ["Keyspace/Compaction"] = ["Lmdb", "Keyspace", "Keyspace/Disk"],
             ["Keyspace/Store"] =
             [
                 "", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers", "Keyspace/Values", "Keyspace/Check",
+                "Keyspace/Compaction",
             ],
             ["Snapshots"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Values", "Keyspace/Store"],
         },

@@ -78,6 +78,7 @@ internal sealed class Node : IAsyncDisposable
                 fatal.End(e);
             },
         });
+        _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new LongAnswers(
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);

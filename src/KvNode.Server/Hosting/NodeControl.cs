@@ -81,6 +81,10 @@ internal sealed class NodeControl(
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => engine.ShrinkLogAsync();
 
+    public AdminOutcome StartCompaction() => OutcomeOf(store.Compactor.Start());
+
+    public AdminOutcome CancelCompaction() => OutcomeOf(store.Compactor.Cancel("a client sent RAFT COMPACT CANCEL"));
+
     public IReadOnlyList<SnapshotInfo> Snapshots => snapshots.List();
 
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change) => engine.ChangeMembershipAsync(change);
@@ -91,4 +95,6 @@ internal sealed class NodeControl(
     public ValueTask<AdminOutcome> TransferLeadershipAsync(string? target) => engine.TransferLeadershipAsync(target);
 
     public void RequestShutdown() => shutdown();
+
+    private static AdminOutcome OutcomeOf(string? refusal) => new(refusal is null, refusal ?? "");
 }

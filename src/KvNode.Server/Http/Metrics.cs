@@ -110,6 +110,11 @@ internal static class Metrics
         var store = node.StoreStatus;
         text.Gauge("kvnode_dataset_bytes", "Disk that keys and values take.", node.DatasetBytes);
         text.Gauge("kvnode_store_file_bytes", "Size of the store's file.", store.FileBytes);
+        text.Gauge("kvnode_store_live_bytes", "The part of the store's file that holds records.", store.LiveBytes);
+        text.Gauge("kvnode_store_free_bytes", "The rest of the store's file, which RAFT COMPACT gives back.", store.FreeBytes);
+        text.Gauge("kvnode_store_compact_in_progress", "1 while RAFT COMPACT runs.", store.Compaction.IsInProgress ? 1 : 0);
+        text.Gauge("kvnode_store_compact_ratio", "The share of the store that it has copied.", store.Compaction.Progress.Percent / 100.0);
+        text.Gauge("kvnode_store_compact_failed", "1 if the last compaction failed.", store.Compaction.LastOutcome == CompactionOutcome.Failed ? 1 : 0);
         text.Gauge("kvnode_store_buffer_bytes", "Writes in memory that the store does not have yet.", store.BufferBytes);
         text.Begin("kvnode_store_flush_seconds", "summary", "Time that it took to write them into the store.");
         text.Add("", store.FlushMicroseconds * Microsecond, "_sum");

@@ -14,7 +14,8 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
     // Commands of later versions of Redis, and of its Sentinel, stand here too.
     private const string Own =
         "client|no-touch client|setinfo delex delif getrev pdel raft raftaddpeer raftleader raftpeers raftremovepeer raftshrinklog "
-        + "raftsnapshot raftstate raftstats raft|follow raft|help raft|info raft|mirror raft|server raft|snapshot raft|transfer raft|unfollow sentinel sentinel|ckquorum "
+        + "raftsnapshot raftstate raftstats raft|compact raft|follow raft|help raft|info raft|mirror raft|server raft|snapshot raft|transfer "
+        + "raft|unfollow sentinel sentinel|ckquorum "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters "
         + "sentinel|monitor sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set sentinel|slaves "
         + "waitaof";

@@ -137,6 +137,8 @@ internal sealed class FakeNode : INodeControl
         BufferBytes = 4_096,
         BufferKeys = 5,
         FileBytes = 1_048_576,
+        LiveBytes = 1_000_000,
+        Compaction = new CompactionStatus(),
         MapBytes = 1L << 40,
         Flushes = 6,
         ExpiredKeys = 8,
@@ -209,6 +211,18 @@ internal sealed class FakeNode : INodeControl
     {
         Asked.Add($"{change.Kind} {change.NodeId} {change.Address}");
         return new(ClusterOutcome);
+    }
+
+    public AdminOutcome StartCompaction()
+    {
+        Asked.Add("compact");
+        return ClusterOutcome;
+    }
+
+    public AdminOutcome CancelCompaction()
+    {
+        Asked.Add("cancel the compaction");
+        return ClusterOutcome;
     }
 
     public ValueTask<AdminOutcome> ReplaceMemberAsync(string member, string address)

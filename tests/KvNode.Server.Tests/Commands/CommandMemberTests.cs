@@ -16,6 +16,8 @@ public class CommandMemberTests
     [InlineData("RAFT SERVER REPLACE h:1 [::1]:2", "Replace h:1 [::1]:2")]
     [InlineData("RAFT TRANSFER", "Transfer any")]
     [InlineData("RAFT TRANSFER h:1", "Transfer h:1")]
+    [InlineData("RAFT COMPACT", "compact")]
+    [InlineData("raft compact cancel", "cancel the compaction")]
     public void ChangesAreAskedOfTheNodeAndAnsweredOkOrTheReason(string command, string asked)
     {
         using var runner = new CommandRunner();
@@ -39,6 +41,8 @@ public class CommandMemberTests
     }
 
     [Theory]
+    [InlineData("RAFT COMPACT NOW")]
+    [InlineData("RAFT COMPACT CANCEL x")]
     [InlineData("RAFT SERVER LIST x")]
     [InlineData("RAFT SERVER ADD")]
     [InlineData("RAFT SERVER ADD h:1 VOTER")]

@@ -42,7 +42,7 @@ public class CommandRedisTests
     [
         "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
-        "raft|snapshot", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",
+        "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",
     ];
 
     [Fact]

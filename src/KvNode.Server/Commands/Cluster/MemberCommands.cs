@@ -56,6 +56,7 @@ internal static class MemberCommands
             Check = SnapshotFits,
             CatchesUp = static args => args.HasWord(from: 2, "NOW"u8),
         },
+        CompactCommand.Row,
         CommandHelp.Row("RAFT", "raft", "1.0.0"),
     ];
 

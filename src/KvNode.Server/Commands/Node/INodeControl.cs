@@ -81,6 +81,11 @@ internal interface INodeControl
 
     ValueTask<AdminOutcome> ShrinkLogAsync();
 
+    /// <summary>Begins to rewrite this node's store, and returns at once. <see cref="StoreStatus"/> tells how it goes.</summary>
+    AdminOutcome StartCompaction();
+
+    AdminOutcome CancelCompaction();
+
     /// <summary>The backups on this node's disk, newest first.</summary>
     IReadOnlyList<SnapshotInfo> Snapshots { get; }
 

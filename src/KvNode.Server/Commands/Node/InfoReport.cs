@@ -204,6 +204,8 @@ internal static partial class InfoReport
         to.Add("wal_sync_usec_max", metrics.SyncMicrosecondsMax);
         to.Add("store_durable_index", store.DurableIndex);
         to.Add("store_file_bytes", store.FileBytes);
+        to.Add("store_live_bytes", store.LiveBytes);
+        to.Add("store_free_bytes", store.FreeBytes);
         to.Add("store_map_bytes", store.MapBytes);
         to.Add("store_buffer_bytes", store.BufferBytes);
         to.Add("store_buffer_keys", store.BufferKeys);
@@ -212,6 +214,33 @@ internal static partial class InfoReport
         to.Add("store_last_flush_unix_ms", store.LastFlushUnixMs);
         to.Add("store_flush_error", store.FlushError ?? "");
         to.Add("store_readers", store.Readers);
+        Compaction(to, store.Compaction);
+    }
+
+    private static void Compaction(Fields to, CompactionStatus status)
+    {
+        to.Add("store_compact_in_progress", status.IsInProgress ? 1 : 0);
+        to.Add("store_compact_phase", status.Phase switch
+        {
+            CompactionPhase.Preparing => "preparing",
+            CompactionPhase.Copying => "copying",
+            CompactionPhase.Swapping => "swapping",
+            CompactionPhase.Freeing => "freeing",
+            _ => "none",
+        });
+        to.Add("store_compact_copied_bytes", status.Progress.CopiedBytes);
+        to.Add("store_compact_total_bytes", status.Progress.TotalBytes);
+        to.Add("store_compact_percent", status.Progress.Percent);
+        to.Add("store_compact_eta_sec", status.Progress.TimeLeft is { } left ? (long)left.TotalSeconds : -1);
+        to.Add("store_compact_last_status", status.LastOutcome switch
+        {
+            CompactionOutcome.Done => "ok",
+            CompactionOutcome.Cancelled => "cancelled",
+            CompactionOutcome.Failed => "err",
+            _ => "none",
+        });
+        to.Add("store_compact_last_error", status.LastError ?? "");
+        to.Add("store_compact_last_time_sec", status.LastOutcome == CompactionOutcome.None ? -1 : (long)status.LastDuration.TotalSeconds);
     }
 
     private static void Stats(Fields to, INodeControl node)

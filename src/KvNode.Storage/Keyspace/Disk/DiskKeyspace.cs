@@ -249,24 +249,24 @@ internal sealed class DiskKeyspace : IDisposable
         _directory = directory;
     }
 
-    /// <summary>Lets no new reader in, and closes the files when the last one has been returned, on a thread of the pool:
+    /// <summary>Lets no new reader in, and closes the files when the last one has been returned, on a thread of its own:
     /// unmapping and the freeing of an unlinked file may take long. No write transaction may be open.</summary>
+    /// <param name="isUrgent">True: the rest of the file is freed at once.</param>
     /// <returns>Ends when the files are closed.</returns>
-    public Task Retire()
+    public Task Retire(Func<bool>? isUrgent = null)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         ThrowIfWriting();
         _disposed = true;
         var closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _pool.Retire(() => _ = ThreadPool.UnsafeQueueUserWorkItem(
-            done =>
-            {
-                _environment.Dispose();
-                _dataFile.Dispose();
-                done.SetResult();
-            },
-            closed,
-            preferLocal: false));
+        var closing = new Thread(() =>
+        {
+            _environment.Dispose();
+            LargeFile.Close(_dataFile, isUrgent);
+            closed.SetResult();
+        })
+        { IsBackground = true, Name = "kv-retire" };
+        _pool.Retire(closing.Start);
         return closed.Task;
     }
 

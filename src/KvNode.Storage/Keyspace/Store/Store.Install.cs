@@ -11,9 +11,12 @@ namespace KvNode.Storage;
 // The lock files hold nothing that outlives a process; the new one is renamed too, because a later open of the path must
 // not meet the lock file of the old environment, which may still be open for its readers. A start deletes lmdb.new: it
 // is half built, or was never swapped in, or empty.
+//
+// A compaction (CompactionRun.cs) builds its file in DIR/lmdb/compact, and swaps it in by the same rename. It replaces the disk alone.
 public sealed partial class Store
 {
     private const string AsideFolder = "lmdb.new";
+    private const string CompactFolder = "compact";
     private const string DataFile = "data.mdb";
     private const string LockFile = "lock.mdb";
 
@@ -50,6 +53,20 @@ public sealed partial class Store
         }
     }
 
+    public StoreCompactor Compactor { get; }
+
+    /// <summary>Inside LMDB's folder, so that it is on the same file system whatever is mounted or linked there.</summary>
+    internal string CompactionFolder => Path.Combine(_directory, DiskFolder, CompactFolder);
+
+    internal bool IsInstalling => Volatile.Read(ref _installing);
+
+    internal DiskKeyspace Disk => _layers.Disk;
+
+    /// <summary>The last flush has left records that nobody can see, and the next ones remove them.</summary>
+    internal bool HasRemovals => Volatile.Read(ref _hasRemovals);
+
+    internal long WriteBufferBytes => _options.WriteBufferBytes;
+
     internal long MapBytes => _options.MapBytes;
 
     internal Action<Exception> Fatal => _options.Fatal;
@@ -66,10 +83,13 @@ public sealed partial class Store
                 throw new InvalidOperationException("another snapshot is being installed");
             }
 
-            DeleteAside(_directory);
+            DeleteIfThere(Path.Combine(_directory, AsideFolder));
             _installing = true;
-            return Path.Combine(_directory, AsideFolder);
         }
+
+        // The snapshot replaces what the compaction copies, and may need its space.
+        _ = Compactor.Cancel(CompactionRun.Installing);
+        return Path.Combine(_directory, AsideFolder);
     }
 
     internal void EndAside()
@@ -85,7 +105,7 @@ public sealed partial class Store
     /// <exception cref="InvalidOperationException">The present state is already further. Nothing was changed.</exception>
     internal void Swap(DiskKeyspace disk)
     {
-        PauseFlushing();
+        PauseFlushing(CancellationToken.None);
         var begun = false;
         try
         {
@@ -99,7 +119,7 @@ public sealed partial class Store
                 }
 
                 begun = true;
-                SwapOnDisk(disk);
+                SwapOnDisk(disk, Path.Combine(_directory, AsideFolder));
                 Step(InstallStep.SwapLayers);
                 SwapLayers(state, disk);
                 _notes.HoldsLongValues = holdsLongValues;
@@ -122,33 +142,97 @@ public sealed partial class Store
         ResumeFlushing();
     }
 
-    private static void DeleteAside(string directory)
+    /// <summary>Puts a copy with the very same records in the place of the disk. The caller has paused flushing, and this resumes it. Write
+    /// buffers stay, and open views keep the old file.</summary>
+    /// <param name="closing">The store is being closed, so nobody applies any more.</param>
+    /// <returns>Ends when the old file is freed.</returns>
+    internal Task SwapCompacted(DiskKeyspace copy, CancellationToken closing)
     {
-        var aside = Path.Combine(directory, AsideFolder);
-        if (Directory.Exists(aside))
+        try
         {
-            Directory.Delete(aside, recursive: true);
+            SwapOnDisk(copy, CompactionFolder);
+            Step(InstallStep.SwapLayers);
         }
+        catch (Exception e)
+        {
+            if (File.Exists(Path.Combine(CompactionFolder, DataFile)))
+            {
+                ResumeFlushing();
+            }
+            else
+            {
+                // As for an install: a flush would go into a file without a name.
+                _options.Fatal(e);
+            }
+
+            throw;
+        }
+
+        // A batch that has failed in the middle keeps the lock.
+        var isLocked = false;
+        while (!isLocked && !closing.IsCancellationRequested)
+        {
+            isLocked = _batchLock.TryEnter(BatchWaitMilliseconds);
+        }
+
+        var old = _layers.Disk;
+        lock (_gate)
+        {
+            _layers = _layers with { Disk = copy };
+        }
+
+        if (isLocked)
+        {
+            _batchLock.Exit();
+        }
+
+        ResumeFlushing();
+        return Retire(old);
     }
 
-    private void Step(InstallStep step) => InstallFailpoint?.Invoke(step);
-
-    private void PauseFlushing()
+    /// <summary>Closes a keyspace whose file has lost its name, after its last reader, and frees the file in paced steps.</summary>
+    internal Task Retire(DiskKeyspace disk)
     {
         lock (_gate)
         {
-            _swapping = true;
-            Monitor.PulseAll(_gate);
-            while (_flushing)
-            {
-                _ = Monitor.Wait(_gate);
-            }
-
-            ObjectDisposedException.ThrowIf(_flushThreadEnded, this);
+            _ = _replaced.RemoveAll(static closed => closed.IsCompleted);
+            _replaced.Add(disk.Retire(isUrgent: () => Volatile.Read(ref _stopping)));
+            return _replaced[^1];
         }
     }
 
-    private void ResumeFlushing()
+    internal void RequestFlush() => RequestSeal();
+
+    internal void DeleteCompactionFolder() => DeleteIfThere(CompactionFolder);
+
+    /// <summary>Waits for the flush in progress. No other one begins, and nobody else pauses, until <see cref="ResumeFlushing"/>.</summary>
+    internal void PauseFlushing(CancellationToken cancellation)
+    {
+        lock (_gate)
+        {
+            while (_swapping)
+            {
+                WaitAtGate(cancellation);
+            }
+
+            _swapping = true;
+            Monitor.PulseAll(_gate);
+            try
+            {
+                while (_flushing || _flushThreadEnded)
+                {
+                    WaitAtGate(cancellation);
+                }
+            }
+            catch
+            {
+                ResumeFlushing();
+                throw;
+            }
+        }
+    }
+
+    internal void ResumeFlushing()
     {
         lock (_gate)
         {
@@ -157,9 +241,31 @@ public sealed partial class Store
         }
     }
 
-    private void SwapOnDisk(DiskKeyspace disk)
+    private static void DeleteUnfinished(string directory)
     {
-        var aside = Path.Combine(_directory, AsideFolder);
+        DeleteIfThere(Path.Combine(directory, AsideFolder));
+        DeleteIfThere(Path.Combine(directory, DiskFolder, CompactFolder));
+    }
+
+    private static void DeleteIfThere(string folder)
+    {
+        if (Directory.Exists(folder))
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+
+    private void Step(InstallStep step) => InstallFailpoint?.Invoke(step);
+
+    private void WaitAtGate(CancellationToken cancellation)
+    {
+        ObjectDisposedException.ThrowIf(_flushThreadEnded, this);
+        cancellation.ThrowIfCancellationRequested();
+        _ = Monitor.Wait(_gate, BatchWaitMilliseconds);
+    }
+
+    private void SwapOnDisk(DiskKeyspace disk, string aside)
+    {
         var target = Path.Combine(_directory, DiskFolder);
         Step(InstallStep.RenameData);
         File.Move(Path.Combine(aside, DataFile), Path.Combine(target, DataFile), overwrite: true);
@@ -184,7 +290,6 @@ public sealed partial class Store
             _layers = new Layers(new WriteBuffer(state.State.NextCollectionId), Sealed: null, disk);
             _durable = _sealedState = state;
             _flushError = null;
-            _ = _replaced.RemoveAll(static closed => closed.IsCompleted);
         }
 
         _published = state.State;
@@ -198,10 +303,7 @@ public sealed partial class Store
             LetGo(flushing);
         }
 
-        lock (_gate)
-        {
-            _replaced.Add(old.Disk.Retire());
-        }
+        _ = Retire(old.Disk);
     }
 
     private void RefuseWhileInstalling()

@@ -72,7 +72,7 @@ public sealed partial class Store : IDisposable
         var directoryLock = DirectoryLock.Acquire(directory);
         try
         {
-            DeleteAside(directory);
+            DeleteUnfinished(directory);
             var disk = DiskKeyspace.Open(
                 Path.Combine(directory, DiskFolder), new DiskOptions { MapBytes = options.MapBytes, Damaged = options.Fatal });
             return new Store(directory, options, directoryLock, disk);
@@ -97,6 +97,7 @@ public sealed partial class Store : IDisposable
         _publishedEngine.Set(_durable.EngineState.Span);
         _layers = new Layers(new WriteBuffer(_published.NextCollectionId), Sealed: null, disk);
         _writer = new WriteView(_notes);
+        Compactor = new StoreCompactor(this);
         _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
         _flushThread.Start();
     }
@@ -302,6 +303,8 @@ public sealed partial class Store : IDisposable
                     BufferBytes = layers.Active.Bytes + (layers.Sealed?.Bytes ?? 0),
                     BufferKeys = layers.Active.Keys + (layers.Sealed?.Keys ?? 0),
                     FileBytes = disk.FileBytes,
+                    LiveBytes = disk.LiveBytes,
+                    Compaction = Compactor.Status,
                     MapBytes = disk.MapBytes,
                     Flushes = _flushes,
                     ExpiredKeys = Interlocked.Read(ref _expiredKeys),
@@ -319,6 +322,7 @@ public sealed partial class Store : IDisposable
     public void Dispose()
     {
         RefuseWhileInstalling();
+        Compactor.Close();
         if (!StopFlushing())
         {
             return;

@@ -1,0 +1,113 @@
+using System.Buffers.Binary;
+using System.Runtime.ExceptionServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace KvNode.Storage;
+
+/// <summary>The keys of the records that one transaction changed, in blocks. Only the last block is in memory; the others are in a
+/// file without a name.</summary>
+/// <remarks>The flush thread adds, and then the compaction's thread reads. A block holds the changes for one transaction of the copy:
+/// <c>table 1 | length of the key 4 | key</c> for each.</remarks>
+/// <param name="path">The file has this name for a moment.</param>
+internal sealed class ChangedKeys(string path) : IDisposable
+{
+    private const int HeadBytes = 1 + sizeof(int);
+
+    // Holds the longest key, and is not yet a large object for the garbage collector.
+    private const int BlockBytes = 80_000;
+
+    // A change writes at least one page, unless its neighbour has written that one.
+    private const int PageBytes = 4096;
+    private const long WrittenBytesOfBlock = 16L << 20;
+
+    private readonly byte[] _block = new byte[BlockBytes];
+    private readonly List<int> _lengthsInFile = [];
+    private int _length;
+    private long _writtenBytes;
+    private SafeFileHandle? _file;
+    private WriteBack? _pace;
+    private long _fileBytes;
+    private ExceptionDispatchInfo? _failure;
+
+    /// <summary>The <see cref="KeyspaceCopy.SizeOf"/> of all changes.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Takes the first key off a block.</summary>
+    public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out byte table)
+    {
+        table = block[0];
+        var key = block.Slice(HeadBytes, BinaryPrimitives.ReadInt32LittleEndian(block[1..]));
+        block = block[(HeadBytes + key.Length)..];
+        return key;
+    }
+
+    /// <summary>An error of the file must not fail the flush, so <see cref="ReadBlocks"/> throws it.</summary>
+    public void Add(byte table, ReadOnlySpan<byte> key, int valueBytes)
+    {
+        if (_length + HeadBytes + key.Length > BlockBytes || _writtenBytes >= WrittenBytesOfBlock)
+        {
+            MoveBlockToFile();
+        }
+
+        _block[_length] = table;
+        BinaryPrimitives.WriteInt32LittleEndian(_block.AsSpan(_length + 1), key.Length);
+        key.CopyTo(_block.AsSpan(_length + HeadBytes));
+        _length += HeadBytes + key.Length;
+        _writtenBytes += Math.Max(PageBytes, valueBytes);
+        Bytes += KeyspaceCopy.SizeOf(key, valueBytes);
+    }
+
+    /// <summary>Each block is valid until the next one is read.</summary>
+    /// <exception cref="IOException">The file could not be written or read.</exception>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadBlocks()
+    {
+        _failure?.Throw();
+        var buffer = _file is null ? [] : new byte[BlockBytes];
+        var offset = 0L;
+        foreach (var length in _lengthsInFile)
+        {
+            if (RandomAccess.Read(_file!, buffer.AsSpan(0, length), offset) != length)
+            {
+                throw new IOException("the file of changed keys is cut short");
+            }
+
+            offset += length;
+            yield return buffer.AsMemory(0, length);
+        }
+
+        yield return _block.AsMemory(0, _length);
+    }
+
+    public void Dispose() => _file?.Dispose();
+
+    private void MoveBlockToFile()
+    {
+        var length = _length;
+        (_length, _writtenBytes) = (0, 0);
+        if (_failure is not null)
+        {
+            return;
+        }
+
+        try
+        {
+            if (_file is null)
+            {
+                _file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite);
+                File.Delete(path);
+
+                // The flush rests between its own steps.
+                _pace = new WriteBack(_file) { Urgency = 1 };
+            }
+
+            RandomAccess.Write(_file, _block.AsSpan(0, length), _fileBytes);
+            _pace!.Wrote(length);
+            _fileBytes += length;
+            _lengthsInFile.Add(length);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or Native.SyncFailedException)
+        {
+            _failure = ExceptionDispatchInfo.Capture(e);
+        }
+    }
+}

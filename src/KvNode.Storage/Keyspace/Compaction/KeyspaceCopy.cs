@@ -1,0 +1,261 @@
+using KvNode.Storage.Lmdb;
+
+namespace KvNode.Storage;
+
+/// <summary>Copies the records of a keyspace that is being written into an empty one, in steps. No reader outlasts a step.</summary>
+/// <remarks>
+/// <para>The copy goes through the tables in key order, and the watermark is the first key that it has not passed. Invariant: the target has no
+/// record at or above the watermark. Below it, a record equals the source's, or its key is among the changes still to <see cref="Apply"/>.</para>
+/// <para>Records keep their bytes, so collections keep their ids. Only the buckets of long keys get new numbers.</para>
+/// <para>One thread, the target's writer. After an exception the target is of no use.</para>
+/// </remarks>
+/// <param name="stepBytes">One transaction copies so many bytes, and the rest of its last record.</param>
+internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, long stepBytes, CancellationToken cancellation)
+{
+    // A record costs about so much beside its key and value.
+    private const int RecordBytes = 32;
+
+    // The watermark.
+    private byte _table;
+    private byte[] _key = [];
+
+    /// <summary>The watermark has passed all tables.</summary>
+    public bool IsComplete => _table > Tables.SystemRecords;
+
+    /// <summary>The measure of work for a record that is copied or changed.</summary>
+    public static long SizeOf(ReadOnlySpan<byte> key, int valueBytes) => (long)RecordBytes + key.Length + valueBytes;
+
+    /// <summary>Copies the next records, and moves the watermark behind them.</summary>
+    /// <exception cref="DiskFormatException">A record does not match its checksum.</exception>
+    public void CopyStep()
+    {
+        var (table, key) = (_table, _key);
+        Transact((reader, writer) =>
+        {
+            (table, key) = (_table, _key);
+            var budget = stepBytes;
+            while (table <= Tables.SystemRecords)
+            {
+                var next = table switch
+                {
+                    Tables.Buckets => null,
+                    Tables.SystemRecords => CopyRemovals(reader, writer, key, ref budget),
+                    _ => CopyTable(reader, writer, table, key, ref budget),
+                };
+                key = next ?? [];
+                if (next is not null)
+                {
+                    break;
+                }
+
+                table++;
+            }
+
+            return true;
+        });
+        (_table, _key) = (table, key);
+    }
+
+    /// <summary>Copies the changed records below the watermark again, as the source has them now. The steps will find the others.</summary>
+    /// <param name="block">Of <see cref="ChangedKeys"/>, from a transaction that is committed.</param>
+    public void Apply(ReadOnlyMemory<byte> block) => Transact((reader, writer) =>
+    {
+        var hasChanged = false;
+        for (var rest = block.Span; !rest.IsEmpty;)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var key = ChangedKeys.Take(ref rest, out var table);
+            if (table < _table || (table == _table && key.SequenceCompareTo(_key) < 0))
+            {
+                CopyAgain(reader, writer, table, key);
+                hasChanged = true;
+            }
+        }
+
+        return hasChanged;
+    });
+
+    /// <summary>Gives the complete copy the source's log position and counts. The source must stand still, with all its changes applied.</summary>
+    /// <exception cref="DiskFormatException">The copy does not have as many records as the source says that it has.</exception>
+    public void Finish()
+    {
+        Invariant.Check(IsComplete, "only a complete copy gets a log position");
+        Transact(static (reader, writer) =>
+        {
+            reader.ReadDatabases(out var databases, out var counts);
+            writer.WriteDatabases(databases, counts);
+            writer.SetState(reader.State, reader.EngineState);
+            return true;
+        });
+
+        // LMDB's pages have no checksums, and a damaged one can hide records from a walk.
+        var (original, copy) = (StatisticsOf(source), StatisticsOf(target));
+        for (var table = 0; table < Tables.Count; table++)
+        {
+            if (original[table].Entries != copy[table].Entries)
+            {
+                throw new DiskFormatException(
+                    $"table {table} of the store counts {original[table].Entries} records, and its copy has {copy[table].Entries}. "
+                    + "Stop the node and run kvnode check");
+            }
+        }
+    }
+
+    /// <summary>The source's live bytes, and the part of them that the copy has.</summary>
+    public (long CopiedBytes, long TotalBytes) Measure()
+    {
+        var (original, copy) = (StatisticsOf(source), StatisticsOf(target));
+        var (copied, total) = (0L, 0L);
+        for (var table = 0; table < Tables.Count; table++)
+        {
+            var isPassed = IsComplete || (table < _table && table != Tables.Buckets);
+            var share = isPassed ? 1 : Math.Min(1, copy[table].Entries / Math.Max(1.0, original[table].Entries));
+            copied += (long)(share * original[table].Bytes);
+            total += original[table].Bytes;
+        }
+
+        return (copied, total);
+    }
+
+    private static LmdbStatistics[] StatisticsOf(DiskKeyspace keyspace)
+    {
+        var reader = keyspace.RentReader();
+        try
+        {
+            var tables = new LmdbStatistics[Tables.Count];
+            for (byte table = 0; table < tables.Length; table++)
+            {
+                tables[table] = reader.StatisticsOf(table);
+            }
+
+            return tables;
+        }
+        finally
+        {
+            keyspace.ReturnReader(reader);
+        }
+    }
+
+    /// <summary>The record keeps its checksum, so later damage on the way shows too.</summary>
+    private static void CopyRecord(DiskReader reader, DiskWriter writer, byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        if (table != Tables.Expiry)
+        {
+            reader.Verify(table, key, record);
+        }
+
+        writer.Put(table, key, record);
+    }
+
+    private static void CopyAgain(DiskReader reader, DiskWriter writer, byte table, ReadOnlySpan<byte> key)
+    {
+        if (table == Tables.SystemRecords)
+        {
+            CopyRemovalAgain(reader, writer, key);
+        }
+        else if (reader.TryGet(table, key, out var record))
+        {
+            CopyRecord(reader, writer, table, key, record);
+        }
+        else
+        {
+            _ = writer.Delete(table, key);
+        }
+    }
+
+    // Empty keys come with their tables, and the other records of sys with Finish.
+    private static void CopyRemovalAgain(DiskReader reader, DiskWriter writer, ReadOnlySpan<byte> name)
+    {
+        if (!name.StartsWith(Layout.RemovedPrefix))
+        {
+            return;
+        }
+
+        using var cursor = reader.OpenSystemCursor();
+        if (cursor.SeekExact(name))
+        {
+            writer.PutSystem(name, cursor.Value);
+        }
+        else
+        {
+            _ = writer.DeleteSystem(name);
+        }
+    }
+
+    /// <summary>Copies the list of collections whose items are still to remove.</summary>
+    /// <returns>As <see cref="CopyTable"/>.</returns>
+    private static byte[]? CopyRemovals(DiskReader reader, DiskWriter writer, byte[] from, ref long budget)
+    {
+        using var cursor = reader.OpenSystemCursor();
+        var more = cursor.SeekAtOrAfter(from.Length == 0 ? Layout.RemovedPrefix : from);
+        for (; more && cursor.Key.StartsWith(Layout.RemovedPrefix); more = cursor.Move(LmdbCursorOperation.Next))
+        {
+            if (budget <= 0)
+            {
+                return cursor.Key.ToArray();
+            }
+
+            writer.PutSystem(cursor.Key, cursor.Value);
+            budget -= SizeOf(cursor.Key, cursor.Value.Length);
+        }
+
+        return null;
+    }
+
+    /// <returns>The first key that the budget did not cover; null at the table's end.</returns>
+    private byte[]? CopyTable(DiskReader reader, DiskWriter writer, byte table, byte[] from, ref long budget)
+    {
+        using var cursor = reader.OpenCursor(table);
+        for (var more = cursor.SeekAtOrAfter(from); more; more = cursor.MoveNext())
+        {
+            cancellation.ThrowIfCancellationRequested();
+            var key = cursor.Key;
+            if (budget <= 0)
+            {
+                return key.ToArray();
+            }
+
+            var record = cursor.Value;
+            CopyRecord(reader, writer, table, key, record);
+            budget -= SizeOf(key, record.Length);
+        }
+
+        return null;
+    }
+
+    /// <param name="work">Runs again when the target's map was full. Returns false when it has nothing to commit.</param>
+    private void Transact(Func<DiskReader, DiskWriter, bool> work)
+    {
+        while (true)
+        {
+            try
+            {
+                using var writer = target.BeginWrite();
+                if (WithReader(work, writer))
+                {
+                    writer.Commit();
+                }
+
+                return;
+            }
+            catch (MapFullException)
+            {
+                target.GrowMap();
+            }
+        }
+    }
+
+    // The reader is back before the commit waits for the disk.
+    private bool WithReader(Func<DiskReader, DiskWriter, bool> work, DiskWriter writer)
+    {
+        var reader = source.RentReader();
+        try
+        {
+            return work(reader, writer);
+        }
+        finally
+        {
+            source.ReturnReader(reader);
+        }
+    }
+}
