@@ -115,6 +115,9 @@ public interface ISnapshotReader : IDisposable
 {
     SnapshotMeta Meta { get; }
 
+    /// <summary>About how many bytes there are in all, judged by those read so far. Before the first one: about how much disk the state takes.</summary>
+    long EstimatedBytes { get; }
+
     /// <summary>Fills the start of the buffer; 0 only at the end.</summary>
     int Read(Span<byte> buffer);
 

@@ -135,6 +135,9 @@ public sealed record NodeStatus
     public required EntryId LastSnapshot { get; init; }
     public required IReadOnlyList<RaftMember> Members { get; init; }
 
+    /// <summary>Snapshots on their way from or to this node.</summary>
+    public IReadOnlyList<TransferProgress> Transfers { get; init; } = [];
+
     /// <summary>Bytes of log on disk, spare segments included.</summary>
     public required long LogBytes { get; init; }
 

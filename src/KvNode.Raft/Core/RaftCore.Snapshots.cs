@@ -24,7 +24,7 @@ internal sealed partial class RaftCore
     /// <summary>
     /// Follower: a snapshot was received and checked, and the state machine can swap to it. When it is newer than what is
     /// committed, the log restarts there, <see cref="PersistRequest.Snapshot"/> says so, and it counts as applied when
-    /// persisted. False: not needed (the log has all of it) or not for this node (it is not a member there, or leads); the
+    /// persisted. False: not needed (the log has all of it) or not for this node (it is a member here and none there, or leads); the
     /// log stays as it is.
     /// </summary>
     /// <remarks>Committed entries stay committed in every term, so a snapshot of an older term's leader is as good.</remarks>
@@ -53,7 +53,8 @@ internal sealed partial class RaftCore
             Follow(message);
         }
 
-        if (TryAnswerFromLog(message) || !membership.Contains(NodeId))
+        // A node that joins may get a snapshot from before it was added, as it may get the log from its beginning.
+        if (TryAnswerFromLog(message) || (Membership.Contains(NodeId) && !membership.Contains(NodeId)))
         {
             return false;
         }

@@ -58,6 +58,7 @@ public sealed partial class RaftEngine
                 FirstLogIndex = _log?.FirstIndex ?? 1,
                 LastSnapshot = _snapshots.Latest,
                 Members = Members(view, role),
+                Transfers = _transfers?.Progress ?? [],
                 LogBytes = _log?.Bytes ?? 0,
                 WriteRefusal = _persist?.Refusal ?? _machine?.WriteRefusal,
                 IsLeftBehind = (_persist?.Refusal is not null && view.Commit > _apply?.AppliedIndex) || _transfers?.HasNoRoom == true,

@@ -320,7 +320,10 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, _options.Level));
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
-            (isWarning, text) => Noted?.Invoke(isWarning, text), Fail, TimeProvider.System);
+            (isWarning, text) => Noted?.Invoke(isWarning, text), Fail, TimeProvider.System)
+        {
+            FirstLogIndex = () => _log!.FirstIndex,
+        };
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
         _links.Start(new Sink(this));
         var driver = new RaftDriver(

@@ -5,15 +5,22 @@ namespace KvNode.Raft.Transport;
 /// <param name="Term">The sender's term as leader.</param>
 /// <param name="Id">Names these very bytes: two snapshots at one position made apart have two ids. A receiver resumes
 /// only under the id it began with.</param>
-/// <param name="SizeBytes">Length of the content.</param>
+/// <param name="SizeBytes">Length of the content. In a streamed offer: about how much disk the state takes.</param>
 /// <param name="Meta">The rest, for the receiving driver: configuration, meta.json, and the content's hash, which
 /// <see cref="ISnapshotReceiver.CompleteAsync"/> checks. At most <see cref="TransportLimits.ControlBytesMax"/>.</param>
 internal readonly record struct SnapshotOffer(
-    EntryId Position, ulong Term, UInt128 Id, long SizeBytes, ReadOnlyMemory<byte> Meta);
+    EntryId Position, ulong Term, UInt128 Id, long SizeBytes, ReadOnlyMemory<byte> Meta)
+{
+    /// <summary>The content is sent while it is made, so its length and its hash are not known yet.</summary>
+    public bool IsStreamed { get; init; }
+}
 
 /// <summary>A snapshot's content at the sender.</summary>
 internal interface ISnapshotSource
 {
+    /// <summary>The newest estimate of the content's length, for the receiver's progress.</summary>
+    long TotalBytes { get; }
+
     /// <summary>Fills the buffer from an offset on; fewer bytes only at the end.</summary>
     ValueTask<int> ReadAsync(long offset, Memory<byte> buffer, CancellationToken cancellation);
 }
@@ -32,6 +39,9 @@ internal enum SnapshotVerdict : byte
 
     /// <summary>The receiver's disk has no room for it.</summary>
     NoRoom = 4,
+
+    /// <summary>The answer to a streamed offer only: the receiver needs one with the exact length.</summary>
+    NeedsSize = 5,
 }
 
 /// <summary>
@@ -45,6 +55,9 @@ internal interface ISnapshotReceiver : IAsyncDisposable
 
     /// <summary>Cancelled when something newer takes this transfer's place: the connection is closed.</summary>
     CancellationToken Displaced { get; }
+
+    /// <summary>The sender's newest estimate of a streamed content's length.</summary>
+    void Expect(long totalBytes);
 
     /// <param name="chunk">Valid until the call completes, also when that is cancelled. Chunks come in order and without gaps, from
     /// <see cref="HaveBytes"/> on.</param>

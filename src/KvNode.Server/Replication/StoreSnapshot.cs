@@ -24,6 +24,8 @@ internal sealed class StoreSnapshot : ISnapshotReader
     /// <summary>The number of keys is known once all bytes have been read.</summary>
     public SnapshotMeta Meta => _meta with { Count = _stream.Count };
 
+    public long EstimatedBytes => _stream.EstimatedBytes;
+
     public int Read(Span<byte> buffer) => _stream.Read(buffer);
 
     public void Rewind()

@@ -8,6 +8,9 @@ namespace KvNode.Storage.Snapshots;
 /// to live only until the next call on the source.</remarks>
 public interface IRecordSource : IDisposable
 {
+    /// <summary>About how many keys and items there are, and how much disk they take; zeros if the source does not know.</summary>
+    (long Records, long Bytes) Extent => default;
+
     /// <summary>Goes to the next key; the first call goes to the first.</summary>
     bool MoveNext();
 
@@ -41,6 +44,8 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 {
     private KeyCursor? _keys;
     private ItemCursor? _items;
+
+    public (long Records, long Bytes) Extent { get; } = Measure(view.Layers);
 
     public int Database => view.Database;
 
@@ -91,6 +96,10 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         view.Database = 0;
     }
 
+    private static (long Records, long Bytes) Measure(LayerStack layers) => (
+        layers.Disk.Records + layers.Top.Keys + (layers.Flushing?.Keys ?? 0),
+        layers.Disk.LiveBytes + layers.Top.Bytes + (layers.Flushing?.Bytes ?? 0));
+
     private void EndItems()
     {
         _items?.Dispose();
@@ -118,6 +127,9 @@ internal sealed class RecordEncoder(IRecordSource source)
 
     /// <summary>Keys written so far.</summary>
     public long Count { get; private set; }
+
+    /// <summary>Keys and items written so far.</summary>
+    public long Records { get; private set; }
 
     /// <summary>Writes the next bytes; fewer than there is room for only at the end.</summary>
     /// <exception cref="InvalidOperationException">The source broke a promise.</exception>
@@ -168,6 +180,7 @@ internal sealed class RecordEncoder(IRecordSource source)
             _itemsLeft--;
             Promise(source.MoveNextItem(), "fewer items than it counted");
             BeginItem();
+            Records++;
             return true;
         }
 
@@ -181,6 +194,7 @@ internal sealed class RecordEncoder(IRecordSource source)
 
         BeginKey();
         Count++;
+        Records++;
         return true;
     }
 

@@ -13,6 +13,9 @@ public sealed class SnapshotStream : IDisposable
     // The whole of one LZ4 block: a full stage goes out as one block, without a copy inside the library.
     private const int StageBytes = 256 * 1024;
 
+    // A record takes at most about so many times its bytes on disk, in a page that is half empty.
+    private const double DiskBytesPerByteMax = 2.5;
+
     private readonly IRecordSource _source;
     private readonly RecordEncoder _records;
     private readonly Lz4FrameWriter _frame;
@@ -23,6 +26,8 @@ public sealed class SnapshotStream : IDisposable
     private int _packedLength;
     private readonly Crc32 _crc = Crc32C.Begin();
     private Step _step;
+    private long _contentBytes;
+    private long _fileBytes;
 
     /// <exception cref="ArgumentException">The header does not fit the format.</exception>
     public SnapshotStream(SnapshotHeader header, IRecordSource source)
@@ -46,6 +51,24 @@ public sealed class SnapshotStream : IDisposable
 
     /// <summary>Keys written so far: at the end, all of them.</summary>
     public long Count => _records.Count;
+
+    /// <summary>About how long the file will be, judged by what has been made of it. Before that: the disk that the records take.</summary>
+    public long EstimatedBytes
+    {
+        get
+        {
+            var (records, bytes) = _source.Extent;
+            if (_step != Step.Records || _contentBytes == 0)
+            {
+                return _step is Step.End or Step.Done ? _fileBytes : bytes;
+            }
+
+            // The share of the records is right if they are alike. The share of the disk's bytes is too low, but never by much.
+            var ofBytes = (double)_contentBytes / Math.Max(1, bytes);
+            var share = Math.Clamp((double)_records.Records / Math.Max(1, records), ofBytes, ofBytes * DiskBytesPerByteMax);
+            return (long)(_fileBytes / Math.Min(1, share));
+        }
+    }
 
     /// <summary>Fills the buffer with the next bytes of the file; shorter only at the end, 0 after it.</summary>
     /// <exception cref="InvalidOperationException">The source broke a promise.</exception>
@@ -87,6 +110,8 @@ public sealed class SnapshotStream : IDisposable
             case Step.Records:
                 FillStage();
                 _packedLength = _frame.Update(_stage.AsSpan(0, _stageLength), _packed);
+                _contentBytes += _stageLength;
+                _fileBytes += _packedLength;
                 _stageLength = 0;
                 return true;
             case Step.End:

@@ -194,7 +194,9 @@ internal sealed class FakeMachine : IReplicatedStateMachine
         }
     }
 
-    public ISnapshotReader OpenSnapshot() => new BytesSnapshot(Content, Last);
+    public Func<ISnapshotReader>? OnOpenSnapshot { get; set; }
+
+    public ISnapshotReader OpenSnapshot() => OnOpenSnapshot?.Invoke() ?? new BytesSnapshot(Content, Last);
 
     public ISnapshotWriter CreateRestore(SnapshotMeta meta)
     {
@@ -419,9 +421,12 @@ internal sealed class NoPeers : IPeerTransport
         string address, ControlRequest request, CancellationToken cancellation, ulong expected = 0) =>
         throw new TransportException("nobody else");
 
+    public Func<ulong, SnapshotOffer, ISnapshotSource, CancellationToken, Task<SnapshotVerdict>>? OnOffer { get; set; }
+
     public ValueTask<SnapshotVerdict> SendSnapshotAsync(
         ulong peer, SnapshotOffer offer, ISnapshotSource source, CancellationToken cancellation) =>
-        OnSnapshot is null ? throw new TransportException("nobody else") : ValueTask.FromResult(OnSnapshot(offer));
+        OnOffer is not null ? new(OnOffer(peer, offer, source, cancellation))
+        : OnSnapshot is null ? throw new TransportException("nobody else") : ValueTask.FromResult(OnSnapshot(offer));
 
     public void Dispose()
     {

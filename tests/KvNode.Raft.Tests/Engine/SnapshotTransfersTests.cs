@@ -116,6 +116,17 @@ public sealed class SnapshotTransfersTests : IAsyncDisposable
     }
 
     [Fact]
+    public void AnEstimateBeyondTheRoomIsNoReasonToStayBehind()
+    {
+        _free = Reserve + 30;
+        Assert.Null(_transfers.Offer(1, Offer(id: 1, term: 5) with { IsStreamed = true }, out var refusal));
+        Assert.Equal(SnapshotVerdict.NeedsSize, refusal);
+        Assert.Empty(_warnings);
+        Assert.False(_transfers.HasNoRoom);
+        Assert.NotNull(Take(1, Offer(id: 1, term: 5) with { SizeBytes = 30 }));
+    }
+
+    [Fact]
     public async Task ADiskThatFillsUpMeanwhileIsNoDamageAndTheNextOfferIsMeasuredByIt()
     {
         _free = Reserve + 200;

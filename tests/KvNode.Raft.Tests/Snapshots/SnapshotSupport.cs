@@ -13,8 +13,15 @@ internal sealed class BytesSnapshot(byte[] state, EntryId position, params strin
 
     public SnapshotMeta Meta { get; } = new(position, 42, members, default);
 
+    public long EstimatedBytes => state.Length + (state.Length / 10);
+
+    /// <summary>Called with the offset before each read.</summary>
+    public Action<int>? OnRead { get; init; }
+
     public int Read(Span<byte> buffer)
     {
+        OnRead?.Invoke(_offset);
+
         // Short reads are allowed, so the fake makes them.
         var count = Math.Min(Math.Min(buffer.Length, 1000), state.Length - _offset);
         state.AsSpan(_offset, count).CopyTo(buffer);

@@ -58,6 +58,46 @@ public sealed class SnapshotTransferTests
         Assert.True(store.MostAtOnce <= 1);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3 * MiB)]
+    [InlineData(9 * MiB)]
+    public async Task StreamedSnapshotArrivesWholeThroughBreaksWhateverTheEstimate(int estimate)
+    {
+        using var one = new TestNode(1);
+        using var two = new TestNode(2, wrap: static channel => new ShortLivedChannel(channel, MiB + (MiB / 2)));
+        TestNode.Join(one, two);
+        var content = Content((3 * MiB) + 5);
+        var store = new MemoryReceiver();
+        SnapshotOffer seen = default;
+        two.Sink.Offer = (_, offer) =>
+        {
+            seen = offer;
+            return store;
+        };
+        var verdict = await one.Transport.SendSnapshotAsync(2, Offer(estimate) with { IsStreamed = true }, new MemorySource(content), default);
+        Assert.Equal(SnapshotVerdict.Installed, verdict);
+        Assert.True(content.AsSpan().SequenceEqual(store.Content));
+        Assert.Equal((true, estimate, content.Length), (seen.IsStreamed, seen.SizeBytes, store.ExpectedBytes));
+    }
+
+    [Fact]
+    public async Task SenderThatWaitsForItsStateShowsThatItLives()
+    {
+        using var one = new TestNode(1, configure: static options => Quick(options) with { SilentIntervalsMax = 100_000 });
+        using var two = new TestNode(2);
+        TestNode.Join(one, two);
+        var store = new MemoryReceiver();
+        two.Sink.Offer = (_, _) => store;
+        var source = new MemorySource(Content(MiB)) { Gate = new SemaphoreSlim(0) };
+        var transfer = one.Transport.SendSnapshotAsync(2, Offer(MiB) with { IsStreamed = true }, source, default).AsTask();
+        Assert.True(SpinWait.SpinUntil(() => store.Writes.Count >= 3, EngineHarness.Patience));
+        Assert.Empty(store.Content);
+        _ = source.Gate.Release(100);
+        Assert.Equal(SnapshotVerdict.Installed, await transfer);
+        Assert.Equal(MiB, store.HaveBytes);
+    }
+
     [Fact]
     public async Task TransferWithoutProgressIsGivenUp()
     {
@@ -253,6 +293,8 @@ public sealed class SnapshotTransferTests
     {
         private long _readBytes;
 
+        public long TotalBytes => content.Length;
+
         public long ReadBytes => Volatile.Read(ref _readBytes);
 
         public SemaphoreSlim? Gate { get; init; }
@@ -297,6 +339,10 @@ public sealed class SnapshotTransferTests
         public long HaveBytes => _content.Count;
 
         public CancellationToken Displaced { get; init; }
+
+        public long ExpectedBytes { get; private set; }
+
+        public void Expect(long totalBytes) => ExpectedBytes = totalBytes;
 
         public async ValueTask WriteAsync(long offset, ReadOnlyMemory<byte> chunk, CancellationToken cancellation)
         {

@@ -81,6 +81,13 @@ internal sealed partial class SnapshotTransfers
             }
         }
 
+        if (offer.IsStreamed)
+        {
+            // The estimate is rather too high, so only the exact size can tell.
+            refusal = SnapshotVerdict.NeedsSize;
+            return null;
+        }
+
         refusal = SnapshotVerdict.NoRoom;
         Volatile.Write(ref _noRoomAt, time.GetTimestamp());
         Warn(
@@ -171,6 +178,9 @@ internal sealed partial class SnapshotTransfers
             return await done.Task; // It was begun: the writer is needed until it ends.
         }
     }
+
+    private TransferMeter BeginMeter(ulong from, SnapshotOffer offer) =>
+        new(TransferStage.Receive, from, offer.Position.Index, offer.SizeBytes, time, Inform);
 
     private void Forget(IncomingSnapshot incoming)
     {

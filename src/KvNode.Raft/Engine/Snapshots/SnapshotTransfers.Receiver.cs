@@ -24,7 +24,11 @@ internal sealed partial class SnapshotTransfers
         private readonly Lock _building = new();
         private ISnapshotWriter? _writer;
         private EngineState? _state;
-        private readonly Crc64 _crc = Crc64Xz.Begin();
+
+        // A streamed offer has no checksum. The writer verifies the content's own.
+        private readonly Crc64? _crc = offer.IsStreamed ? null : Crc64Xz.Begin();
+        private readonly TransferMeter _meter = owner.BeginMeter(from, offer);
+        private long _totalBytes = offer.SizeBytes;
         private bool _isDamaged;
         private bool _isClosed;
         private int _phase;
@@ -40,6 +44,11 @@ internal sealed partial class SnapshotTransfers
         public long HaveBytes => Interlocked.Read(ref _have);
 
         public CancellationToken Displaced => _displaced.Token;
+
+        /// <summary>Null while no connection brings it.</summary>
+        public TransferProgress? Progress => Volatile.Read(ref _phase) == Resting ? null : _meter.Progress;
+
+        public void Expect(long totalBytes) => Volatile.Write(ref _totalBytes, totalBytes);
 
         /// <summary>Whether these are the very bytes that are on their way: the same id on another offer is none of ours.</summary>
         public bool IsOf(ulong sender, SnapshotOffer other) =>
@@ -102,7 +111,8 @@ internal sealed partial class SnapshotTransfers
         {
             lock (_building)
             {
-                if (_isDamaged || _writer is null || _crc.GetCurrentHashAsUInt64() != BinaryPrimitives.ReadUInt64LittleEndian(offer.Meta.Span[8..]))
+                if (_isDamaged || _writer is null
+                    || (_crc is not null && _crc.GetCurrentHashAsUInt64() != BinaryPrimitives.ReadUInt64LittleEndian(offer.Meta.Span[8..])))
                 {
                     return false;
                 }
@@ -169,7 +179,7 @@ internal sealed partial class SnapshotTransfers
                 }
                 finally
                 {
-                    _ = Interlocked.Add(ref _have, chunk.Length);
+                    _meter.Note(Interlocked.Add(ref _have, chunk.Length), Volatile.Read(ref _totalBytes));
                 }
             }
         }
@@ -187,7 +197,7 @@ internal sealed partial class SnapshotTransfers
                 throw new IOException("no room for the snapshot");
             }
 
-            _crc.Append(chunk);
+            _crc?.Append(chunk);
             _writer.Write(chunk);
         }
 

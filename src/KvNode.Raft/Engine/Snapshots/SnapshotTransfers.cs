@@ -5,9 +5,9 @@ using KvNode.Raft.Transport;
 namespace KvNode.Raft.Engine;
 
 /// <summary>
-/// Snapshots between nodes. The sender makes a copy (<see cref="OutgoingSnapshot"/>) and sends it in chunks. The receiver builds
-/// them into a state beside the present one as they come, checks the whole, and installs it when the core says so. Memory stays
-/// the same whatever the size.
+/// Snapshots between nodes. The sender makes one copy for all peers that need one (<see cref="OutgoingSnapshot"/>), and sends it in
+/// chunks while it grows. The receiver builds them into a state beside the present one as they come, checks the whole, and installs it
+/// when the core says so. Memory stays the same whatever the size.
 /// </summary>
 internal sealed partial class SnapshotTransfers(
     string directory,
@@ -43,16 +43,57 @@ internal sealed partial class SnapshotTransfers(
     // By peer, the position of what it is sent, or one before it.
     private readonly Dictionary<ulong, ulong> _sending = [];
 
+    // By peer, what it is offered or sent.
+    private readonly Dictionary<ulong, SnapshotDelivery> _deliveries = [];
+
     // By peer, attempts in a row that came to nothing.
     private readonly Dictionary<ulong, int> _fruitless = [];
     private readonly Dictionary<(ulong Peer, SnapshotVerdict Reason), long> _warnedAt = [];
     private readonly CancellationTokenSource _stopping = new();
+
+    // One peer at a time looks for a snapshot to share, or opens one. Taken before the gate.
+    private readonly Lock _opening = new();
+
+    // The newest snapshot, for the next peer; under _opening.
+    private OutgoingSnapshot? _shared;
+    private long _copies;
 
     // All of it that is under way; under the gate.
     private Task _work = Task.CompletedTask;
     private bool _isStopped;
     private IncomingSnapshot? _incoming;
     private RaftDriver? _driver;
+
+    /// <summary>The first entry that the log still has. Any thread.</summary>
+    public Func<ulong> FirstLogIndex { get; init; } = static () => 1;
+
+    /// <summary>The snapshots that are on their way out or in. Any thread.</summary>
+    public IReadOnlyList<TransferProgress> Progress
+    {
+        get
+        {
+            var all = new List<TransferProgress>();
+            lock (_gate)
+            {
+                foreach (var delivery in _deliveries.Values)
+                {
+                    Add(delivery.Progress);
+                }
+
+                Add(_incoming?.Progress);
+            }
+
+            return all;
+
+            void Add(TransferProgress? progress)
+            {
+                if (progress is { } known)
+                {
+                    all.Add(known);
+                }
+            }
+        }
+    }
 
     /// <summary>Before the first transfer; removes what an earlier life left behind.</summary>
     public void Attach(RaftDriver driver)
@@ -77,7 +118,7 @@ internal sealed partial class SnapshotTransfers(
     {
         lock (_gate)
         {
-            // The snapshot is opened later, and so at no earlier position.
+            // A new snapshot is opened later, and so at no earlier position. The log is kept for a shared one already.
             if (!_isStopped && _sending.TryAdd(peer, machine.Durable.Index))
             {
                 _ = Begin(Task.Run(() => SendAsync(peer, term)));
@@ -105,21 +146,67 @@ internal sealed partial class SnapshotTransfers(
 
     private async Task SendAsync(ulong peer, ulong term)
     {
+        var verdict = await TrySendAsync(peer, term);
+        var ok = verdict == SnapshotVerdict.Installed;
         var position = default(EntryId);
-        var verdict = default(SnapshotVerdict);
-        try
+        var leaving = Task.CompletedTask;
+        if (TakeDelivery(peer) is { Snapshot: var snapshot } delivery)
         {
-            var path = Path.Combine(directory, $"{OutgoingPrefix}{peer:x}");
-            using var snapshot = new OutgoingSnapshot(path, machine.OpenSnapshot(), term, room, _stopping.Token);
             position = snapshot.Offer.Position;
-            lock (_gate)
+            if (delivery.IsRead && verdict is SnapshotVerdict.Damaged or SnapshotVerdict.Refused)
             {
-                _sending[peer] = position.Index;
+                StopSharing(snapshot);
             }
 
-            NoteSending(peer, snapshot);
-            verdict = await DeliverAsync(peer, snapshot);
-            NoteVerdict(peer, snapshot.Offer, verdict);
+            leaving = snapshot.LeaveAsync(_stopping.Token);
+        }
+
+        if (!ok)
+        {
+            // The next copy needs the room of this one.
+            await leaving;
+        }
+
+        if (verdict is not null)
+        {
+            await PauseAsync(peer, ok).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            core.Post(core =>
+            {
+                // At once: what the log is kept for is in one of the two at any time.
+                core.ReportSnapshot(peer, position, ok);
+                lock (_gate)
+                {
+                    _ = _sending.Remove(peer);
+                }
+            });
+        }
+
+        await leaving;
+    }
+
+    /// <returns>The peer's verdict; 0 if it gave none. Null: this node stops.</returns>
+    private async Task<SnapshotVerdict?> TrySendAsync(ulong peer, ulong term)
+    {
+        try
+        {
+            var delivery = BeginDelivery(peer, term, mustNamePeer: false);
+            var offer = delivery.Snapshot.Offer;
+            var verdict = await DeliverAsync(delivery, offer);
+            if (verdict == SnapshotVerdict.NeedsSize)
+            {
+                // A node of release 1.0.0 also refuses a snapshot that is older than its membership.
+                if (!delivery.Snapshot.Names(peer))
+                {
+                    await TakeDelivery(peer)!.Snapshot.LeaveAsync(_stopping.Token);
+                    delivery = BeginDelivery(peer, term, mustNamePeer: true);
+                }
+
+                offer = await delivery.MeasureAsync(_stopping.Token);
+                verdict = await DeliverAsync(delivery, offer);
+            }
+
+            NoteVerdict(peer, offer, verdict);
+            return verdict;
         }
         catch (IOException e)
         {
@@ -128,7 +215,7 @@ internal sealed partial class SnapshotTransfers(
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            return;
+            return null;
         }
         catch (OperationCanceledException)
         {
@@ -137,57 +224,86 @@ internal sealed partial class SnapshotTransfers(
         catch (Exception e)
         {
             fail(e);
-            return;
+            return null;
         }
 
-        var ok = verdict == SnapshotVerdict.Installed;
-        await PauseAsync(peer, ok).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        core.Post(core =>
+        return default(SnapshotVerdict);
+    }
+
+    /// <summary>Shares the snapshot that another peer gets, if the log goes on from there. Otherwise it opens a new one.</summary>
+    private SnapshotDelivery BeginDelivery(ulong peer, ulong term, bool mustNamePeer)
+    {
+        SnapshotDelivery delivery;
+        var how = ", from the copy that another node gets";
+        lock (_opening)
         {
-            // At once: what the log is kept for is in one of the two at any time.
-            core.ReportSnapshot(peer, position, ok);
-            lock (_gate)
+            if (_shared is not { } shared || shared.Offer.Term != term || shared.Offer.Position.Index + 1 < FirstLogIndex()
+                || (mustNamePeer && !shared.Names(peer)) || !shared.TryShare())
             {
-                _ = _sending.Remove(peer);
+                _shared = new OutgoingSnapshot(Path.Combine(directory, $"{OutgoingPrefix}{++_copies}"), machine.OpenSnapshot(), term, room);
+                how = "";
             }
-        });
+
+            delivery = new SnapshotDelivery(peer, _shared, time, Inform);
+        }
+
+        var index = delivery.Snapshot.Offer.Position.Index;
+        lock (_gate)
+        {
+            (_sending[peer], _deliveries[peer]) = (index, delivery);
+        }
+
+        // Once for each time that the peer falls behind, not for each attempt.
+        if (FruitlessAttempts(peer) == 0)
+        {
+            Inform($"node {peer:x16} is behind the log: it is sent a snapshot of entry {index}, about {delivery.TotalBytes} bytes{how}");
+        }
+
+        return delivery;
+    }
+
+    private SnapshotDelivery? TakeDelivery(ulong peer)
+    {
+        lock (_gate)
+        {
+            return _deliveries.Remove(peer, out var delivery) ? delivery : null;
+        }
+    }
+
+    /// <summary>A peer had no use for these bytes: the next attempt reads the state again.</summary>
+    private void StopSharing(OutgoingSnapshot snapshot)
+    {
+        lock (_opening)
+        {
+            _shared = _shared == snapshot ? null : _shared;
+        }
     }
 
     /// <summary>Offers it, again and again while the peer refuses it unseen: it is busy with another, or has no room yet.</summary>
-    private async Task<SnapshotVerdict> DeliverAsync(ulong peer, OutgoingSnapshot snapshot)
+    private async Task<SnapshotVerdict> DeliverAsync(SnapshotDelivery delivery, SnapshotOffer offer)
     {
+        var peer = delivery.Peer;
         for (var offers = 1; ; offers++)
         {
-            snapshot.RequireRoom();
-            var verdict = await links.SendSnapshotAsync(peer, snapshot.Offer, snapshot, _stopping.Token);
-            if (verdict is SnapshotVerdict.Installed or SnapshotVerdict.Damaged || snapshot.IsRead || offers == OffersMax)
+            delivery.Snapshot.RequireRoom();
+            var verdict = await links.SendSnapshotAsync(peer, offer, delivery, _stopping.Token);
+            if (verdict is not (SnapshotVerdict.Refused or SnapshotVerdict.NoRoom) || delivery.IsRead || offers == OffersMax)
             {
                 return verdict;
             }
 
-            NoteVerdict(peer, snapshot.Offer, verdict);
+            NoteVerdict(peer, offer, verdict);
             await (verdict == SnapshotVerdict.NoRoom
                 ? Task.Delay(TimeSpan.FromMilliseconds(NoRoomMilliseconds), time, _stopping.Token)
                 : PauseAsync(peer, ok: false));
-            if (!IsWanted(peer, snapshot.Offer))
+            if (!IsWanted(peer, offer))
             {
                 return verdict;
             }
         }
     }
 
-    /// <summary>Once for each time that the peer falls behind, not for each attempt.</summary>
-    private void NoteSending(ulong peer, OutgoingSnapshot snapshot)
-    {
-        if (FruitlessAttempts(peer) > 0)
-        {
-            return;
-        }
-
-        var offer = snapshot.Offer;
-        var how = snapshot.IsWithoutCopy ? ", straight from the store, for the disk has no room for a copy" : "";
-        note(false, $"node {peer:x16} is behind the log: it is sent a snapshot of entry {offer.Position.Index}, {offer.SizeBytes} bytes{how}");
-    }
+    private void Inform(string text) => note(false, text);
 
     private void NoteVerdict(ulong peer, in SnapshotOffer offer, SnapshotVerdict verdict)
     {

@@ -36,12 +36,25 @@ internal sealed class FrameExchange(
     {
         var bytes = PeerFrameHeader.Bytes + payload.Length;
         var frame = ArrayPool<byte>.Shared.Rent(bytes);
-        watch?.Begin();
         try
         {
             payload.Span.CopyTo(frame.AsSpan(PeerFrameHeader.Bytes));
-            PeerFrameHeader.Seal(frame.AsSpan(0, bytes), type, flags, in slots);
-            await channel.SendAsync(frame.AsMemory(0, bytes), cancellation);
+            await SendInPlaceAsync(type, flags, slots, frame.AsMemory(0, bytes), cancellation);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(frame);
+        }
+    }
+
+    /// <param name="frame">Room for the header, and the payload behind it.</param>
+    public async ValueTask SendInPlaceAsync(FrameType type, byte flags, FrameSlots slots, Memory<byte> frame, CancellationToken cancellation)
+    {
+        watch?.Begin();
+        try
+        {
+            PeerFrameHeader.Seal(frame.Span, type, flags, in slots);
+            await channel.SendAsync(frame, cancellation);
         }
         catch (OperationCanceledException) when (watch is { IsOver: true })
         {
@@ -50,7 +63,6 @@ internal sealed class FrameExchange(
         finally
         {
             watch?.End();
-            ArrayPool<byte>.Shared.Return(frame);
         }
     }
 

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace KvNode.Raft.Transport;
 
 /// <summary>
@@ -19,6 +17,8 @@ internal sealed class SnapshotSender(
     /// <summary>Bytes that the receiver has, as it said last.</summary>
     public long ReceivedBytes { get; private set; } = -1;
 
+    private long EndBytes => offer.IsStreamed ? long.MaxValue : offer.SizeBytes;
+
     /// <summary>One connection's worth of it.</summary>
     /// <exception cref="IOException">The connection broke, or the source cannot be read.</exception>
     public async Task<SnapshotVerdict> SendAsync(PeerChannel channel, CancellationToken cancellation)
@@ -31,7 +31,7 @@ internal sealed class SnapshotSender(
 
     private async Task<SnapshotVerdict> SendAsync(FrameExchange exchange, CancellationToken cancellation)
     {
-        await exchange.SendAsync(FrameType.Offer, flags: 0, SnapshotTransfer.Slots(offer), offer.Meta, cancellation);
+        await exchange.SendAsync(FrameType.Offer, SnapshotTransfer.Flags(offer), SnapshotTransfer.Slots(offer), offer.Meta, cancellation);
         var (resume, nothing) = await exchange.ReceiveAsync(FrameType.Resume, FrameType.Verdict, cancellation);
         nothing?.Release();
         if (resume.Type == FrameType.Verdict)
@@ -39,46 +39,64 @@ internal sealed class SnapshotSender(
             return Verdict(resume);
         }
 
+        if (resume.Flags != SnapshotTransfer.Flags(offer))
+        {
+            // Release 1.0.0 takes a streamed offer for an empty snapshot. It keeps nothing of it.
+            return SnapshotVerdict.NeedsSize;
+        }
+
         var offset = (long)resume.Slots[0];
-        if (offset < 0 || offset > offer.SizeBytes)
+        if (offset < 0 || offset > EndBytes)
         {
             throw new PeerProtocolException("it has more of the snapshot than there is");
         }
 
         ReceivedBytes = offset;
-        await SendContentAsync(exchange, offset, cancellation);
-        await exchange.SendAsync(FrameType.Done, flags: 0, default, default, cancellation);
+        var size = await SendContentAsync(exchange, offset, cancellation);
+        await exchange.SendAsync(FrameType.Done, flags: 0, FrameSlots.Of((ulong)size), default, cancellation);
         var (verdict, none) = await exchange.ReceiveAsync(FrameType.Verdict, FrameType.Verdict, cancellation);
         none?.Release();
         return Verdict(verdict);
     }
 
     private static SnapshotVerdict Verdict(in PeerFrameHeader header) =>
-        (SnapshotVerdict)header.Flags is var verdict and >= SnapshotVerdict.Installed and <= SnapshotVerdict.NoRoom
+        (SnapshotVerdict)header.Flags is var verdict and >= SnapshotVerdict.Installed and <= SnapshotVerdict.NeedsSize
             ? verdict
             : throw new PeerProtocolException("an unknown verdict");
 
-    private async Task SendContentAsync(FrameExchange exchange, long offset, CancellationToken cancellation)
+    /// <returns>The content's length.</returns>
+    private async Task<long> SendContentAsync(FrameExchange exchange, long offset, CancellationToken cancellation)
     {
-        var buffer = ArrayPool<byte>.Shared.Rent(TransportLimits.ChunkBytes);
-        try
+        // Not from a pool: a read may still fill it when the connection has broken.
+        var frame = GC.AllocateUninitializedArray<byte>(PeerFrameHeader.Bytes + TransportLimits.ChunkBytes);
+        while (offset < EndBytes)
         {
-            while (offset < offer.SizeBytes)
+            var wanted = (int)Math.Min(TransportLimits.ChunkBytes, EndBytes - offset);
+            var reading = source.ReadAsync(offset, frame.AsMemory(PeerFrameHeader.Bytes, wanted), cancellation).AsTask();
+            while (offer.IsStreamed && !await EndsSoonAsync(reading))
             {
-                var wanted = (int)Math.Min(TransportLimits.ChunkBytes, offer.SizeBytes - offset);
-                var read = await source.ReadAsync(offset, buffer.AsMemory(0, wanted), cancellation);
-                if (read <= 0)
-                {
-                    throw new IOException("the snapshot's file is shorter than it was");
-                }
-
-                await exchange.SendAsync(FrameType.Chunk, flags: 0, FrameSlots.Of((ulong)offset), buffer.AsMemory(0, read), cancellation);
-                offset += read;
+                // The state is slow to read. The receiver would take silence for a sender that hangs.
+                await exchange.SendAsync(FrameType.Chunk, flags: 0, Slots(offset), default, cancellation);
             }
+
+            var read = await reading;
+            if (read <= 0)
+            {
+                return offer.IsStreamed ? offset : throw new IOException("the snapshot's file is shorter than it was");
+            }
+
+            await exchange.SendInPlaceAsync(FrameType.Chunk, flags: 0, Slots(offset), frame.AsMemory(0, PeerFrameHeader.Bytes + read), cancellation);
+            offset += read;
         }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
+
+        return offset;
+    }
+
+    private FrameSlots Slots(long offset) => FrameSlots.Of((ulong)offset, (ulong)source.TotalBytes);
+
+    private async Task<bool> EndsSoonAsync(Task reading)
+    {
+        await reading.WaitAsync(options.PingInterval, options.Time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return reading.IsCompleted;
     }
 }

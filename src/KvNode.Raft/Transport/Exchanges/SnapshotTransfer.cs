@@ -3,10 +3,22 @@ namespace KvNode.Raft.Transport;
 /// <summary>The receiving end of <see cref="SnapshotSender"/>.</summary>
 internal static class SnapshotTransfer
 {
+    /// <summary>The flag of a streamed offer, and of the answer that takes it. ON THE WIRE.</summary>
+    private const byte StreamedFlag = 1;
+
     private static readonly PooledFrameMemory Memory = new();
 
+    public static byte Flags(in SnapshotOffer offer) => offer.IsStreamed ? StreamedFlag : default;
+
+    // Release 1.0.0 knows no flags. It must not measure its room by an estimate.
     public static FrameSlots Slots(in SnapshotOffer offer) => FrameSlots.Of(
-        offer.Term, offer.Position.Term, offer.Position.Index, (ulong)offer.SizeBytes, (ulong)offer.Id, (ulong)(offer.Id >> 64));
+        offer.Term,
+        offer.Position.Term,
+        offer.Position.Index,
+        offer.IsStreamed ? 0 : (ulong)offer.SizeBytes,
+        (ulong)offer.Id,
+        (ulong)(offer.Id >> 64),
+        offer.IsStreamed ? (ulong)offer.SizeBytes : 0);
 
     /// <summary>Serves one connection. Holds one chunk in memory at a time. A sender that falls silent is not waited for: what
     /// it has sent is kept for its next connection, but another's transfer may begin.</summary>
@@ -36,28 +48,32 @@ internal static class SnapshotTransfer
         await using (receiver)
         {
             using var either = CancellationTokenSource.CreateLinkedTokenSource(watch.Token, receiver.Displaced);
-            await ReceiveContentAsync(exchange, receiver, offer.SizeBytes, either.Token);
+            await ReceiveContentAsync(exchange, receiver, offer, either.Token);
             verdict = await receiver.CompleteAsync(stopping);
         }
 
         await SendVerdictAsync(exchange, verdict, watch.Token);
     }
 
-    private static SnapshotOffer Offer(in PeerFrameHeader header, byte[] meta) => (long)header.Slots[3] < 0
-        ? throw new PeerProtocolException("a snapshot of impossible size")
-        : new SnapshotOffer(
-            new EntryId(header.Slots[1], header.Slots[2]),
-            header.Slots[0],
-            new UInt128(header.Slots[5], header.Slots[4]),
-            (long)header.Slots[3],
-            meta);
+    private static SnapshotOffer Offer(in PeerFrameHeader header, byte[] meta)
+    {
+        var isStreamed = header.Flags == StreamedFlag;
+        var size = (long)header.Slots[isStreamed ? 6 : 3];
+        return size < 0
+            ? throw new PeerProtocolException("a snapshot of impossible size")
+            : new SnapshotOffer(new EntryId(header.Slots[1], header.Slots[2]), header.Slots[0], new UInt128(header.Slots[5], header.Slots[4]), size, meta)
+            {
+                IsStreamed = isStreamed,
+            };
+    }
 
     private static async Task ReceiveContentAsync(
-        FrameExchange exchange, ISnapshotReceiver receiver, long sizeBytes, CancellationToken stopping)
+        FrameExchange exchange, ISnapshotReceiver receiver, SnapshotOffer offer, CancellationToken stopping)
     {
+        var sizeBytes = offer.IsStreamed ? long.MaxValue : offer.SizeBytes;
         var have = receiver.HaveBytes;
         Invariant.Check(have >= 0 && have <= sizeBytes);
-        await exchange.SendAsync(FrameType.Resume, flags: 0, FrameSlots.Of((ulong)have), default, stopping);
+        await exchange.SendAsync(FrameType.Resume, Flags(offer), FrameSlots.Of((ulong)have), default, stopping);
         while (true)
         {
             var (header, payload) = await exchange.ReceiveAsync(FrameType.Chunk, FrameType.Done, stopping);
@@ -65,7 +81,8 @@ internal static class SnapshotTransfer
             {
                 var bytes = payload?.Memory ?? default;
                 var isDone = header.Type == FrameType.Done;
-                if (isDone ? have != sizeBytes : header.Slots[0] != (ulong)have || bytes.Length > sizeBytes - have)
+                var end = offer.IsStreamed ? (long)header.Slots[0] : sizeBytes;
+                if (isDone ? have != end : header.Slots[0] != (ulong)have || bytes.Length > sizeBytes - have)
                 {
                     throw new PeerProtocolException("a piece of a snapshot that does not continue it");
                 }
@@ -73,6 +90,11 @@ internal static class SnapshotTransfer
                 if (isDone)
                 {
                     return;
+                }
+
+                if (offer.IsStreamed)
+                {
+                    receiver.Expect((long)header.Slots[1]);
                 }
 
                 await receiver.WriteAsync(have, bytes, stopping);

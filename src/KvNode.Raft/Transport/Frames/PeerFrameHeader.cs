@@ -37,16 +37,17 @@ internal enum FrameType : byte
     /// <summary>Slots: number of the question. Flags: a <see cref="NoteKind"/>. Payload: what the sender's host tells this one.</summary>
     Note = 73,
 
-    /// <summary>Slots: term, position's term and index, size, id's low and high half. Payload: meta data.</summary>
+    /// <summary>Slots: term, position's term and index, size, id's low and high half. Payload: meta data.
+    /// Flags: 1 if it is streamed. Then the size is 0, and an estimate follows the id.</summary>
     Offer = 80,
 
-    /// <summary>Slots: how many bytes the receiver has.</summary>
+    /// <summary>Slots: how many bytes the receiver has. Flags: those of the offer, if the receiver knows them.</summary>
     Resume = 81,
 
-    /// <summary>Slots: offset. Payload: content.</summary>
+    /// <summary>Slots: offset, estimated size. Payload: content; none while a streamed snapshot has nothing new.</summary>
     Chunk = 82,
 
-    /// <summary>All has been sent.</summary>
+    /// <summary>All has been sent. Slots: the size.</summary>
     Done = 83,
 
     /// <summary>Flags: a <see cref="SnapshotVerdict"/>.</summary>

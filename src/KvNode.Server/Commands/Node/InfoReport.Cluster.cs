@@ -181,6 +181,27 @@ internal static partial class InfoReport
                 $"raft_member{number++}",
                 $"id={MemberCommands.IdOf(member.Id)},addr={InList(member.Address)},voter={voter},role={role}{match},level={member.Level}");
         }
+
+        Transfers(to, status.Transfers);
+    }
+
+    /// <summary>One line for each snapshot that this node sends or receives.</summary>
+    private static void Transfers(Fields to, IReadOnlyList<TransferProgress> transfers)
+    {
+        to.Add("raft_transfers", transfers.Count);
+        foreach (var (number, transfer) in transfers.Index())
+        {
+            var stage = transfer.Stage switch
+            {
+                TransferStage.Prepare => "prepare",
+                TransferStage.Send => "send",
+                _ => "receive",
+            };
+            to.Add($"raft_transfer{number}", string.Create(
+                CultureInfo.InvariantCulture,
+                $"stage={stage},peer={MemberCommands.IdOf(transfer.Peer)},index={transfer.Index},bytes={transfer.Bytes},"
+                + $"total_bytes={transfer.TotalBytes},percent={transfer.Percent},seconds_left={transfer.SecondsLeft}"));
+        }
     }
 
     /// <summary>One line for each mirror.</summary>

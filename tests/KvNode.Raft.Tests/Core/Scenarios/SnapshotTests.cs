@@ -68,6 +68,19 @@ public sealed class SnapshotTests
     }
 
     [Fact]
+    public void ANodeThatJoinsTakesASnapshotFromBeforeItWasAdded()
+    {
+        var node = new Node(4, new Setup { Membership = Membership.Empty });
+
+        Assert.True(node.ReceivesSnapshot(2, 11, Position, Config.Of(1, 2, 3)));
+
+        Assert.Equal("1 2 3", node.Core.Membership.Line());
+        Assert.Equal(Position.Index, node.SentOne(MessageType.AppendResponse).Entry.Index);
+        node.Campaign();
+        Assert.Equal(CoreRole.Follower, node.Core.Role);
+    }
+
+    [Fact]
     public void S05_AnObsoleteSnapshotIsIgnoredAndItsPositionAcked()
     {
         var node = new Node(1, new Setup { Term = 11, Log = [1, 1, 11], Commit = 3 });
