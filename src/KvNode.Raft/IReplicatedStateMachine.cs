@@ -44,6 +44,9 @@ public interface IReplicatedStateMachine
     /// <summary>A consistent cut of the applied state, readable on another thread while Apply goes on.</summary>
     ISnapshotReader OpenSnapshot();
 
+    /// <summary>The same for another node, which reads it at once: its bytes may be more, if they are quicker to make.</summary>
+    ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot();
+
     /// <summary>
     /// Starts to receive a snapshot that will replace the whole state, beside the present one, which stays as it is and
     /// goes on being applied to until <see cref="ISnapshotWriter.Commit"/>. One at a time.

@@ -152,11 +152,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public void Checkpoint() => store.Checkpoint();
 
-    public ISnapshotReader OpenSnapshot()
-    {
-        var view = store.OpenView(out var engineState);
-        return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState);
-    }
+    public ISnapshotReader OpenSnapshot() => OpenSnapshot(isForPeer: false);
+
+    public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true);
 
     public ISnapshotWriter CreateRestore(SnapshotMeta meta) => new StoreRestore(
         StoreInstall.Begin(store, new InstallManifest
@@ -166,6 +164,12 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             EngineState = meta.EngineState,
         }),
         NoteNewState);
+
+    private StoreSnapshot OpenSnapshot(bool isForPeer)
+    {
+        var view = store.OpenView(out var engineState);
+        return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState, isForPeer);
+    }
 
     private void NoteNewState()
     {

@@ -11,10 +11,12 @@ internal sealed class StoreSnapshot : ISnapshotReader
     private readonly StoreReadView _view;
     private readonly SnapshotHeader _header;
     private readonly SnapshotMeta _meta;
+    private readonly bool _isForPeer;
     private SnapshotStream _stream;
 
-    public StoreSnapshot(StoreReadView view, IReadOnlyList<string> members, ReadOnlyMemory<byte> engineState)
+    public StoreSnapshot(StoreReadView view, IReadOnlyList<string> members, ReadOnlyMemory<byte> engineState, bool isForPeer)
     {
+        _isForPeer = isForPeer;
         _meta = new SnapshotMeta(new EntryId(view.Term, view.Index), Count: 0, members, engineState);
         _view = view;
         _header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, members) { EngineState = engineState };
@@ -40,7 +42,7 @@ internal sealed class StoreSnapshot : ISnapshotReader
         _view.Dispose();
     }
 
-    private SnapshotStream Open() => new(_header, new StoreRecordSource(_view));
+    private SnapshotStream Open() => new(_header, new StoreRecordSource(_view), _isForPeer);
 }
 
 /// <summary>The store's install as the engine's writer. Owns the install.</summary>

@@ -83,19 +83,13 @@ internal sealed class BufferedInput(SnapshotInput input) : IDisposable
         return count;
     }
 
-    public uint ReadUInt32(string what)
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(uint)];
-        ReadExactly(bytes, what);
-        return BinaryPrimitives.ReadUInt32LittleEndian(bytes);
-    }
+    public byte ReadByte(string what) => AtEnd ? throw Truncated(what) : _buffer[_offset++];
 
-    public ulong ReadUInt64(string what)
-    {
-        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
-        ReadExactly(bytes, what);
-        return BinaryPrimitives.ReadUInt64LittleEndian(bytes);
-    }
+    public uint ReadUInt32(string what) =>
+        TryTake(sizeof(uint), out var bytes) ? BinaryPrimitives.ReadUInt32LittleEndian(bytes) : (uint)ReadAcrossBuffers(sizeof(uint), what);
+
+    public ulong ReadUInt64(string what) =>
+        TryTake(sizeof(ulong), out var bytes) ? BinaryPrimitives.ReadUInt64LittleEndian(bytes) : ReadAcrossBuffers(sizeof(ulong), what);
 
     /// <summary>Takes and forgets; the bytes still count for the checksum.</summary>
     public void Skip(long count, string what)
@@ -116,6 +110,23 @@ internal sealed class BufferedInput(SnapshotInput input) : IDisposable
     public void Dispose() => input.Dispose();
 
     private SnapshotFormatException Truncated(string what) => new($"truncated: ends inside {what} at byte {Position} of the content");
+
+    /// <summary>Takes the next bytes without a copy, if the buffer holds all of them.</summary>
+    private bool TryTake(int count, out ReadOnlySpan<byte> bytes)
+    {
+        var isThere = count <= _length - _offset;
+        bytes = isThere ? _buffer.AsSpan(_offset, count) : default;
+        _offset += bytes.Length;
+        return isThere;
+    }
+
+    private ulong ReadAcrossBuffers(int count, string what)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        bytes.Clear();
+        ReadExactly(bytes[..count], what);
+        return BinaryPrimitives.ReadUInt64LittleEndian(bytes);
+    }
 
     private bool Refill()
     {

@@ -112,12 +112,7 @@ public sealed class SnapshotReader : ISnapshotRecords
 
     public void Dispose() => _input.Dispose();
 
-    private byte ReadByte()
-    {
-        Span<byte> value = stackalloc byte[1];
-        _input.ReadExactly(value, "a record");
-        return value[0];
-    }
+    private byte ReadByte() => _input.ReadByte("a record");
 
     private bool TryReadRecord(long at)
     {

@@ -10,7 +10,7 @@ namespace KvNode.Storage.Snapshots;
 /// <remarks>One thread at a time, not bound to one thread. Owns the source.</remarks>
 public sealed class SnapshotStream : IDisposable
 {
-    // The whole of one LZ4 block: a full stage goes out as one block, without a copy inside the library.
+    // The whole of one LZ4 block: a stage goes out as one block.
     private const int StageBytes = 256 * 1024;
 
     // A record takes at most about so many times its bytes on disk, in a page that is half empty.
@@ -29,15 +29,16 @@ public sealed class SnapshotStream : IDisposable
     private long _contentBytes;
     private long _fileBytes;
 
+    /// <param name="isForPeer">Another node reads it at once, so time counts more than size. The content keeps its own checksum.</param>
     /// <exception cref="ArgumentException">The header does not fit the format.</exception>
-    public SnapshotStream(SnapshotHeader header, IRecordSource source)
+    public SnapshotStream(SnapshotHeader header, IRecordSource source, bool isForPeer = false)
     {
         _source = source;
         _records = new RecordEncoder(source);
         var encoded = SnapshotFormat.EncodeHeader(header);
         encoded.CopyTo(_stage, 0);
         _stageLength = encoded.Length;
-        _frame = new Lz4FrameWriter(StageBytes);
+        _frame = new Lz4FrameWriter(StageBytes, isFast: isForPeer);
         _packed = new byte[_frame.OutputBytesMax];
     }
 
@@ -91,11 +92,7 @@ public sealed class SnapshotStream : IDisposable
         return total;
     }
 
-    public void Dispose()
-    {
-        _frame.Dispose();
-        _source.Dispose();
-    }
+    public void Dispose() => _source.Dispose();
 
     /// <summary>Makes the next piece of the frame; false when all of it has been made.</summary>
     private bool Produce()

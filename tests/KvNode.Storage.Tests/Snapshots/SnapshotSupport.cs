@@ -137,7 +137,7 @@ internal static class SnapshotSupport
     public static byte[] Compress(ReadOnlySpan<byte> content)
     {
         const int Piece = 256 * 1024;
-        using var frame = new Lz4FrameWriter(Piece);
+        var frame = new Lz4FrameWriter(Piece);
         using var file = new MemoryStream();
         var target = new byte[frame.OutputBytesMax];
         file.Write(target, 0, frame.Begin(target));

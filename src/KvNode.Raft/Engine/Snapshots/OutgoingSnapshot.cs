@@ -21,6 +21,9 @@ internal sealed class OutgoingSnapshot
     /// <summary>So much stays in the page cache behind the copy's end and behind each reader, for the readers that follow.</summary>
     private const long CachedBytes = 8 * BulkWriter.DropBytes;
 
+    /// <summary>The copy rests less than a backup: a member waits for it, and its view keeps pages of the store.</summary>
+    private const double CopyUrgency = 0.75;
+
     private readonly string _path;
     private readonly DiskRoom _room;
     private readonly SnapshotView _view;
@@ -286,7 +289,7 @@ internal sealed class OutgoingSnapshot
         {
             var copy = File.OpenHandle(_path, FileMode.Create, FileAccess.ReadWrite);
             Change(() => _copy = copy);
-            return new BulkWriter(copy, CachedBytes);
+            return new BulkWriter(copy, CachedBytes) { Urgency = CopyUrgency };
         }
         catch (IOException)
         {

@@ -240,7 +240,7 @@ internal sealed partial class SnapshotTransfers(
             if (_shared is not { } shared || shared.Offer.Term != term || shared.Offer.Position.Index + 1 < FirstLogIndex()
                 || (mustNamePeer && !shared.Names(peer)) || !shared.TryShare())
             {
-                _shared = new OutgoingSnapshot(Path.Combine(directory, $"{OutgoingPrefix}{++_copies}"), machine.OpenSnapshot(), term, room);
+                _shared = new OutgoingSnapshot(Path.Combine(directory, $"{OutgoingPrefix}{++_copies}"), machine.OpenSnapshotForPeer(), term, room);
                 how = "";
             }
 
