@@ -145,7 +145,7 @@ public sealed class CompactionTests : IDisposable
             }
         };
         store.Compact();
-        Assert.InRange(flushes, 6, 30);
+        Assert.InRange(flushes, 6, 32);
         Assert.Equal(Keys, store.CountKeys());
     }
 

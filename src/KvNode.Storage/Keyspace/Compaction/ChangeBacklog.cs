@@ -3,11 +3,11 @@ using System.Diagnostics.CodeAnalysis;
 namespace KvNode.Storage;
 
 /// <summary>The changes of flushes that a compaction's copy does not have yet, oldest first.</summary>
-/// <remarks>The flush thread adds, and the compaction's thread takes. A flush waits while the backlog is full. Without this back-pressure,
-/// writers that use the whole disk would never let the copy catch up.</remarks>
+/// <remarks>The flush thread adds, and the compaction's thread takes. Once the backlog is full, a flush advances only as fast as the
+/// compaction works it off. Without this back-pressure, writers that use the whole disk would never let the copy catch up.</remarks>
 /// <param name="folder">For the files of <see cref="ChangedKeys"/>.</param>
-/// <param name="bytesMax">Bound of the sum of <see cref="ChangedKeys.Bytes"/>.</param>
-internal sealed class ChangeBacklog(string folder, long bytesMax) : IDiskWatcher, IDisposable
+/// <param name="fullBytes">The backlog is full with so many <see cref="ChangedKeys.Bytes"/>. Only a single flush may have more.</param>
+internal sealed class ChangeBacklog(string folder, long fullBytes) : IDiskWatcher, IDisposable
 {
     /// <summary>Each flush in the backlog has a block in memory, and perhaps an open file.</summary>
     public const int FlushesMax = 16;
@@ -15,42 +15,58 @@ internal sealed class ChangeBacklog(string folder, long bytesMax) : IDiskWatcher
     private readonly object _gate = new();
     private readonly Queue<ChangedKeys> _flushes = [];
     private long _bytes;
+    private long _bytesMax;
     private bool _isBounded = true;
     private bool _disposed;
 
-    // The changes of the transaction in progress. The flush thread's.
-    private ChangedKeys? _open;
+    // The changes of the transaction in progress. Only the flush thread sets it.
+    private volatile ChangedKeys? _open;
 
-    /// <summary>The sum of <see cref="ChangedKeys.Bytes"/>.</summary>
+    // Flushes are numbered from 1 as they begin.
+    private long _begun;
+
+    /// <summary>Bytes of committed changes that the copy does not have.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>The next flush has to wait.</summary>
-    public bool IsFull
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _bytes > bytesMax || _flushes.Count >= FlushesMax;
-            }
-        }
-    }
+    /// <summary>The number of the last flush that has begun.</summary>
+    public long Begun => Volatile.Read(ref _begun);
+
+    private bool HasRoom => Bytes == 0 || Bytes + _open!.Bytes <= _bytesMax || !Volatile.Read(ref _isBounded);
 
     public void Begin()
     {
         lock (_gate)
         {
-            while (_isBounded && IsFull)
+            while (_isBounded && _flushes.Count >= FlushesMax)
             {
                 _ = Monitor.Wait(_gate);
             }
 
+            _bytesMax = Math.Max(fullBytes, _bytes);
             _open?.Dispose();
-            _open = _disposed ? null : new ChangedKeys(Path.Combine(folder, "changes"));
+            _open = _disposed ? null : new ChangedKeys(Path.Combine(folder, "changes")) { Flush = ++_begun };
         }
     }
 
-    public void Change(byte table, ReadOnlySpan<byte> key, int valueBytes) => _open?.Add(table, key, valueBytes);
+    public void Change(byte table, ReadOnlySpan<byte> key, int valueBytes)
+    {
+        if (_open is not { } open)
+        {
+            return;
+        }
+
+        open.Add(table, key, valueBytes);
+        if (!HasRoom)
+        {
+            lock (_gate)
+            {
+                while (!HasRoom)
+                {
+                    _ = Monitor.Wait(_gate);
+                }
+            }
+        }
+    }
 
     public void Committed()
     {
@@ -70,6 +86,15 @@ internal sealed class ChangeBacklog(string folder, long bytesMax) : IDiskWatcher
         }
     }
 
+    /// <summary>The flush of this number or an earlier one is in progress, or its changes are in the backlog.</summary>
+    public bool HasChangesUpTo(long flush)
+    {
+        lock (_gate)
+        {
+            return (_flushes.TryPeek(out var oldest) ? oldest : _open)?.Flush <= flush;
+        }
+    }
+
     public bool TryPeek([NotNullWhen(true)] out ChangedKeys? changes)
     {
         lock (_gate)
@@ -78,14 +103,23 @@ internal sealed class ChangeBacklog(string folder, long bytesMax) : IDiskWatcher
         }
     }
 
-    /// <summary>The copy has the changes of <see cref="TryPeek"/>.</summary>
+    /// <summary>The copy has another block of the changes of <see cref="TryPeek"/>.</summary>
+    public void WorkOff(in ChangeBlock block)
+    {
+        lock (_gate)
+        {
+            _bytes -= block.Bytes;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    /// <summary>The copy has all blocks of the changes of <see cref="TryPeek"/>.</summary>
     public void RemoveOldest()
     {
         ChangedKeys changes;
         lock (_gate)
         {
             changes = _flushes.Dequeue();
-            _bytes -= changes.Bytes;
             Monitor.PulseAll(_gate);
         }
 

@@ -4,10 +4,14 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Storage;
 
+/// <summary>The changes for one transaction of the copy.</summary>
+/// <param name="Keys"><c>table 1 | length of the key 4 | key</c> for each.</param>
+/// <param name="Bytes">Its part of <see cref="ChangedKeys.Bytes"/>.</param>
+internal readonly record struct ChangeBlock(ReadOnlyMemory<byte> Keys, long Bytes);
+
 /// <summary>The keys of the records that one transaction changed, in blocks. Only the last block is in memory; the others are in a
 /// file without a name.</summary>
-/// <remarks>The flush thread adds, and then the compaction's thread reads. A block holds the changes for one transaction of the copy:
-/// <c>table 1 | length of the key 4 | key</c> for each.</remarks>
+/// <remarks>The flush thread adds, and then the compaction's thread reads.</remarks>
 /// <param name="path">The file has this name for a moment.</param>
 internal sealed class ChangedKeys(string path) : IDisposable
 {
@@ -18,12 +22,13 @@ internal sealed class ChangedKeys(string path) : IDisposable
 
     // A change writes at least one page, unless its neighbour has written that one.
     private const int PageBytes = 4096;
-    private const long WrittenBytesOfBlock = 16L << 20;
+    private const long WrittenBytesOfBlock = 8L << 20;
 
     private readonly byte[] _block = new byte[BlockBytes];
-    private readonly List<int> _lengthsInFile = [];
+    private readonly List<(int Length, long Bytes)> _blocksInFile = [];
     private int _length;
     private long _writtenBytes;
+    private long _bytesBeforeBlock;
     private SafeFileHandle? _file;
     private WriteBack? _pace;
     private long _fileBytes;
@@ -31,6 +36,9 @@ internal sealed class ChangedKeys(string path) : IDisposable
 
     /// <summary>The <see cref="KeyspaceCopy.SizeOf"/> of all changes.</summary>
     public long Bytes { get; private set; }
+
+    /// <summary>The number of the transaction.</summary>
+    public required long Flush { get; init; }
 
     /// <summary>Takes the first key off a block.</summary>
     public static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> block, out byte table)
@@ -59,12 +67,12 @@ internal sealed class ChangedKeys(string path) : IDisposable
 
     /// <summary>Each block is valid until the next one is read.</summary>
     /// <exception cref="IOException">The file could not be written or read.</exception>
-    public IEnumerable<ReadOnlyMemory<byte>> ReadBlocks()
+    public IEnumerable<ChangeBlock> ReadBlocks()
     {
         _failure?.Throw();
         var buffer = _file is null ? [] : new byte[BlockBytes];
         var offset = 0L;
-        foreach (var length in _lengthsInFile)
+        foreach (var (length, bytes) in _blocksInFile)
         {
             if (RandomAccess.Read(_file!, buffer.AsSpan(0, length), offset) != length)
             {
@@ -72,18 +80,18 @@ internal sealed class ChangedKeys(string path) : IDisposable
             }
 
             offset += length;
-            yield return buffer.AsMemory(0, length);
+            yield return new ChangeBlock(buffer.AsMemory(0, length), bytes);
         }
 
-        yield return _block.AsMemory(0, _length);
+        yield return new ChangeBlock(_block.AsMemory(0, _length), Bytes - _bytesBeforeBlock);
     }
 
     public void Dispose() => _file?.Dispose();
 
     private void MoveBlockToFile()
     {
-        var length = _length;
-        (_length, _writtenBytes) = (0, 0);
+        var (length, bytes) = (_length, Bytes - _bytesBeforeBlock);
+        (_length, _writtenBytes, _bytesBeforeBlock) = (0, 0, Bytes);
         if (_failure is not null)
         {
             return;
@@ -103,9 +111,9 @@ internal sealed class ChangedKeys(string path) : IDisposable
             RandomAccess.Write(_file, _block.AsSpan(0, length), _fileBytes);
             _pace!.Wrote(length);
             _fileBytes += length;
-            _lengthsInFile.Add(length);
+            _blocksInFile.Add((length, bytes));
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or Native.SyncFailedException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             _failure = ExceptionDispatchInfo.Capture(e);
         }

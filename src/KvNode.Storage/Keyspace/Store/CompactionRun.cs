@@ -15,13 +15,14 @@ internal enum CompactionStep
 
 /// <summary>One compaction: it copies the store into a new file while flushes go on, and swaps the files between two flushes.</summary>
 /// <remarks><see cref="Run"/> takes a thread for all that time. Any thread may cancel.</remarks>
-/// <param name="report">Called after each step, on the running thread.</param>
-internal sealed class CompactionRun(Store store, Action<CompactionPhase, CompactionProgress> report) : IDisposable
+internal sealed class CompactionRun : IDisposable
 {
     public const string Stopping = "the node is stopping";
     public const string Installing = "the node is installing a snapshot";
 
-    private const long StepBytesMax = 16L << 20;
+    // A flush that waits for the compaction goes on after each step, so steps are short.
+    private const long StepBytesMax = 4L << 20;
+    private const long OwnReserveBytes = 16L << 20;
     private const long MapBytesFloor = 1L << 30;
     private const int PollMilliseconds = 10;
 
@@ -31,16 +32,33 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
     // The wait for removals ends after so many flushes that added records: steady writes may never let them end.
     private const int GrowingFlushesMax = 16;
 
+    private readonly Store _store;
+    private readonly Action<CompactionPhase, CompactionProgress> _report;
+    private readonly DiskKeyspace _source;
+    private readonly ChangeBacklog _backlog;
+    private readonly long _stepBytes;
     private readonly CancellationTokenSource _cancellation = new();
     private readonly CancellationTokenSource _closing = new();
+
+    // Guards the next two.
     private readonly Lock _lock = new();
-    private readonly DiskKeyspace _source = store.Disk;
-    private readonly long _stepBytes = Math.Min(StepBytesMax, store.WriteBufferBytes / 4);
     private string? _cancelReason;
     private bool _isSwapDecided;
+
     private DiskKeyspace? _target;
+    private long _owedBytes;
     private long _copyBeganAt;
     private CompactionProgress _progress;
+
+    /// <param name="report">Called after each step, on the running thread.</param>
+    public CompactionRun(Store store, Action<CompactionPhase, CompactionProgress> report)
+    {
+        _store = store;
+        _report = report;
+        _source = store.Disk;
+        _backlog = new ChangeBacklog(store.CompactionFolder, store.WriteBufferBytes);
+        _stepBytes = Math.Min(StepBytesMax, store.WriteBufferBytes / 4);
+    }
 
     /// <inheritdoc cref="StoreCompactor.Failpoint"/>
     public Action<CompactionStep>? Failpoint { get; init; }
@@ -52,14 +70,14 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
     public long CopyFileBytes { get; private set; }
 
     /// <summary>The compaction leaves so much of the disk to the flushes and the log, and for its own next step.</summary>
-    private long ReserveBytes => (2 * store.WriteBufferBytes) + StepBytesMax;
+    private long ReserveBytes => (2 * _store.WriteBufferBytes) + OwnReserveBytes;
 
-    private long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(store.CompactionFolder)!).AvailableFreeSpace;
+    private long FreeBytes => FreeBytesOverride?.Invoke() ?? new DriveInfo(Path.GetDirectoryName(_store.CompactionFolder)!).AvailableFreeSpace;
 
     /// <returns>Null when the disk has room for the copy.</returns>
     public string? FindLackOfRoom()
     {
-        var (needed, free) = (store.LiveBytes + ReserveBytes, FreeBytes);
+        var (needed, free) = (_store.LiveBytes + ReserveBytes, FreeBytes);
         return free < needed ? $"not enough disk space: the compaction needs {needed} bytes, and {free} are free" : null;
     }
 
@@ -102,9 +120,9 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
 
             // The copy is still open, so deleting its name does not free all of it at once.
             DeleteFolder();
-            if (_target is not null && _target != store.Disk)
+            if (_target is not null && _target != _store.Disk)
             {
-                AwaitFreeing(store.Retire(_target));
+                AwaitFreeing(_store.Retire(_target));
             }
 
             return reason is null ? (CompactionOutcome.Failed, e.Message) : (CompactionOutcome.Cancelled, reason);
@@ -113,6 +131,7 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
 
     public void Dispose()
     {
+        _backlog.Dispose();
         _cancellation.Dispose();
         _closing.Dispose();
     }
@@ -121,91 +140,80 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
     private Task Compact()
     {
         Step(CompactionStep.Prepare);
-        store.DeleteCompactionFolder();
+        _store.DeleteCompactionFolder();
         AwaitDeletions();
         _target = DiskKeyspace.Open(
-            store.CompactionFolder, _source.Options with { MapBytesFloor = Math.Min(_source.Options.MapBytes, MapBytesFloor) });
-        using var backlog = new ChangeBacklog(store.CompactionFolder, 2 * store.WriteBufferBytes);
-        _source.Watcher = backlog;
+            _store.CompactionFolder, _source.Options with { MapBytesFloor = Math.Min(_source.Options.MapBytes, MapBytesFloor) });
+        _source.Watcher = _backlog;
         try
         {
             // A flush that began without the watcher must end before the copy reads anything.
-            store.PauseFlushing(_cancellation.Token);
-            store.ResumeFlushing();
+            while (_store.IsFlushing && _backlog.Begun == 0)
+            {
+                WaitAMoment();
+            }
 
             var copy = new KeyspaceCopy(_source, _target, _stepBytes, _cancellation.Token);
-            CopyAll(copy, backlog);
-            CatchUp(copy, backlog);
-            return Swap(copy, backlog);
+            CopyAll(copy);
+            CatchUp(copy);
+            return Swap(copy);
         }
         finally
         {
             _source.Watcher = null;
+            _backlog.Dispose();
         }
     }
 
     /// <summary>Waits until the flush thread has removed what clients deleted. The copy would otherwise get these records, and then holes.</summary>
     private void AwaitDeletions()
     {
-        var index = store.AppliedIndex;
+        var index = _store.AppliedIndex;
         var records = long.MaxValue;
         var growingFlushes = 0;
-        store.RequestFlush();
-        while (store.DurableIndex < index || (store.HasRemovals && growingFlushes < GrowingFlushesMax))
+        _store.RequestFlush();
+        while (_store.DurableIndex < index || (_store.HasRemovals && growingFlushes < GrowingFlushesMax))
         {
-            _ = _cancellation.Token.WaitHandle.WaitOne(PollMilliseconds);
-            _cancellation.Token.ThrowIfCancellationRequested();
-            if (store.Status.FlushError is { } error)
-            {
-                throw new IOException(error);
-            }
-
+            WaitAMoment();
             var before = records;
             records = _source.Statistics().Records;
             growingFlushes += records > before ? 1 : 0;
         }
     }
 
-    private void CopyAll(KeyspaceCopy copy, ChangeBacklog backlog)
+    private void CopyAll(KeyspaceCopy copy)
     {
         _copyBeganAt = Stopwatch.GetTimestamp();
-        var owedBytes = 0L;
         while (!copy.IsComplete)
         {
-            if (owedBytes < _stepBytes && backlog.TryPeek(out var changes))
+            if (!TryApplyOldest(copy))
             {
-                owedBytes += Math.Max(BytesCopiedPerChanged * changes.Bytes, _stepBytes / ChangeBacklog.FlushesMax);
-                _ = TryApplyOldest(copy, backlog, CompactionPhase.Copying);
-                continue;
+                CopyStep(copy);
             }
-
-            Step(CompactionStep.Copy);
-            copy.CopyStep();
-            owedBytes = Math.Max(0, owedBytes - _stepBytes);
-            Report(copy, CompactionPhase.Copying);
         }
     }
 
-    /// <summary>Applies changes as long as the backlog shrinks, so that little is left for the time without flushes.</summary>
-    private void CatchUp(KeyspaceCopy copy, ChangeBacklog backlog)
+    /// <summary>Applies the changes of all flushes that have begun, so that little is left for the time without flushes.</summary>
+    private void CatchUp(KeyspaceCopy copy)
     {
-        var before = long.MaxValue;
-        while (backlog.Bytes < before)
+        var flush = _backlog.Begun;
+        while (_backlog.HasChangesUpTo(flush))
         {
-            before = backlog.Bytes;
-            _ = TryApplyOldest(copy, backlog, CompactionPhase.Swapping);
+            if (!TryApplyOldest(copy))
+            {
+                WaitAMoment();
+            }
         }
     }
 
-    private Task Swap(KeyspaceCopy copy, ChangeBacklog backlog)
+    private Task Swap(KeyspaceCopy copy)
     {
-        Report(copy, CompactionPhase.Swapping);
         Step(CompactionStep.PauseFlushes);
-        backlog.LiftBound();
-        store.PauseFlushing(_cancellation.Token);
+        _backlog.LiftBound();
+        _store.PauseFlushing(_cancellation.Token);
         try
         {
-            while (TryApplyOldest(copy, backlog, CompactionPhase.Swapping))
+            while (TryApplyOldest(copy))
             {
                 // Clients write to the buffer meanwhile.
             }
@@ -222,18 +230,61 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
         }
         catch
         {
-            store.ResumeFlushing();
+            _store.ResumeFlushing();
             throw;
         }
 
-        return store.SwapCompacted(_target!, _closing.Token);
+        return _store.SwapCompacted(_target, _closing.Token);
+    }
+
+    private void CopyStep(KeyspaceCopy copy)
+    {
+        Step(CompactionStep.Copy);
+        copy.CopyStep();
+        _owedBytes = Math.Max(0, _owedBytes - _stepBytes);
+        Report(copy);
+    }
+
+    private bool TryApplyOldest(KeyspaceCopy copy)
+    {
+        if (!_backlog.TryPeek(out var changes))
+        {
+            return false;
+        }
+
+        foreach (var block in changes.ReadBlocks())
+        {
+            Step(CompactionStep.ApplyChanges);
+            copy.Apply(block.Keys);
+            Report(copy);
+            _owedBytes += Math.Max(BytesCopiedPerChanged * block.Bytes, _stepBytes / ChangeBacklog.FlushesMax);
+            while (_owedBytes >= _stepBytes && !copy.IsComplete)
+            {
+                CopyStep(copy);
+            }
+
+            _backlog.WorkOff(block);
+        }
+
+        _backlog.RemoveOldest();
+        return true;
+    }
+
+    private void WaitAMoment()
+    {
+        _ = _cancellation.Token.WaitHandle.WaitOne(PollMilliseconds);
+        _cancellation.Token.ThrowIfCancellationRequested();
+        if (_store.Status.FlushError is { } error)
+        {
+            throw new IOException(error);
+        }
     }
 
     private void DeleteFolder()
     {
         try
         {
-            store.DeleteCompactionFolder();
+            _store.DeleteCompactionFolder();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -244,26 +295,8 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
     // Closing the store waits for the rest.
     private void AwaitFreeing(Task freed)
     {
-        report(CompactionPhase.Freeing, _progress);
+        _report(CompactionPhase.Freeing, _progress);
         _ = WaitHandle.WaitAny([((IAsyncResult)freed).AsyncWaitHandle, _closing.Token.WaitHandle]);
-    }
-
-    private bool TryApplyOldest(KeyspaceCopy copy, ChangeBacklog backlog, CompactionPhase phase)
-    {
-        if (!backlog.TryPeek(out var changes))
-        {
-            return false;
-        }
-
-        foreach (var block in changes.ReadBlocks())
-        {
-            Step(CompactionStep.ApplyChanges);
-            copy.Apply(block);
-            Report(copy, phase);
-        }
-
-        backlog.RemoveOldest();
-        return true;
     }
 
     private void Step(CompactionStep step)
@@ -276,11 +309,11 @@ internal sealed class CompactionRun(Store store, Action<CompactionPhase, Compact
         }
     }
 
-    private void Report(KeyspaceCopy copy, CompactionPhase phase)
+    private void Report(KeyspaceCopy copy)
     {
         var (copied, total) = copy.Measure();
         var left = copied == 0 ? (TimeSpan?)null : Stopwatch.GetElapsedTime(_copyBeganAt) * ((double)(total - copied) / copied);
         _progress = new CompactionProgress(copied, total, left);
-        report(phase, _progress);
+        _report(copy.IsComplete ? CompactionPhase.Swapping : CompactionPhase.Copying, _progress);
     }
 }

@@ -60,6 +60,17 @@ public sealed partial class Store
 
     internal bool IsInstalling => Volatile.Read(ref _installing);
 
+    internal bool IsFlushing
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _flushing;
+            }
+        }
+    }
+
     internal DiskKeyspace Disk => _layers.Disk;
 
     /// <summary>The last flush has left records that nobody can see, and the next ones remove them.</summary>
