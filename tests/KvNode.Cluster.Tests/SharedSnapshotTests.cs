@@ -12,47 +12,65 @@ public sealed partial class SharedSnapshotTests
     private const int SlowBytesPerSecond = 2_000_000;
 
     [Theory]
-    [InlineData("nobody")]
     [InlineData("the first joiner")]
-    [InlineData("the second joiner")]
     [InlineData("the leader")]
     [InlineData("the leader, between the two")]
-    public void TwoJoinersShareOneCopyAndGetTheWholeStateWhoeverIsKilled(string victim)
+    public void TwoJoinersGetTheWholeStateWhoeverIsKilled(string victim)
     {
         using var cluster = Harness.Cluster.Start(1);
-        var leader = cluster.WaitForLeader();
-        Fill(leader);
-
-        // The second one is added after the snapshot was taken.
-        var first = BeginJoin(cluster, leader);
-        var second = BeginJoin(cluster, leader);
-        Assert.Equal("2", leader.TryInfo()!.Fields["raft_transfers"]);
-        Assert.Matches(Transfer(), leader.TryInfo()!.Fields["raft_transfer1"]);
-        _ = Assert.Single(Copies(leader));
+        var (leader, first, _) = BeginTwoJoins(cluster, keysBetween: 0);
         if (victim == "the leader, between the two")
         {
             cluster.Links[leader.Index, first.Index].Heal();
             cluster.WaitForVoters(2);
         }
 
-        if (victim != "nobody")
-        {
-            var killed = victim switch { "the first joiner" => first, "the second joiner" => second, _ => leader };
-            killed.Kill9();
-            killed.Start(killed == leader ? null : leader.Advertised);
-        }
+        var killed = victim == "the first joiner" ? first : leader;
+        killed.Kill9();
+        killed.Start(killed == leader ? null : leader.Advertised);
+        Finish(cluster);
+    }
 
+    [Fact]
+    public void TheLaterJoinerSharesTheCopyAndSurvivesAKillBeforeItsLogNamesIt()
+    {
+        using var cluster = Harness.Cluster.Start(1);
+        var (leader, first, second) = BeginTwoJoins(cluster, keysBetween: 60);
+
+        // The link is still busy with the log between the snapshot and the entry that adds the node.
+        cluster.Links[leader.Index, second.Index].BytesPerSecond = 8 * SlowBytesPerSecond;
+        cluster.WaitUntil(() => Installed().IsMatch(second.AllLog()), "the second joiner gets no snapshot");
+        second.Kill9();
+        second.Start(leader.Advertised);
+        Finish(cluster);
+
+        Assert.Equal(2, leader.AllLog().Split("it is sent a snapshot").Length - 1);
+        Assert.Equal(Installed().Match(first.AllLog()).Value, Assert.Single(Installed().Matches(second.AllLog())).Value);
+    }
+
+    /// <summary>The second joiner is added after the snapshot was taken.</summary>
+    private static (ClusterNode Leader, ClusterNode First, ClusterNode Second) BeginTwoJoins(Harness.Cluster cluster, int keysBetween)
+    {
+        var leader = cluster.WaitForLeader();
+        Write(leader, Keys);
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "RAFTSHRINKLOG").ToString());
+        var first = BeginJoin(cluster, leader);
+        Write(leader, keysBetween);
+        var second = BeginJoin(cluster, leader);
+        var info = leader.TryInfo()!.Fields;
+        Assert.Equal("2", info["raft_transfers"]);
+        Assert.Matches(Transfer(), info["raft_transfer1"]);
+        _ = Assert.Single(Copies(leader));
+        return (leader, first, second);
+    }
+
+    private static void Finish(Harness.Cluster cluster)
+    {
         cluster.Links.HealAll();
         cluster.WaitForVoters(3);
         cluster.RequireEqualStates();
-        Assert.Equal(Keys, Harness.Cluster.Ask(second, "DBSIZE").Integer);
+        Assert.Equal(Keys, Harness.Cluster.Ask(cluster.WaitForLeader(), "DBSIZE").Integer);
         cluster.WaitUntil(() => cluster.Nodes.All(static node => Copies(node).Length == 0), "a copy stays");
-        if (victim == "nobody")
-        {
-            Assert.Equal(2, Regex.Count(leader.AllLog(), "it is sent a snapshot", RegexOptions.None, TimeSpan.FromMinutes(1)));
-            Assert.Equal(Installed().Match(first.AllLog()).Value, Installed().Match(second.AllLog()).Value);
-            Assert.Matches(Installed(), second.AllLog());
-        }
     }
 
     private static string[] Copies(ClusterNode node) => Directory.GetFiles(node.Data, "outgoing-*");
@@ -74,18 +92,16 @@ public sealed partial class SharedSnapshotTests
             ? long.Parse(match.Groups["bytes"].Value, CultureInfo.InvariantCulture)
             : 0;
 
-    private static void Fill(ClusterNode leader)
+    private static void Write(ClusterNode leader, int keys)
     {
         using var client = Harness.Cluster.Connect(leader, TimeSpan.FromSeconds(60));
-        var random = new Random(1);
+        var random = new Random(keys);
         var value = new byte[ValueBytes];
-        for (var i = 0; i < Keys; i++)
+        for (var i = 0; i < keys; i++)
         {
             random.NextBytes(value);
             Assert.Equal("+OK", client.Text("SET", $"k{i:d4}", value));
         }
-
-        Assert.Equal("+OK", client.Text("RAFTSHRINKLOG"));
     }
 
     [GeneratedRegex(@"^stage=(?:send|receive),peer=\w+,index=\d+,bytes=(?<bytes>\d+),total_bytes=\d{8},percent=\d+,seconds_left=-?\d+$", RegexOptions.None, 60_000)]
