@@ -54,23 +54,26 @@ public sealed class WriteBack(SafeFileHandle file)
 {
     private const long StepBytesBesideLog = 512 << 10;
 
-    // Larger steps use the disk better, and the first write of a client still waits for one step only.
+    // Larger steps use the disk better. An urgent job takes half of this beside the log, too.
     private const long StepBytesAlone = 8 << 20;
 
     private long _dirtyBytes;
 
     /// <summary>A step follows after so many bytes.</summary>
-    public static long StepBytes => DiskShare.IsLogActive ? StepBytesBesideLog : StepBytesAlone;
+    public static long StepBytes => StepBytesAt(urgency: 0);
 
     /// <inheritdoc cref="DiskShare.Step" path="/param[@name='urgency']"/>
     public double Urgency { get; set; }
+
+    public static long StepBytesAt(double urgency) =>
+        (long)double.Lerp(StepBytesBesideLog, StepBytesAlone, DiskShare.IsLogActive ? Math.Pow(Math.Clamp(urgency, 0, 1), 4) / 2 : 1);
 
     /// <summary>The job has written so many more bytes to the file.</summary>
     /// <exception cref="SyncFailedException">As for <see cref="Step"/>.</exception>
     public void Wrote(long bytes)
     {
         _dirtyBytes += bytes;
-        if (_dirtyBytes >= StepBytes)
+        if (_dirtyBytes >= StepBytesAt(Urgency))
         {
             Step();
         }

@@ -18,7 +18,7 @@ public sealed partial class ArrowTests
     {
         ["src/KvNode.Primitives"] = new(StringComparer.Ordinal)
         {
-            [""] = [],
+            [""] = ["Native"],
             ["Native"] = [],
             ["Sockets"] = ["", "Native"],
         },
@@ -51,8 +51,8 @@ public sealed partial class ArrowTests
             ["Keyspace"] = [],
             ["Keyspace/Disk"] = ["", "Lmdb", "Keyspace"],
             ["Keyspace/Buffer"] = ["Keyspace", "Keyspace/Disk"],
-            ["Keyspace/Layers"] = ["Keyspace", "Keyspace/Disk", "Keyspace/Buffer"],
-            ["Keyspace/Values"] = ["Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers"],
+            ["Keyspace/Layers"] = ["Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer"],
+            ["Keyspace/Values"] = ["Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers"],
             ["Keyspace/Check"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Values"],
             ["Keyspace/Compaction"] = ["Lmdb", "Keyspace", "Keyspace/Disk"],
             ["Keyspace/Store"] =

@@ -35,11 +35,26 @@ internal static class Tables
         Expiry => "e"u8.ToArray(),
         Replicated => "r"u8.ToArray(),
         Buckets => "x"u8.ToArray(),
+        SystemRecords => "sys"u8.ToArray(),
         _ => Numbered("d"u8, table),
     };
 
+    /// <summary><see cref="Name"/> of each table, and of <see cref="SystemRecords"/>.</summary>
+    public static byte[][] Names { get; } = NameAll();
+
     /// <summary>Names of the records in <c>sys</c> that hold the tables' empty keys, which LMDB cannot store.</summary>
     public static byte[][] EmptyKeyNames { get; } = NameEmptyKeys();
+
+    private static byte[][] NameAll()
+    {
+        var names = new byte[Count + 1][];
+        for (var table = 0; table < names.Length; table++)
+        {
+            names[table] = Name(table);
+        }
+
+        return names;
+    }
 
     private static byte[][] NameEmptyKeys()
     {

@@ -61,9 +61,6 @@ internal sealed unsafe class LmdbCursor(nint handle, Action<Exception>? damaged)
     /// <returns>0 or an error.</returns>
     public int Delete() => LmdbNative.mdb_cursor_del(_handle, 0);
 
-    public void Renew(nint transaction) =>
-        LmdbException.ThrowIfError(LmdbNative.mdb_cursor_renew(transaction, _handle), "renew of a cursor");
-
     public void Dispose()
     {
         if (_handle != 0)

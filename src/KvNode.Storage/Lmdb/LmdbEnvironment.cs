@@ -11,9 +11,17 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     private const uint FileMode = 0x180; // rw-------
     private const uint DatabasesMax = 72;
 
-    private nint _handle;
+    // The place of "me_map" in MDB_env.
+    private const int MapAt = 56;
 
-    private LmdbEnvironment(nint handle) => _handle = handle;
+    private readonly string _directory;
+    private nint _handle;
+    private MappedFile? _map;
+
+    private LmdbEnvironment(nint handle, string directory) => (_handle, _directory) = (handle, directory);
+
+    /// <summary>The map, for a <see cref="TreeReader"/>. The first call may overlap no other.</summary>
+    public MappedFile Map => _map ??= FindMap();
 
     /// <summary>Told when LMDB cannot read on for a read transaction, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
@@ -76,7 +84,26 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         {
             LmdbNative.mdb_env_close(_handle);
             _handle = 0;
+            _map?.Dispose();
         }
+    }
+
+    /// <summary>LMDB has no function that tells the address. A record of the main database shows whether the field is the right one.</summary>
+    private MappedFile FindMap()
+    {
+        var start = *(byte**)(_handle + MapAt);
+        using var transaction = BeginRead();
+        using var cursor = transaction.OpenCursor(LmdbNative.MainDatabase);
+        Invariant.Check(cursor.Move(LmdbCursorOperation.First), "an environment has trees before somebody reads them");
+        fixed (byte* key = cursor.Key)
+        {
+            if ((ulong)(key - start) >= (ulong)MapBytes || *(uint*)(start + PageFile.HeaderBytes) != PageFile.Magic)
+            {
+                throw new NativeLibraryMissingException(LmdbNative.Library, "liblmdb0", "the one that is there was built with other options");
+            }
+        }
+
+        return new MappedFile(Path.Combine(_directory, "data.mdb"), start, (int)Statistics().PageSize);
     }
 
     private static int TryOpen(string directory, uint flags, long mapBytes, int readersMax, Action<Exception>? damaged, out LmdbEnvironment? opened)
@@ -105,7 +132,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             return error;
         }
 
-        opened = new LmdbEnvironment(handle) { Damaged = damaged };
+        opened = new LmdbEnvironment(handle, directory) { Damaged = damaged };
         return error;
     }
 

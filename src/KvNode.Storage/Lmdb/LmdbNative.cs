@@ -70,6 +70,7 @@ internal static unsafe partial class LmdbNative
     public const uint MDB_RDONLY = 0x20000;
     public const uint MDB_NOTLS = 0x200000;
     public const uint MDB_NOLOCK = 0x400000;
+    public const uint MDB_NORDAHEAD = 0x800000;
 
     // mdb_dbi_open
     public const uint MDB_CREATE = 0x40000;
@@ -80,6 +81,9 @@ internal static unsafe partial class LmdbNative
 
     /// <summary>The database in which LMDB lists its free pages. Only a cursor of a read transaction may look.</summary>
     public const uint FreePagesDatabase = 0;
+
+    /// <summary>The unnamed database, whose records describe the trees of the others.</summary>
+    public const uint MainDatabase = 1;
 
     // return codes
     public const int MDB_SUCCESS = 0;
@@ -209,10 +213,6 @@ internal static unsafe partial class LmdbNative
     [LibraryImport(Library)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     public static partial void mdb_cursor_close(nint cursor);
-
-    [LibraryImport(Library)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    public static partial int mdb_cursor_renew(nint transaction, nint cursor);
 
     [LibraryImport(Library)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

@@ -14,10 +14,13 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
     private readonly bool _writes = writes;
     private nint _handle = handle;
 
+    /// <summary>Of the write transaction only.</summary>
+    public DirtyPages Dirty { get; } = writes ? new DirtyPages(handle) : default;
+
     /// <summary>Of a read transaction: the number of the one that committed what it sees.</summary>
     public nuint Number => LmdbNative.mdb_txn_id(_handle);
 
-    /// <summary>Lets the snapshot go; only <see cref="Renew()"/> and <see cref="Dispose"/> may follow.</summary>
+    /// <summary>Lets the snapshot go; only <see cref="Renew"/> and <see cref="Dispose"/> may follow.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Reset() => LmdbNative.mdb_txn_reset(_handle);
 
@@ -116,8 +119,6 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
         return new LmdbCursor(cursor, _damaged);
     }
 
-    public void Renew(LmdbCursor cursor) => cursor.Renew(_handle);
-
     /// <summary>Commits and frees the handle whatever comes back.</summary>
     /// <returns>0, or the error for which nothing was committed.</returns>
     public int Commit()
@@ -141,7 +142,7 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
     {
         if (_writes)
         {
-            SpilledPages.Free(_handle);
+            Dirty.End();
         }
 
         _handle = 0;

@@ -30,14 +30,14 @@ internal sealed class PageFile : IDisposable
     public const int OffsetsEndAt = 12;
     public const int NodesBeginAt = 14;
     public const int NodeFlagsAt = 4;
+    public const int LastPageAt = 136;
+    public const int TransactionAt = 144;
+    public const uint Magic = 0xBEEFC0DE;
 
     /// <summary>The root of an empty tree.</summary>
     public const ulong NoPage = ulong.MaxValue;
 
     private const int FreeListAt = 40;
-    private const int LastPageAt = 136;
-    private const int TransactionAt = 144;
-    private const uint Magic = 0xBEEFC0DE;
 
     private readonly FileStream _file;
     private readonly byte[] _meta = new byte[MetaBytes];

@@ -13,17 +13,17 @@ public sealed class DiskKeyspaceModelTests
     };
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
-    [InlineData(4)]
-    public void DiskAgreesWithTheModelAfterRandomWork(int seed)
+    [InlineData(1, null)]
+    [InlineData(2, null)]
+    [InlineData(3, 1L)]
+    [InlineData(4, 32_768L)]
+    public void DiskAgreesWithTheModelAfterRandomWork(int seed, long? stepBytes)
     {
         using var directory = new DiskTestDirectory();
         var run = new ModelRun(seed);
         for (var session = 0; session < 3; session++)
         {
-            using var disk = DiskKeyspace.Open(directory.Path, Options);
+            using var disk = DiskKeyspace.Open(directory.Path, Options with { StepBytes = stepBytes });
             for (var round = 0; round < 6; round++)
             {
                 run.Write(disk);

@@ -397,17 +397,21 @@ public sealed class DiskKeyspaceTests
             while (!stop.IsCancellationRequested)
             {
                 var reader = disk.RentReader();
-                var count = 0L;
-                using (var cursor = reader.OpenCursor())
+                try
                 {
+                    var count = 0L;
+                    using var cursor = reader.OpenCursor();
                     for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
                     {
                         count++;
                     }
-                }
 
-                Assert.Equal(reader.State.Revision, count);
-                disk.ReturnReader(reader);
+                    Assert.Equal(reader.State.Revision, count);
+                }
+                finally
+                {
+                    disk.ReturnReader(reader);
+                }
             }
         }
         catch (Exception e)

@@ -27,6 +27,49 @@ public sealed class LargeTransactionTests
         Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, 7 << 20);
     }
 
+    /// <summary>The second transaction copies 120 MB of pages, in an order that meets many of them again after LMDB has forgotten their spill.</summary>
+    [Fact]
+    public void AWriterHoldsFewOfThePagesThatItChanges()
+    {
+        const int Keys = 60_000;
+        using var directory = new DiskTestDirectory();
+        using (var disk = DiskKeyspace.Open(directory.Path, new DiskOptions()))
+        {
+            var key = new byte[4];
+            var value = new byte[1900];
+            foreach (var stride in (int[])[1, 7919])
+            {
+                var before = StoreInstallMemoryTests.AnonymousBytes();
+                using var writer = disk.BeginWrite();
+                for (var i = 0L; i < Keys; i++)
+                {
+                    BinaryPrimitives.WriteInt32BigEndian(key, (int)(i * stride % Keys));
+                    BinaryPrimitives.WriteInt32BigEndian(value, stride);
+                    writer.Put(0, key, value);
+                }
+
+                Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, 32 << 20);
+                writer.Commit();
+            }
+
+            var reader = disk.RentReader();
+            var found = 0;
+            using (var cursor = reader.OpenCursor(0))
+            {
+                for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
+                {
+                    Assert.Equal((found++, 7919), (BinaryPrimitives.ReadInt32BigEndian(cursor.Key), BinaryPrimitives.ReadInt32BigEndian(cursor.Value)));
+                }
+            }
+
+            disk.ReturnReader(reader);
+            Assert.Equal(Keys, found);
+        }
+
+        var findings = new Findings();
+        Assert.True(PageCheck.Run(Path.Combine(directory.Path, "data.mdb"), findings, CancellationToken.None), string.Join('\n', findings.Lines));
+    }
+
     private static void Fill(LmdbEnvironment environment)
     {
         using var transaction = environment.BeginWrite();

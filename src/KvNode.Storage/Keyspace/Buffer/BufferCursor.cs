@@ -222,6 +222,9 @@ internal sealed unsafe class FlushCursor(nint[] keys)
 
     private BufferVersion* Version => (BufferVersion*)Record->Newest;
 
+    /// <summary>Another cursor, before the first key.</summary>
+    public FlushCursor Copy() => new(keys);
+
     public bool MoveNext()
     {
         do

@@ -107,6 +107,9 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Different user keys of all tables, deleted ones included.</summary>
     public int Keys => _order.Count;
 
+    /// <summary>The same with the items of collections. Only when nothing is written any more.</summary>
+    public int Records => _table.Count;
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Hash(byte table, ReadOnlySpan<byte> key) => KeyHash.Of(key) ^ (table * 0x9E37_79B9_7F4A_7C15);
 

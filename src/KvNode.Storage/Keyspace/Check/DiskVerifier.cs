@@ -79,7 +79,7 @@ public static class DiskVerifier
                     // Sound links are what a walk from key to key rests on.
                     state = structure.State;
                     keys = new ContentCheck(
-                        new DiskReader(transaction, databases, new ReadVerifier(damaged: null)), structure.Removed, findings, cancellation).Run();
+                        new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null)), structure.Removed, findings, cancellation).Run();
                 }
             }
             else

@@ -9,7 +9,7 @@ namespace KvNode.Storage;
 /// <para>One thread at a time; dispose before the reader is returned. <see cref="Key"/> and <see cref="Value"/> are valid
 /// until the next move. After a move or seek that answered false the cursor is on no key, and moves answer false until
 /// a seek succeeds.</para>
-/// <para>The empty key, which lives in <c>sys</c>, comes first. Two LMDB cursors do the rest: one stays in the table, on
+/// <para>The empty key, which lives in <c>sys</c>, comes first. Two tree cursors do the rest: one stays in the table, on
 /// the link when the walk is inside a bucket; one serves all buckets and finds its way back up by the link's key, which
 /// is rebuilt from the assembled user key.</para>
 /// </remarks>
@@ -33,8 +33,8 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     }
 
     private readonly DiskReader _reader = reader;
-    private readonly LmdbCursor _keys = reader.OpenTableCursor(table);
-    private LmdbCursor? _buckets;
+    private readonly TreeCursor _keys = reader.OpenTableCursor(table);
+    private TreeCursor? _buckets;
 
     // Inside buckets: the ids from the outermost to the current one, and the user key assembled so far.
     private ulong[] _path = [];
@@ -64,6 +64,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             if (_verified != Verified.All)
             {
+                Level().ReadsWholeValues = true;
                 _reader.Verify(Table, Key, Value);
                 _verified = Verified.All;
             }
@@ -94,7 +95,8 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         }
     }
 
-    /// <summary>The value as on disk, checksum included.</summary>
+    /// <summary>The value as on disk, checksum included. A caller that reads all of a long one has the reader verify it first, which reads its
+    /// pages together.</summary>
     public ReadOnlySpan<byte> Value => _place switch
     {
         Place.Record => _depth == 0 ? _keys.Value : _buckets!.Value,
@@ -117,7 +119,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     public bool SeekLast()
     {
         _depth = 0;
-        return _keys.Move(LmdbCursorOperation.Last) ? LandBackward() : TurnToEmptyKey();
+        return _keys.SeekLast() ? LandBackward() : TurnToEmptyKey();
     }
 
     /// <summary>Goes to the least key that is equal to <paramref name="key"/> or greater.</summary>
@@ -172,22 +174,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     }
 
     /// <summary>Makes a cursor of an earlier picture one of the reader's present picture. Reader only.</summary>
-    internal void Renew()
-    {
-        _disposed = false;
-        _reader.Renew(_keys);
-        if (_buckets is not null)
-        {
-            _reader.Renew(_buckets);
-        }
-    }
-
-    /// <summary>Frees the native cursors. Reader only.</summary>
-    internal void Destroy()
-    {
-        _keys.Dispose();
-        _buckets?.Dispose();
-    }
+    internal void Renew() => _disposed = false;
 
     private void VerifyUnlessLong()
     {
@@ -209,12 +196,12 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
 
     private DiskFormatException Damaged(string what) => _reader.Report($"long-key records are damaged: {what}");
 
-    private LmdbCursor Level() => _depth == 0 ? _keys : _buckets!;
+    private TreeCursor Level() => _depth == 0 ? _keys : _buckets!;
 
     private bool FirstRecord()
     {
         _depth = 0;
-        return _keys.Move(LmdbCursorOperation.First) ? LandForward() : Lose();
+        return _keys.SeekFirst() ? LandForward() : Lose();
     }
 
     /// <summary>Follows the key's links as far as they exist. Called with <c>_keys</c> on the key's first link.</summary>
@@ -265,8 +252,8 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
             Enter();
             BinaryPrimitives.WriteUInt64BigEndian(next, _path[_depth - 1] + 1);
             var found = _buckets!.SeekAtOrAfter(next)
-                ? _buckets.Move(LmdbCursorOperation.Previous)
-                : _buckets.Move(LmdbCursorOperation.Last);
+                ? _buckets.MovePrevious()
+                : _buckets.SeekLast();
             if (!found || !InBucket())
             {
                 throw Damaged($"bucket {_path[_depth - 1]} is empty");
@@ -304,7 +291,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             if (_depth == 0)
             {
-                if (!_keys.Move(LmdbCursorOperation.Next))
+                if (!_keys.MoveNext())
                 {
                     return Lose();
                 }
@@ -312,7 +299,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
                 return Layout.IsLink(_keys.Key) ? LandForward() : Arrive();
             }
 
-            if (_buckets!.Move(LmdbCursorOperation.Next) && InBucket())
+            if (_buckets!.MoveNext() && InBucket())
             {
                 return LandForward();
             }
@@ -327,10 +314,10 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             if (_depth == 0)
             {
-                return _keys.Move(LmdbCursorOperation.Previous) ? LandBackward() : TurnToEmptyKey();
+                return _keys.MovePrevious() ? LandBackward() : TurnToEmptyKey();
             }
 
-            if (_buckets!.Move(LmdbCursorOperation.Previous) && InBucket())
+            if (_buckets!.MovePrevious() && InBucket())
             {
                 return LandBackward();
             }

@@ -26,6 +26,12 @@ internal sealed class DiskKeyspace : IDisposable
     // is for what others free or take meanwhile.
     private const long FreeBytesWhenFull = 16L << 20;
 
+    // With the kernel's readahead, a lookup would read hundreds of pages. Walks read ahead by themselves.
+    private const uint OpenFlags = LmdbNative.MDB_NOTLS | LmdbNative.MDB_NORDAHEAD;
+
+    // What the kernel has said about its cache is believed for so long.
+    private const int CacheLookMilliseconds = 1000;
+
     private string _directory;
     private readonly DiskOptions _options;
     private readonly DiskReaderPool _pool;
@@ -35,6 +41,8 @@ internal sealed class DiskKeyspace : IDisposable
     private LmdbEnvironment _environment;
     private DiskDatabases _databases;
     private volatile LeafIndex _leaves;
+    private volatile MappedFile _map;
+    private long _nextLookMs;
     private bool _isUnexplained;
     private bool _disposed;
 
@@ -45,12 +53,13 @@ internal sealed class DiskKeyspace : IDisposable
         _verifier = new ReadVerifier(options.Damaged);
         _environment = environment;
         _databases = databases;
+        _map = environment.Map;
         _leaves = NewLeaves();
         _pool = new DiskReaderPool(options.ReadersMax, CreateReader);
-        _writer = new DiskWriter(this);
 
         // Opened before anything is written, so that it is told of every failed writeback from now on.
         _dataFile = File.OpenHandle(DataPath, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        _writer = new DiskWriter(this, new WriteBack(_dataFile));
         CoverAllPages();
     }
 
@@ -62,6 +71,24 @@ internal sealed class DiskKeyspace : IDisposable
     }
 
     public DiskOptions Options => _options;
+
+    /// <summary>Not all of the data is in memory: a look at some pages says so, or a read of the last seconds. Cheap; any thread.</summary>
+    public bool HasColdPages
+    {
+        get
+        {
+            var now = Environment.TickCount64;
+            if (Volatile.Read(ref _nextLookMs) is var next && now >= next && Interlocked.CompareExchange(ref _nextLookMs, now + CacheLookMilliseconds, next) == next)
+            {
+                LookAtCache();
+            }
+
+            return now < _map.ColdUntilMs;
+        }
+    }
+
+    /// <summary>For tests.</summary>
+    internal MappedFile Map => _map;
 
     private string DataPath => Path.Combine(_directory, DataFile);
 
@@ -148,9 +175,9 @@ internal sealed class DiskKeyspace : IDisposable
         try
         {
             _environment.Dispose();
-            _environment = LmdbEnvironment.Open(
-                _directory, LmdbNative.MDB_NOTLS, before * 2, before, _options.ReadersMax + 1, _options.Damaged);
+            _environment = LmdbEnvironment.Open(_directory, OpenFlags, before * 2, before, _options.ReadersMax + 1, _options.Damaged);
             _databases = DiskDatabases.Open(_environment, _directory);
+            _map = _environment.Map;
             _leaves = NewLeaves();
         }
         catch
@@ -270,6 +297,9 @@ internal sealed class DiskKeyspace : IDisposable
         return closed.Task;
     }
 
+    /// <summary>A reader of the state that the write transaction began with. It ends with the transaction.</summary>
+    internal DiskReader ReaderOf(LmdbTransaction write) => new(write, _environment, _databases, _verifier);
+
     /// <summary>The disk takes writes.</summary>
     internal void OnCommitted()
     {
@@ -372,10 +402,7 @@ internal sealed class DiskKeyspace : IDisposable
         FillLockFile(Path.Combine(directory, LockFile), options.ReadersMax);
         var file = new FileInfo(Path.Combine(directory, DataFile));
         var floor = Math.Max(options.MapBytesFloor, file.Exists ? file.Length * 2 : 0);
-
-        // Readahead stays on (no MDB_NORDAHEAD): from a cold cache it makes scans and snapshots five times faster and
-        // costs random reads up to a third (README, "LMDB's rules").
-        return LmdbEnvironment.Open(directory, LmdbNative.MDB_NOTLS, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
+        return LmdbEnvironment.Open(directory, OpenFlags, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
     }
 
     /// <summary>LMDB makes this file with holes, and maps it. The first use of a reader slot in a hole would end the process if the disk
@@ -398,11 +425,29 @@ internal sealed class DiskKeyspace : IDisposable
     private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||
         (error == Linux.EIO && new DriveInfo(_directory).AvailableFreeSpace < FreeBytesWhenFull);
 
-    private LeafIndex NewLeaves() => new(NewestTransaction, _environment.UsedBytes);
+    private LeafIndex NewLeaves() => new(NewestTransaction, _environment.UsedBytes, _map);
+
+    private void LookAtCache()
+    {
+        _map.Forget();
+        if (_pool.TryRentSpare() is not { } reader)
+        {
+            return;
+        }
+
+        try
+        {
+            reader.SamplePages();
+        }
+        finally
+        {
+            _pool.Return(reader);
+        }
+    }
 
     private DiskReader CreateReader()
     {
-        var reader = new DiskReader(_environment.BeginRead(), _databases, _verifier, this);
+        var reader = new DiskReader(_environment.BeginRead(), _environment, _databases, _verifier, this);
         reader.End();
         return reader;
     }

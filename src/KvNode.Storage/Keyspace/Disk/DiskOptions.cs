@@ -15,6 +15,9 @@ internal sealed record DiskOptions
     /// <summary>How long growing the map waits for readers to come back before it gives up for this time.</summary>
     public TimeSpan GrowWaitMax { get; init; } = TimeSpan.FromSeconds(10);
 
+    /// <summary>A transaction writes its changed pages each time they are so many bytes; null: as <see cref="WriteBack"/> says.</summary>
+    public long? StepBytes { get; init; }
+
     /// <summary>Told when a reader finds a damaged record, before the exception is thrown.</summary>
     public Action<Exception>? Damaged { get; init; }
 }

@@ -9,13 +9,16 @@ namespace KvNode.Storage;
 /// short: pages that a rented reader may see are not reused, so the file grows while it is out. Use after the return
 /// throws as long as nobody else has rented the same object; it is not otherwise detected.</remarks>
 /// <param name="transaction">A begun read transaction, which the reader takes over.</param>
+/// <param name="environment">The transaction's.</param>
 /// <param name="owner">Has an index of the records that were read lately; null: there is none.</param>
-internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases databases, ReadVerifier verifier, DiskKeyspace? owner = null)
+internal sealed class DiskReader(
+    LmdbTransaction transaction, LmdbEnvironment environment, in DiskDatabases databases, ReadVerifier verifier, DiskKeyspace? owner = null)
 {
     // More are open at one time only where a command reads thousands of collections together.
     private const int IdleCursorsMax = 64;
 
     private readonly LmdbTransaction _transaction = transaction;
+    private readonly TreeReader _trees = new(environment.Map, transaction, Tables.Names, environment.Damaged);
     private readonly DiskDatabases _databases = databases;
     private readonly ReadVerifier _verifier = verifier;
     private readonly List<DiskCursor> _idleCursors = [];
@@ -24,6 +27,16 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
 
     /// <summary>Null: there is none for this picture.</summary>
     public LeafIndex? Leaves { get; private set; }
+
+    /// <inheritdoc cref="KeyspaceView.Cold"/>
+    public ColdPages? Cold
+    {
+        get => _trees.Cold;
+        set => _trees.Cold = value;
+    }
+
+    /// <inheritdoc cref="MappedFile.HasColdPages"/>
+    public bool HasColdPages => _trees.File.HasColdPages;
 
     /// <summary>The state record of this picture; one LMDB read per call.</summary>
     public DiskState State
@@ -82,39 +95,65 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
     /// <param name="hash">As from <see cref="WriteBuffer.Hash"/>.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGetStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored)
+    public bool TryGetStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored) =>
+        IsFound(FindStored(table, key, hash, out stored));
+
+    /// <summary>The same, but a cold page is an answer and no exception.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public Lookup FindStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored)
     {
         if (Leaves is not { } leaves || !leaves.TryGet(table, key, hash, out stored))
         {
-            if (!TryGet(table, key, out stored))
+            if (Find(table, key, out stored) is var lookup and not Lookup.Found)
             {
-                return false;
+                return lookup;
             }
 
             Leaves?.Add(table, key, hash, stored);
         }
 
-        Verify(table, key, stored);
+        _verifier.Verify(this, table, key, stored);
         stored = stored[..^RecordChecksum.Bytes];
-        return true;
+        return Lookup.Found;
     }
 
     /// <summary>Verifies a value or an item of this picture.</summary>
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public void Verify(byte table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record) =>
+    public void Verify(byte table, scoped ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    {
+        if (record.Length > TreeCursor.HeadBytes && !_trees.TryNeed(record))
+        {
+            _trees.ThrowCold();
+        }
+
         _verifier.Verify(this, table, key, record);
+    }
 
     /// <summary>Reads a key of any length. The value is as on disk, checksum included.</summary>
+    public bool TryGet(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value) => IsFound(Find(table, key, out value));
+
+    /// <summary>The same, but a cold page is an answer and no exception.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool TryGet(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    public Lookup Find(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         EnsureOpen();
 
         // One comparison for both ends: 0 wraps round to the largest number.
-        return (uint)(key.Length - 1) < Layout.ShortKeyBytesMax
-            ? _transaction.TryGet(_databases[table], key, out value)
-            : TryGetSpecial(table, key, out value);
+        return (uint)(key.Length - 1) < Layout.ShortKeyBytesMax ? _trees.Find(table, key, out value) : FindSpecial(table, key, out value);
+    }
+
+    /// <summary>Looks at some pages of each table, so that <see cref="HasColdPages"/> is true before a command meets one.</summary>
+    public void SamplePages()
+    {
+        const int Samples = 8;
+        for (var table = 0; table < Tables.Count && !HasColdPages; table++)
+        {
+            for (var i = 0; i < Samples; i++)
+            {
+                _trees.Sample(table);
+            }
+        }
     }
 
     /// <summary>A cursor over all keys of a table, not yet on any. Dispose it before the reader is returned.</summary>
@@ -146,27 +185,24 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));
 
-    internal LmdbCursor OpenTableCursor(byte table) => _transaction.OpenCursor(_databases[table]);
-
-    internal void Renew(LmdbCursor cursor) => _transaction.Renew(cursor);
+    internal TreeCursor OpenTableCursor(byte table) => new(_trees, table);
 
     internal void TakeBack(DiskCursor cursor)
     {
         _cursorsOut--;
-        if (_idleCursors.Count == IdleCursorsMax)
+        if (_idleCursors.Count < IdleCursorsMax)
         {
-            cursor.Destroy();
-            return;
+            _idleCursors.Add(cursor);
         }
-
-        _idleCursors.Add(cursor);
     }
 
     /// <summary>Takes the newest snapshot. Pool only.</summary>
     internal void Begin()
     {
         _transaction.Renew();
-        Leaves = owner?.LeavesOf(_transaction.Number);
+        var state = _transaction.Number;
+        _trees.Begin(state);
+        Leaves = owner?.LeavesOf(state);
         _open = true;
     }
 
@@ -174,11 +210,14 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
     internal void End()
     {
         EnsureOpen();
-        if (_cursorsOut != 0)
+
+        // A cold page can end a command between any two steps, also before its cursor has an owner.
+        if (_cursorsOut != 0 && !_trees.WasInterrupted)
         {
             ThrowCursorsOut();
         }
 
+        _cursorsOut = 0;
         _open = false;
         Leaves = null;
         _transaction.Reset();
@@ -188,11 +227,6 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
     internal void Destroy()
     {
         _open = false;
-        foreach (var cursor in _idleCursors)
-        {
-            cursor.Destroy();
-        }
-
         _transaction.Dispose();
     }
 
@@ -218,35 +252,37 @@ internal sealed class DiskReader(LmdbTransaction transaction, in DiskDatabases d
 
     private DiskFormatException DatabasesDamaged() => Report("the record of the databases is absent or damaged");
 
-    private bool TryGetSpecial(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool IsFound(Lookup lookup)
+    {
+        if (lookup == Lookup.Cold)
+        {
+            _trees.ThrowCold();
+        }
+
+        return lookup == Lookup.Found;
+    }
+
+    private Lookup FindSpecial(byte table, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         if (key.IsEmpty)
         {
-            return _transaction.TryGet(_databases.System, Tables.EmptyKeyNames[table], out value);
+            return _trees.Find(Tables.SystemRecords, Tables.EmptyKeyNames[table], out value);
         }
 
-        if (!_transaction.TryGet(_databases[table], Layout.FirstPhysical(key), out value))
-        {
-            return false;
-        }
-
+        var lookup = _trees.Find(table, Layout.FirstPhysical(key), out value);
         Span<byte> physical = stackalloc byte[Layout.LinkBytes];
-        var rest = key[Layout.LinkBytes..];
-        while (true)
+        for (var rest = key[Layout.LinkBytes..]; lookup == Lookup.Found; rest = rest[Layout.ChunkBytes..])
         {
             var target = Layout.BucketPhysical(physical, Layout.ReadId(value), rest);
-            if (!_transaction.TryGet(_databases[Tables.Buckets], target, out value))
-            {
-                return false;
-            }
-
+            lookup = _trees.Find(Tables.Buckets, target, out value);
             if (!Layout.IsLink(target))
             {
-                return true;
+                break;
             }
-
-            rest = rest[Layout.ChunkBytes..];
         }
+
+        return lookup;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

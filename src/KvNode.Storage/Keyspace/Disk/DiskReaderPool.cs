@@ -73,6 +73,19 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
         }
     }
 
+    /// <summary>The same for work that can be left out: null when no reader is to be had.</summary>
+    public DiskReader? TryRentSpare()
+    {
+        try
+        {
+            return _closed ? null : TryRent();
+        }
+        catch (Exception e) when (e is ReadersExhaustedException or ObjectDisposedException)
+        {
+            return null;
+        }
+    }
+
     /// <exception cref="InvalidOperationException">Already returned, or a cursor of it is not disposed; a reader with
     /// cursors stays rented.</exception>
     public void Return(DiskReader reader)

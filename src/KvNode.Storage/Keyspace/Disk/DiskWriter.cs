@@ -5,7 +5,8 @@ namespace KvNode.Storage;
 /// <summary>The one write transaction. Everything in it becomes durable and visible together, at <see cref="Commit"/>.</summary>
 /// <remarks>
 /// <para>Begun, used and ended on one thread, always the same dedicated one: LMDB's writer mutex belongs to the thread.
-/// One transaction at a time. Keys in ascending order are fast, any order is right.</para>
+/// One transaction at a time. Keys in ascending order are fast, any order is right. Changed pages go to the disk in small steps, so a page that
+/// changes again later is written again.</para>
 /// <para>Every method may throw <see cref="MapFullException"/> (abort, <see cref="DiskKeyspace.GrowMap"/>, do it all
 /// again), <see cref="DiskFullException"/> (abort; do it all again later), or another <see cref="LmdbException"/> or
 /// <see cref="Native.SyncFailedException"/> (stop the node). After any of them only <see cref="Abort"/> or
@@ -15,14 +16,27 @@ internal sealed partial class DiskWriter : IDisposable
 {
     private readonly DiskKeyspace _owner;
     private readonly TableCursor?[] _cursors = new TableCursor?[Tables.Count];
+    private readonly WriteBack _writeBack;
     private LmdbTransaction? _transaction;
+    private DiskReader? _before;
     private DiskDatabases _databases;
     private IDiskWatcher? _watcher;
     private DiskState _state;
     private ulong _nextBucketId;
     private int _threadId;
 
-    internal DiskWriter(DiskKeyspace owner) => _owner = owner;
+    // Bytes of the values that were stored since the last spill, and the pages that it left in memory.
+    private long _valueBytes;
+    private int _pagesKept;
+    private long _stepBytes;
+
+    internal DiskWriter(DiskKeyspace owner, WriteBack writeBack) => (_owner, _writeBack) = (owner, writeBack);
+
+    /// <summary>Asked before each step of writing, see <see cref="WriteBack.Urgency"/>. Null: 0. The end of the transaction clears it.</summary>
+    public Func<double>? Urgency { get; set; }
+
+    /// <summary>The state that the transaction began with. It tells which pages a change will need. It ends with the transaction.</summary>
+    public DiskReader Before => _before ??= _owner.ReaderOf(Active());
 
     /// <summary>True between begin and commit or abort.</summary>
     public bool IsActive => _transaction is not null;
@@ -84,6 +98,8 @@ internal sealed partial class DiskWriter : IDisposable
         {
             PutLong(Cursor(table), key, value, tail);
         }
+
+        WriteIfDue(value.Length);
     }
 
     /// <returns>True when the key existed.</returns>
@@ -98,7 +114,9 @@ internal sealed partial class DiskWriter : IDisposable
         var cursor = Cursor(table);
         if (key.Length > Layout.ShortKeyBytesMax)
         {
-            return DeleteLong(cursor.Records, key);
+            var existed = DeleteLong(cursor.Records, key);
+            WriteIfDue(0);
+            return existed;
         }
 
         if (!cursor.Records.SeekExact(key))
@@ -107,6 +125,7 @@ internal sealed partial class DiskWriter : IDisposable
         }
 
         Check(cursor.Records.Delete(), "delete");
+        WriteIfDue(0);
         return true;
     }
 
@@ -132,6 +151,7 @@ internal sealed partial class DiskWriter : IDisposable
             {
                 _watcher?.Change(Tables.Items, items.Key, 0);
                 Check(items.Delete(), "delete");
+                WriteIfDue(0);
                 more = items.Move(LmdbCursorOperation.Next);
             }
         }
@@ -249,6 +269,8 @@ internal sealed partial class DiskWriter : IDisposable
         _threadId = Environment.CurrentManagedThreadId;
         _databases = databases;
         _transaction = transaction;
+        _writeBack.Urgency = 0;
+        _stepBytes = _owner.Options.StepBytes ?? WriteBack.StepBytesAt(_writeBack.Urgency);
         if (!databases.TryReadSystem(transaction, Layout.StateKey, out var record) ||
             !Layout.TryReadState(record, out _state, out _nextBucketId))
         {
@@ -258,6 +280,32 @@ internal sealed partial class DiskWriter : IDisposable
 
         _watcher = _owner.Watcher;
         _watcher?.Begin();
+    }
+
+    /// <summary>Writes the changed pages to the file and the disk, when they are enough for a step. So the transaction needs little memory,
+    /// and its commit has little left to sync.</summary>
+    private void WriteIfDue(int valueBytes)
+    {
+        const int PageBytes = 4096;
+        _valueBytes += valueBytes;
+        var dirty = _transaction!.Dirty;
+        var bytes = Math.Max(_valueBytes, (long)(dirty.Count - _pagesKept) * PageBytes);
+        if (bytes < _stepBytes)
+        {
+            return;
+        }
+
+        // The commit stores this record anew.
+        Span<byte> state = stackalloc byte[Layout.StateBytes + RecordChecksum.Bytes];
+        using (var cursor = _transaction.OpenCursor(_databases.System))
+        {
+            Check(dirty.Spill(cursor, Layout.StateKey, state), "write of changed pages");
+        }
+
+        (_valueBytes, _pagesKept) = (0, dirty.Count);
+        _writeBack.Urgency = Urgency?.Invoke() ?? 0;
+        _writeBack.Step();
+        _stepBytes = _owner.Options.StepBytes ?? WriteBack.StepBytesAt(_writeBack.Urgency);
     }
 
     private static bool Take(LmdbCursor cursor, out ReadOnlySpan<byte> value)
@@ -275,6 +323,9 @@ internal sealed partial class DiskWriter : IDisposable
     {
         EnsureThread();
         _transaction = null;
+        _before = null;
+        Urgency = null;
+        (_valueBytes, _pagesKept) = (0, 0);
         Array.Clear(_cursors);
     }
 

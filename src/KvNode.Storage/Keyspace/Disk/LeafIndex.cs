@@ -1,6 +1,7 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
 
@@ -12,7 +13,8 @@ namespace KvNode.Storage;
 /// </remarks>
 /// <param name="transaction">The number of the transaction that committed the state.</param>
 /// <param name="fileBytes">The index has a slot for each 64 bytes of the file, up to <see cref="SlotsMax"/>.</param>
-internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes)
+/// <param name="map">A record whose page has left the memory counts as unknown.</param>
+internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, MappedFile map)
 {
     /// <summary>16 MiB.</summary>
     private const long SlotsMax = 1 << 21;
@@ -53,7 +55,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes)
             for (var i = 0; i < Choices; i++)
             {
                 var slot = Volatile.Read(ref Unsafe.Add(ref first, i));
-                if ((slot & ~AddressMask) == tag && IsOf((byte*)(slot & AddressMask), key, out record))
+                if ((slot & ~AddressMask) == tag && map.IsCached((byte*)(slot & AddressMask)) && IsOf((byte*)(slot & AddressMask), key, out record))
                 {
                     return true;
                 }

@@ -100,6 +100,11 @@ internal sealed class KeyCounter
         var change = default(KeyCounts);
         for (var i = 0; i < keys.Length; i++)
         {
+            if (i % ColdPages.ReadsMax == 0 && layers.Disk is { Cold: null, HasColdPages: true })
+            {
+                Warm(layers.Disk, table, keys.AsSpan(i, Math.Min(ColdPages.ReadsMax, keys.Length - i)));
+            }
+
             var key = WriteBuffer.KeyAt(keys[i]);
             if ((i > 0 && keys[i] == keys[i - 1]) || (!ReferenceEquals(buffer, layers.Top) && layers.Top.Knows(table, key)))
             {
@@ -111,6 +116,20 @@ internal sealed class KeyCounter
         }
 
         return change;
+    }
+
+    private static void Warm(DiskReader disk, byte table, ReadOnlySpan<nint> keys)
+    {
+        var cold = disk.Cold = new ColdPages();
+        for (var round = 0; cold.BeginRound(round); round++)
+        {
+            foreach (var key in keys)
+            {
+                _ = disk.Find(table, WriteBuffer.KeyAt(key), out _);
+            }
+        }
+
+        disk.Cold = null;
     }
 
     private static KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs) =>

@@ -1,3 +1,6 @@
+using System.Runtime.CompilerServices;
+using KvNode.Storage.Lmdb;
+
 namespace KvNode.Storage;
 
 /// <summary>
@@ -87,22 +90,20 @@ internal sealed class LayerStack
     public bool TryGetKey(byte table, ReadOnlySpan<byte> key, ulong sequence, out ReadOnlySpan<byte> stored)
     {
         var hash = WriteBuffer.Hash(table, key);
-        if (Top.Keys != 0 || _layers.Sealed is not null)
-        {
-            var found = Top.TryGet(sequence, table, key, hash, out stored);
-            if (found == BufferLookup.Missing && _layers.Sealed is { } flushing)
-            {
-                found = flushing.TryGet(sequence, table, key, hash, out stored);
-            }
-
-            if (found != BufferLookup.Missing)
-            {
-                return found == BufferLookup.Value;
-            }
-        }
-
-        return Disk.TryGetStored(table, key, hash, out stored);
+        var found = FindInBuffers(table, key, hash, sequence, out stored);
+        return found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value;
     }
+
+    /// <summary>As <see cref="TryGetKey(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
+    public bool TryWarmKey(byte table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    {
+        var hash = WriteBuffer.Hash(table, key);
+        var found = FindInBuffers(table, key, hash, Sequence, out stored);
+        return found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value;
+    }
+
+    /// <summary>The collection is older than the buffers.</summary>
+    public bool MayBeOnDisk(ulong collectionId) => collectionId < (_layers.Sealed ?? Top).FirstCollectionId;
 
     /// <summary>An item of a collection. The span lives until the stack is closed.</summary>
     public bool TryGetItem(ulong collectionId, ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
@@ -135,8 +136,20 @@ internal sealed class LayerStack
     public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
     {
         var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
-        var isOnDisk = collectionId < (flushing ?? Top).FirstCollectionId;
         return new MergedCursor(Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
-            isOnDisk ? Disk.OpenCursor(Tables.Items) : null, range);
+            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private BufferLookup FindInBuffers(byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, out ReadOnlySpan<byte> stored)
+    {
+        stored = default;
+        if (Top.Keys == 0 && _layers.Sealed is null)
+        {
+            return BufferLookup.Missing;
+        }
+
+        var found = Top.TryGet(sequence, table, key, hash, out stored);
+        return found == BufferLookup.Missing && _layers.Sealed is { } flushing ? flushing.TryGet(sequence, table, key, hash, out stored) : found;
     }
 }

@@ -30,10 +30,16 @@ internal sealed class FlushPass
     private readonly List<ulong> _lost = [];
     private byte[] _expiryKey = new byte[256];
 
+    // Changes of the index of expiry. Its order is another one than the keys', and a page that is met twice is written twice.
+    private readonly KeyList _oldExpiries = new();
+    private readonly KeyList _newExpiries = new();
+    private readonly FlushWarmer _warmer;
+
     /// <param name="clockMs">The state's clock after this transaction.</param>
-    public FlushPass(DiskWriter writer, long clockMs, in DatabaseTables databases)
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, long clockMs, in DatabaseTables databases)
     {
         _writer = writer;
+        _warmer = new FlushWarmer(disk, writer);
         _clockMs = clockMs;
         _databases = databases;
         writer.ReadDatabases(out _, out _counts);
@@ -46,11 +52,19 @@ internal sealed class FlushPass
     public long Expired { get; private set; }
 
     /// <summary>Brings LMDB from the state before the buffer to the one after it.</summary>
-    public void Write(WriteBuffer buffer)
+    /// <param name="progress">Told now and then how many records of the buffer are written.</param>
+    public void Write(WriteBuffer buffer, Action<int> progress)
     {
         var keys = buffer.OpenFlush();
-        while (keys.MoveNext())
+        var ahead = keys.Copy();
+        for (var done = 0; keys.MoveNext(); done++)
         {
+            if (done % FlushWarmer.Keys == 0)
+            {
+                progress(done);
+                _warmer.Warm(ahead);
+            }
+
             var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || _databases.Contains(keys.Table));
             if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
             {
@@ -61,11 +75,9 @@ internal sealed class FlushPass
             Replace(keys.Table, keys.Key, isThere ? keys.Value : default);
         }
 
+        WriteExpiries();
         _written.Sort();
-        foreach (var id in _written)
-        {
-            WriteItems(buffer, id);
-        }
+        WriteItems(buffer, done => progress(buffer.Keys + done));
 
         // A collection may have moved to another key: then it lives on.
         foreach (var id in _lost)
@@ -93,6 +105,7 @@ internal sealed class FlushPass
             }
         }
 
+        WriteExpiries();
         foreach (var id in _lost)
         {
             _writer.PutSystem(RemovedKey(id), default);
@@ -100,6 +113,7 @@ internal sealed class FlushPass
 
         while (budget > 0 && _writer.TryGetFirstSystem(Layout.RemovedPrefix, out var removed))
         {
+            _warmer.WarmRange(Tables.Items, removed[Layout.RemovedPrefix.Length..], budget);
             if (_writer.TryDeleteItems(removed[Layout.RemovedPrefix.Length..], ref budget))
             {
                 _ = _writer.DeleteSystem(removed);
@@ -120,8 +134,14 @@ internal sealed class FlushPass
 
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
     /// <param name="stored">Empty: the key is gone.</param>
-    private void Replace(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
+    /// <param name="isIndexed">False: the caller has taken the old value out of the index of expiry.</param>
+    private void Replace(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, bool isIndexed = true)
     {
+        if (_oldExpiries.IsFull || _newExpiries.IsFull)
+        {
+            WriteExpiries();
+        }
+
         var expireAt = stored.IsEmpty ? 0 : ValueHead.ExpireAt(stored);
         var id = stored.IsEmpty ? 0 : ValueHead.CollectionId(stored);
         var existed = _writer.TryGet(table, key, out var record);
@@ -140,14 +160,13 @@ internal sealed class FlushPass
                 _lost.Add(oldId);
             }
 
-            // From here on the old record's bytes may be gone.
             if (oldExpireAt == expireAt)
             {
                 expireAt = 0;
             }
-            else if (oldExpireAt != 0)
+            else if (oldExpireAt != 0 && isIndexed)
             {
-                _ = _writer.Delete(Tables.Expiry, ExpiryKeyOf(oldExpireAt, table, key));
+                _oldExpiries.Add(Tables.Expiry, ExpiryKeyOf(oldExpireAt, table, key));
             }
         }
 
@@ -158,7 +177,7 @@ internal sealed class FlushPass
 
         if (expireAt != 0)
         {
-            _writer.Put(Tables.Expiry, ExpiryKeyOf(expireAt, table, key), default);
+            _newExpiries.Add(Tables.Expiry, ExpiryKeyOf(expireAt, table, key));
         }
 
         if (!stored.IsEmpty)
@@ -180,48 +199,83 @@ internal sealed class FlushPass
         }
     }
 
-    private void WriteItems(WriteBuffer buffer, ulong id)
+    /// <summary>The old records go first: two times beyond the index's range have one record.</summary>
+    private void WriteExpiries()
     {
-        if (buffer.OpenItems(ulong.MaxValue, id) is not { } items)
+        Visit(_oldExpiries, (table, key) => _writer.Delete(table, key));
+        Visit(_newExpiries, (table, key) => _writer.Put(table, key, default));
+    }
+
+    /// <summary>Goes through the keys in order, and clears the list.</summary>
+    private void Visit(KeyList keys, Action<byte, ReadOnlySpan<byte>> change)
+    {
+        keys.Sort();
+        for (var i = 0; i < keys.Count; i++)
         {
-            return;
+            if (i % FlushWarmer.Keys == 0)
+            {
+                _warmer.Warm(keys, i);
+            }
+
+            change(keys.TableAt(i), keys.KeyAt(i));
         }
 
-        var isNew = id >= buffer.FirstCollectionId;
-        for (var more = items.SeekAtOrAfter(default); more; more = items.MoveNext())
+        keys.Clear();
+    }
+
+    private void WriteItems(WriteBuffer buffer, Action<int> progress)
+    {
+        var items = new FlushItems(buffer, _written);
+        var ahead = new FlushItems(buffer, _written);
+        for (var done = 0; items.MoveNext(); done++)
         {
-            if (!items.IsTombstone)
+            if (done % FlushWarmer.Keys == 0)
             {
-                _writer.PutStored(Tables.Items, items.Key, items.Value);
+                progress(done);
+                _warmer.Warm(ahead, items);
             }
-            else if (!isNew)
+
+            if (!items.Current.IsTombstone)
             {
-                _ = _writer.Delete(Tables.Items, items.Key);
+                _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);
+            }
+            else if (!items.IsOfNewCollection)
+            {
+                _ = _writer.Delete(Tables.Items, items.Current.Key);
             }
         }
     }
 
+    /// <returns>True when there may be more.</returns>
     private bool RemoveDueKeys()
     {
-        for (var removed = 0; removed < DueKeysMax; removed++)
+        var due = new KeyList();
+        bool isMore;
+        while ((isMore = _writer.TryGetFirst(Tables.Expiry, default, out var first) && ExpiryKey.ExpireAt(first) <= _clockMs)
+            && due.Count < DueKeysMax && !due.IsFull)
         {
-            if (!_writer.TryGetFirst(Tables.Expiry, default, out var first) || ExpiryKey.ExpireAt(first) > _clockMs)
+            if (due.Count == 0)
             {
-                return false;
+                _warmer.WarmDue(_clockMs, DueKeysMax);
             }
 
-            var table = ExpiryKey.Table(first);
-            var before = _counts[table];
-            Replace(table, ExpiryKey.UserKey(first), default);
-            Invariant.Check(_counts[table].Expiring == before.Expiring - 1, "every record of the index of expiry belongs to a key");
-            Expired++;
+            due.Add(ExpiryKey.Table(first), ExpiryKey.UserKey(first));
+            _ = _writer.Delete(Tables.Expiry, first);
         }
 
-        return true;
+        Visit(due, (table, key) =>
+        {
+            var before = _counts[table];
+            Replace(table, key, default, isIndexed: false);
+            Invariant.Check(_counts[table].Expiring == before.Expiring - 1, "every record of the index of expiry belongs to a key");
+            Expired++;
+        });
+        return isMore;
     }
 
     private void EmptyTable(byte table, ref int budget)
     {
+        _warmer.WarmRange(table, default, budget);
         while (budget > 0 && _writer.TryGetFirst(table, default, out var key))
         {
             Replace(table, key, default);

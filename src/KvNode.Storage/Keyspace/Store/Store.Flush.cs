@@ -7,12 +7,10 @@ namespace KvNode.Storage;
 // transaction, takes it out of the layers.
 public sealed partial class Store
 {
-    // Both generations may be a little over; past this the applying thread waits for the flush.
-    private const double HardLimitFactor = 1.5;
-
     // The flush thread then looks whether the store is being closed.
     private const int BatchWaitMilliseconds = 100;
 
+    private readonly FlushPace _pace;
     private DurableState _durable;
 
     // LMDB's state after the flush in progress, or after the last one.
@@ -20,6 +18,10 @@ public sealed partial class Store
     private bool _sealRequested;
     private long _sealedAt;
     private bool _stopping;
+
+    // Threads that wait for a checkpoint, and whether the applying thread waits for room.
+    private int _checkpoints;
+    private volatile bool _isBatchWaiting;
     private bool _flushThreadEnded;
 
     // True from before the flush thread seals until what it sealed is on disk, or given up for a swap.
@@ -53,14 +55,16 @@ public sealed partial class Store
     public string? EntryRefusal =>
         Volatile.Read(ref _flushError) is { } error && IsPastHardLimit ? error : null;
 
-    /// <summary>The buffer is full. It grows some more while the one before it is still being flushed, then a batch waits.</summary>
-    public bool BatchMayWait => _layers.Active.Bytes >= _options.WriteBufferBytes;
+    /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
+    public bool BatchMayWait => _layers.Active.Bytes >= Math.Min(_options.WriteBufferBytes, _pace.AllowedBytes);
 
-    private bool IsPastHardLimit => _layers.Active.Bytes >= _options.WriteBufferBytes * HardLimitFactor;
+    private bool IsPastHardLimit => _layers.Active.Bytes >= _pace.BytesMax;
+
+    private bool HasRoom => _layers.Active.Bytes < _pace.AllowedBytes;
 
     private void WaitForRoom()
     {
-        if (!IsPastHardLimit)
+        if (HasRoom)
         {
             return;
         }
@@ -69,13 +73,37 @@ public sealed partial class Store
         {
             // With the disk full the flush does not progress. New proposals are refused then, and the few that are
             // already committed are applied over the limit: they are bounded by what the engine has in flight.
-            while (IsPastHardLimit && _flushError is null && !_flushThreadEnded)
+            _isBatchWaiting = true;
+            while (!HasRoom && _flushError is null && !_flushThreadEnded)
             {
-                RequestSeal();
+                if (IsPastHardLimit)
+                {
+                    RequestSeal();
+                }
+
                 Monitor.Wait(_gate);
+            }
+
+            _isBatchWaiting = false;
+        }
+    }
+
+    // The flush thread.
+    private void ReportProgress(double part)
+    {
+        _pace.Report(part, _layers.Active.Bytes);
+        if (_isBatchWaiting && HasRoom)
+        {
+            lock (_gate)
+            {
+                Monitor.PulseAll(_gate);
             }
         }
     }
+
+    // The flush does not rest while somebody waits for its end.
+    private double FindUrgency() =>
+        Volatile.Read(ref _checkpoints) > 0 || Volatile.Read(ref _stopping) || Volatile.Read(ref _swapping) ? 1 : _pace.UrgencyAt(_layers.Active.Bytes);
 
     private void RequestSeal()
     {
@@ -104,7 +132,9 @@ public sealed partial class Store
                     RequestSeal();
                 }
 
+                _checkpoints++;
                 Monitor.Wait(_gate);
+                _checkpoints--;
                 if (_flushError is { } error)
                 {
                     throw new IOException(error);
@@ -302,6 +332,7 @@ public sealed partial class Store
         {
             _flushError = null;
             _flushing = false;
+            _pace.End();
             if (buffer is not null)
             {
                 _durable = _sealedState;
@@ -349,6 +380,7 @@ public sealed partial class Store
             lock (_gate)
             {
                 _flushError = e.Message;
+                _pace.End();
             }
 
             return false;
@@ -376,10 +408,11 @@ public sealed partial class Store
         var writer = _layers.Disk.BeginWrite();
         try
         {
-            var pass = new FlushPass(writer, Math.Min(state.ClockMs, _notes.DueKeys.KeepFromMs - 1), state.Databases);
+            writer.Urgency = FindUrgency;
+            var pass = new FlushPass(_layers.Disk, writer, Math.Min(state.ClockMs, _notes.DueKeys.KeepFromMs - 1), state.Databases);
             if (buffer is not null)
             {
-                pass.Write(buffer);
+                Write(pass, buffer);
             }
 
             _hasRemovals = pass.Clean();
@@ -404,6 +437,14 @@ public sealed partial class Store
             writer.Abort();
             throw;
         }
+    }
+
+    private void Write(FlushPass pass, WriteBuffer buffer)
+    {
+        // Writers keep this much of their room for the removals and the commit.
+        const double Rest = 0.1;
+        pass.Write(buffer, done => ReportProgress((1 - Rest) * done / buffer.Records));
+        ReportProgress(1);
     }
 
     private sealed class StopRetryingException : Exception;

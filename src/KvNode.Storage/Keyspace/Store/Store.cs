@@ -88,6 +88,7 @@ public sealed partial class Store : IDisposable
     {
         _directory = directory;
         _options = options;
+        _pace = new FlushPace(options.WriteBufferBytes);
         _lock = directoryLock;
         _durable = _sealedState = ReadDurable(disk, out _tablesTaken, out var holdsLongValues, out var holdsExpiring);
         _notes.HoldsLongValues = holdsLongValues;
@@ -108,6 +109,9 @@ public sealed partial class Store : IDisposable
 
     /// <summary>False: no key in any view ever expires. True: one may, or did. Any thread.</summary>
     public bool HoldsExpiring => _notes.HoldsExpiring;
+
+    /// <inheritdoc cref="DiskKeyspace.HasColdPages"/>
+    public bool HasColdPages => _layers.Disk.HasColdPages;
 
     /// <summary>True when a key expires by this time that has not expired by the state's clock. It may be true without
     /// need after keys of a write buffer have expired. Any thread.</summary>

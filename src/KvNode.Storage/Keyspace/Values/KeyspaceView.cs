@@ -111,6 +111,14 @@ public abstract class KeyspaceView
         set => Layers.DeletedItemsMax = value;
     }
 
+    /// <summary>Set: the view does not wait for the disk. A read that needs a cold page notes it here and throws <see cref="ColdPageException"/>.
+    /// It is for a thread that others wait for, and never for the write view. Each new view is without it.</summary>
+    public ColdPages? Cold
+    {
+        get => Layers.Disk.Cold;
+        set => Layers.Disk.Cold = value;
+    }
+
     /// <summary>Keys that all walks of the view have met so far: a measure of work. For a write command it is the same on all nodes.</summary>
     public long KeysWalked { get; internal set; }
 
@@ -176,6 +184,28 @@ public abstract class KeyspaceView
             Layers.Top.PrefetchValue(hash);
         }
     }
+
+    /// <summary>Notes in <see cref="Cold"/> the next page that a lookup of the key lacks. Of a collection it notes the pages at the ends too, where
+    /// pops, ranges and all reads of a small one begin. It throws nothing for a cold page.</summary>
+    /// <returns>The id of a collection that may have items on disk, for <see cref="WarmMember"/>; else 0.</returns>
+    public ulong Warm(ReadOnlySpan<byte> key)
+    {
+        if (!Layers.TryWarmKey(Table, key, out var stored) || ValueHead.CollectionId(stored) is not (not 0 and var id) || !Layers.MayBeOnDisk(id))
+        {
+            return 0;
+        }
+
+        // The kinds of items that stand in the middle: a stream's groups, and a sorted set's order by score.
+        foreach (var kind in ValueHead.Kind(stored) is ValueKind.Stream or ValueKind.SortedSet ? "\0gs\x7f"u8 : "\0\x7f"u8)
+        {
+            _ = Layers.Disk.Find(Tables.Items, NameItem(id, kind, default), out _);
+        }
+
+        return id;
+    }
+
+    /// <summary>The same for a field or a member.</summary>
+    public void WarmMember(ulong id, ReadOnlySpan<byte> member) => _ = Layers.Disk.Find(Tables.Items, NameItem(id, Collection.Member, member), out _);
 
     /// <summary>Lets <see cref="EarliestExpiryMs"/> speak only of the keys that are found from now on.</summary>
     public void ResetEarliestExpiry() => EarliestExpiryMs = long.MaxValue;
@@ -291,6 +321,3 @@ public abstract class KeyspaceView
         return true;
     }
 }
-
-/// <summary>A walk has passed <see cref="KeyspaceView.DeletedItemsMax"/> deleted items. They leave the write buffer with the next flush.</summary>
-public sealed class LongWalkException() : Exception("a walk passes too many deleted items");

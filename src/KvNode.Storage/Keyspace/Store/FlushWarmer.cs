@@ -1,0 +1,131 @@
+namespace KvNode.Storage;
+
+/// <summary>Brings the pages into memory that a flush is about to change, many at a time. LMDB would wait for one after the other.</summary>
+internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
+{
+    /// <summary>Each call warms so many keys.</summary>
+    public const int Keys = ColdPages.ReadsMax;
+
+    private readonly ColdPages _cold = new();
+    private readonly KeyList _next = new();
+
+    /// <summary>Warms the next keys of a buffer, and moves the cursor over them.</summary>
+    public void Warm(FlushCursor ahead)
+    {
+        var isCold = disk.HasColdPages;
+        _next.Clear();
+        for (var i = 0; i < Keys && ahead.MoveNext(); i++)
+        {
+            if (isCold)
+            {
+                _next.Add(ahead.Table, ahead.Key);
+            }
+        }
+
+        Warm(_next, 0);
+    }
+
+    /// <summary>Warms the items from a position on. Those of a new collection go behind all others, so they need no old page.</summary>
+    /// <param name="ahead">A cursor for this method's own use.</param>
+    public void Warm(FlushItems ahead, FlushItems position)
+    {
+        if (position.IsOfNewCollection || !disk.HasColdPages)
+        {
+            return;
+        }
+
+        _next.Clear();
+        for (var more = ahead.MoveTo(position); more && _next.Count < Keys; more = ahead.MoveNext())
+        {
+            _next.Add(Tables.Items, ahead.Current.Key);
+        }
+
+        Warm(_next, 0);
+    }
+
+    /// <summary>Warms the keys of a list from an index on.</summary>
+    public void Warm(KeyList keys, int first)
+    {
+        if (first == keys.Count || !disk.HasColdPages)
+        {
+            return;
+        }
+
+        var reader = writer.Before;
+        reader.Cold = _cold;
+        for (var round = 0; _cold.BeginRound(round); round++)
+        {
+            for (var i = first; i < Math.Min(first + Keys, keys.Count); i++)
+            {
+                _ = reader.Find(keys.TableAt(i), keys.KeyAt(i), out _);
+            }
+        }
+
+        reader.Cold = null;
+    }
+
+    /// <summary>Warms the first records of a table that begin so, before they are removed.</summary>
+    public void WarmRange(byte table, ReadOnlySpan<byte> prefix, int recordsMax)
+    {
+        if (!disk.HasColdPages)
+        {
+            return;
+        }
+
+        using var records = writer.Before.OpenCursor(table);
+        for (var more = records.SeekAtOrAfter(prefix); more && recordsMax-- > 0 && records.Key.StartsWith(prefix); more = records.MoveNext())
+        {
+            _ = records.Value;
+        }
+    }
+
+    /// <summary>Warms the records of due keys in the index of expiry.</summary>
+    public void WarmDue(long clockMs, int recordsMax)
+    {
+        if (!disk.HasColdPages)
+        {
+            return;
+        }
+
+        using var records = writer.Before.OpenCursor(Tables.Expiry);
+        var more = records.SeekFirst();
+        while (more && recordsMax-- > 0 && ExpiryKey.ExpireAt(records.Key) <= clockMs)
+        {
+            more = records.MoveNext();
+        }
+    }
+}
+
+/// <summary>Walks the items that a finished buffer holds of some collections, in order.</summary>
+/// <param name="ids">Ascending.</param>
+internal sealed class FlushItems(WriteBuffer buffer, List<ulong> ids)
+{
+    private BufferCursor? _items;
+    private int _at = -1;
+
+    public BufferCursor Current => _items!;
+
+    /// <summary>The disk has no item of this collection.</summary>
+    public bool IsOfNewCollection => ids[_at] >= buffer.FirstCollectionId;
+
+    public bool MoveNext()
+    {
+        var more = _items?.MoveNext() ?? false;
+        while (!more && ++_at < ids.Count)
+        {
+            _items = buffer.OpenItems(ulong.MaxValue, ids[_at]);
+            more = _items?.SeekAtOrAfter(default) ?? false;
+        }
+
+        _items = more ? _items : null;
+        return more;
+    }
+
+    /// <summary>Goes to the item that another cursor stands on.</summary>
+    public bool MoveTo(FlushItems other)
+    {
+        _at = other._at;
+        _items = buffer.OpenItems(ulong.MaxValue, ids[_at]);
+        return _items!.SeekAtOrAfter(other.Current.Key);
+    }
+}

@@ -1,0 +1,38 @@
+using System.Runtime.InteropServices;
+
+namespace KvNode.Storage;
+
+/// <summary>Copies of keys with their tables, which a flush wants to visit later and in order.</summary>
+internal sealed class KeyList
+{
+    // Each key stands behind its table's number.
+    private readonly List<byte> _bytes = [];
+    private readonly List<(int Start, int Length)> _keys = [];
+
+    public int Count => _keys.Count;
+
+    /// <summary>The owner should work through the list and clear it now, so that its memory stays bounded.</summary>
+    public bool IsFull => _bytes.Count + (_keys.Count * 2 * sizeof(int)) >= 4 << 20;
+
+    public byte TableAt(int index) => _bytes[_keys[index].Start];
+
+    /// <summary>Valid until the next <see cref="Add"/>.</summary>
+    public ReadOnlySpan<byte> KeyAt(int index) => BytesOf(_keys[index])[1..];
+
+    public void Add(byte table, ReadOnlySpan<byte> key)
+    {
+        _keys.Add((_bytes.Count, 1 + key.Length));
+        _bytes.Add(table);
+        _bytes.AddRange(key);
+    }
+
+    public void Sort() => _keys.Sort((left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)));
+
+    public void Clear()
+    {
+        _bytes.Clear();
+        _keys.Clear();
+    }
+
+    private ReadOnlySpan<byte> BytesOf((int Start, int Length) key) => CollectionsMarshal.AsSpan(_bytes).Slice(key.Start, key.Length);
+}

@@ -1,0 +1,73 @@
+using System.Runtime.CompilerServices;
+
+namespace KvNode.Storage.Lmdb;
+
+/// <summary>A branch or a leaf in LMDB's map. <see cref="PageFile"/> describes the bytes.</summary>
+internal readonly unsafe struct Page(byte* start)
+{
+    public byte* Start { get; } = start;
+
+    /// <summary>There is no page: it is cold, and the reader must not wait.</summary>
+    public bool IsMissing => Start == null;
+
+    public bool IsBranch => (Flags & PageFile.BranchPage) != 0;
+
+    public bool IsLeaf => (Flags & PageFile.LeafPage) != 0;
+
+    /// <summary>The number of its nodes.</summary>
+    public int Count => (*(ushort*)(Start + PageFile.OffsetsEndAt) - PageFile.HeaderBytes) >> 1;
+
+    private ushort Flags => *(ushort*)(Start + PageFile.FlagsAt);
+
+    public Node this[int index] => new(Start + ((ushort*)(Start + PageFile.HeaderBytes))[index]);
+
+    /// <summary>Of a branch: the node whose child holds a key. The first node has no key.</summary>
+    public int FindChild(ReadOnlySpan<byte> key) => Find(key, 1, out var isEqual) - (isEqual ? 0 : 1);
+
+    /// <summary>Of a leaf: the first node whose key is not less; <see cref="Count"/> if there is none.</summary>
+    public int FindRecord(ReadOnlySpan<byte> key, out bool isEqual) => Find(key, 0, out isEqual);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private int Find(ReadOnlySpan<byte> key, int low, out bool isEqual)
+    {
+        for (var high = Count; low < high;)
+        {
+            var middle = (low + high) >> 1;
+            var order = this[middle].Key.SequenceCompareTo(key);
+            if (order == 0)
+            {
+                isEqual = true;
+                return middle;
+            }
+
+            (low, high) = order < 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        isEqual = false;
+        return low;
+    }
+}
+
+/// <summary>A key in a page, with a child or a value.</summary>
+internal readonly unsafe struct Node(byte* start)
+{
+    public ReadOnlySpan<byte> Key => new(start + PageFile.NodeBytes, KeyBytes);
+
+    /// <summary>Of a branch.</summary>
+    public ulong Child => Unsafe.ReadUnaligned<ulong>(start) & ((1UL << 48) - 1);
+
+    /// <summary>Of a leaf.</summary>
+    public int ValueBytes => Unsafe.ReadUnaligned<int>(start);
+
+    /// <summary>The value stands behind the header of <see cref="ValuePage"/>, and not in the leaf.</summary>
+    public bool HasOwnPages => (*(ushort*)(start + PageFile.NodeFlagsAt) & PageFile.DataOnOwnPages) != 0;
+
+    public ulong ValuePage => Unsafe.ReadUnaligned<ulong>(Data);
+
+    /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
+    public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
+
+    private int KeyBytes => *(ushort*)(start + PageFile.NodeBytes - sizeof(ushort));
+
+    private byte* Data => start + PageFile.NodeBytes + KeyBytes;
+}

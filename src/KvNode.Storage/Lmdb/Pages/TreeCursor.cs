@@ -1,0 +1,211 @@
+using System.Runtime.CompilerServices;
+
+namespace KvNode.Storage.Lmdb;
+
+/// <summary>A position in one tree of a <see cref="TreeReader"/>. A walk over cold pages reads ahead, the more the longer it is.</summary>
+/// <remarks>The branches name the next leaves. So a walk reads only pages of its own, wherever they lie in the file. After a move that
+/// answered false, only a seek may follow. Each member may throw <see cref="ColdPageException"/> if the reader must not wait.</remarks>
+internal sealed class TreeCursor(TreeReader reader, int tree)
+{
+    /// <summary>Of a long value, <see cref="Value"/> brings so many bytes into memory.</summary>
+    public const int HeadBytes = 4096;
+
+    private const int LeavesAheadMax = 512;
+    private const int ValueBytesAheadMax = 2 << 20;
+
+    private readonly TreePath _path = new(reader);
+    private Page _leaf;
+    private Node _node;
+    private int _index;
+    private int _direction = 1;
+
+    // Since the last seek: the leaves that the walk has left, and the cold values that it has met.
+    private int _leavesPassed;
+    private int _valuesMissed;
+
+    // Leads to the last leaf that was asked for. So many of these leaves are still to come.
+    private TreePath? _ahead;
+    private int _leavesAhead;
+
+    // The nodes of this leaf whose values are on their way.
+    private (int First, int Count) _valuesAsked;
+
+    public ReadOnlySpan<byte> Key => _node.Key;
+
+    public ReadOnlySpan<byte> Value
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => _node.HasOwnPages ? ReadOwnPages() : _node.InlineValue;
+    }
+
+    /// <summary>The walk reads long values to their ends, so it reads that much ahead. A seek clears it.</summary>
+    public bool ReadsWholeValues { get; set; }
+
+    public bool SeekFirst() => SeekEnd(1);
+
+    public bool SeekLast() => SeekEnd(-1);
+
+    /// <summary>Goes to the first record whose key is equal or greater.</summary>
+    public bool SeekAtOrAfter(scoped ReadOnlySpan<byte> key)
+    {
+        if (!TryBegin(1, out var page))
+        {
+            return false;
+        }
+
+        for (; page.IsBranch; page = Read(_path.Child))
+        {
+            _path.Push(page, page.FindChild(key));
+        }
+
+        Enter(page, 1);
+        _index = page.FindRecord(key, out _) - 1;
+        return MoveNext();
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool MoveNext() => Move(1);
+
+    public bool MovePrevious() => Move(-1);
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool Move(int direction)
+    {
+        _index += direction;
+        if ((uint)_index >= (uint)_leaf.Count && !TryLeave(direction))
+        {
+            return false;
+        }
+
+        _node = _leaf[_index];
+        return true;
+    }
+
+    private bool SeekEnd(int direction)
+    {
+        if (!TryBegin(direction, out var page))
+        {
+            return false;
+        }
+
+        for (; page.IsBranch; page = Read(_path.Child))
+        {
+            _path.Push(page, direction > 0 ? 0 : page.Count - 1);
+        }
+
+        Enter(page, direction);
+        _node = _leaf[_index];
+        return true;
+    }
+
+    private bool TryBegin(int direction, out Page root)
+    {
+        _path.Clear();
+        (_direction, _leavesPassed, _leavesAhead, _valuesMissed, ReadsWholeValues) = (direction, 0, 0, 0, false);
+        var number = reader.RootOf(tree);
+        root = number == PageFile.NoPage ? default : Read(number);
+        return !root.IsMissing;
+    }
+
+    private Page Read(ulong number)
+    {
+        var page = reader.TryRead(number, _path.Depth);
+        if (page.IsMissing)
+        {
+            reader.ThrowCold();
+        }
+
+        return page;
+    }
+
+    private void Enter(Page leaf, int direction)
+    {
+        _leaf = leaf;
+        _valuesAsked = default;
+        _index = direction > 0 ? 0 : leaf.Count - 1;
+    }
+
+    /// <summary>Goes to the nearest record of the next leaf.</summary>
+    private bool TryLeave(int direction)
+    {
+        switch (_path.Step(direction))
+        {
+            case Lookup.Absent:
+                return false;
+            case Lookup.Cold:
+                reader.ThrowCold();
+                break;
+        }
+
+        _leavesAhead = direction == _direction ? _leavesAhead : 0;
+        _direction = direction;
+        ReadLeavesAhead();
+        var leaf = Read(_path.Child);
+        if (!leaf.IsLeaf)
+        {
+            reader.ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+        }
+
+        Enter(leaf, direction);
+        return true;
+    }
+
+    /// <summary>Asks for more leaves when half of those that were asked for are used up. So the disk reads while the walk works.</summary>
+    private void ReadLeavesAhead()
+    {
+        var window = Math.Min(2 * ++_leavesPassed, LeavesAheadMax);
+        if (_leavesAhead == 0)
+        {
+            if (reader.IsCached(_path.Child))
+            {
+                return;
+            }
+
+            (_ahead ??= new TreePath(reader)).CopyFrom(_path);
+            reader.Want(_path.Child);
+        }
+        else if (--_leavesAhead > window / 2)
+        {
+            return;
+        }
+
+        for (; _leavesAhead + 1 < window && _ahead!.Step(_direction) == Lookup.Found; _leavesAhead++)
+        {
+            reader.Want(_ahead.Child);
+        }
+
+        reader.StartWanted();
+    }
+
+    private ReadOnlySpan<byte> ReadOwnPages()
+    {
+        var value = reader.ValueOf(_node);
+        if ((uint)((_index - _valuesAsked.First) * _direction) < (uint)_valuesAsked.Count || reader.IsCached(value[..Math.Min(value.Length, HeadBytes)]))
+        {
+            return value;
+        }
+
+        // The values behind it in this leaf: 1, 2, 4 and so on.
+        var bytesMax = ReadsWholeValues ? ValueBytesAheadMax : HeadBytes;
+        var count = 1 << Math.Min(_valuesMissed++, 8);
+        var index = _index;
+        for (var bytes = 0; count-- > 0 && bytes < ValueBytesAheadMax && (uint)index < (uint)_leaf.Count; index += _direction)
+        {
+            if (_leaf[index].HasOwnPages)
+            {
+                var wanted = reader.ValueOf(_leaf[index])[..Math.Min(_leaf[index].ValueBytes, bytesMax)];
+                reader.Want(wanted);
+                bytes += wanted.Length;
+            }
+        }
+
+        reader.StartWanted();
+        if (reader.Cold is not null)
+        {
+            reader.ThrowCold();
+        }
+
+        _valuesAsked = (_index, Math.Abs(index - _index));
+        return value;
+    }
+}

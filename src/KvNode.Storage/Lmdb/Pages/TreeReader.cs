@@ -1,0 +1,224 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
+namespace KvNode.Storage.Lmdb;
+
+/// <summary>Reads the trees of one committed state straight from LMDB's map.</summary>
+/// <remarks>LMDB's own functions touch each page on their way, and so wait for the disk page by page. This reader knows the next page before it
+/// touches it. So it can stop at a cold one, and read many ahead. Threads and the lifetime of spans are as for the transaction.</remarks>
+/// <param name="transaction">Keeps the state. Of a write transaction, the reader shows the state that it began with.</param>
+/// <param name="names">The name of each tree.</param>
+/// <param name="damaged">See <see cref="LmdbEnvironment.Damaged"/>.</param>
+internal sealed unsafe class TreeReader(MappedFile file, LmdbTransaction transaction, byte[][] names, Action<Exception>? damaged)
+{
+    /// <summary>LMDB's limit.</summary>
+    public const int DepthMax = 32;
+
+    // The first two pages are the meta pages, so no root has this number.
+    private const ulong UnknownRoot = 0;
+
+    private readonly ulong[] _roots = new ulong[names.Length];
+    private readonly ColdPages _ahead = new();
+
+    // The state of which these are the roots; 0: unknown.
+    private nuint _state;
+    private ulong _pages = CountPages(file);
+
+    public MappedFile File { get; } = file;
+
+    /// <summary>Set: the reader does not wait for the disk, and notes here what it lacks.</summary>
+    public ColdPages? Cold { get; set; }
+
+    /// <summary>A <see cref="ColdPageException"/> has ended somebody's work since <see cref="Begin"/>.</summary>
+    public bool WasInterrupted { get; private set; }
+
+    /// <summary>The transaction has been renewed.</summary>
+    /// <param name="state">Its number.</param>
+    public void Begin(nuint state)
+    {
+        Cold = null;
+        WasInterrupted = false;
+
+        // LMDB takes the number first, and then copies the meta page. After two commits between these steps, it shows a later state than it says.
+        var isExact = *(nuint*)(File.Start + ((long)(state & 1) * File.PageBytes) + PageFile.TransactionAt) == state;
+        if (state != _state || !isExact)
+        {
+            _state = isExact ? state : 0;
+            Array.Clear(_roots);
+            _pages = CountPages(File);
+        }
+    }
+
+    /// <returns><see cref="PageFile.NoPage"/> for an empty tree.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ulong RootOf(int tree) => _roots[tree] is var root and not UnknownRoot ? root : _roots[tree] = ReadRoot(tree);
+
+    /// <summary>Finds a key. The caller is taken to read all of its value.</summary>
+    public Lookup Find(int tree, scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        value = default;
+        var number = RootOf(tree);
+        for (var depth = 0; number != PageFile.NoPage; depth++)
+        {
+            var page = TryRead(number, depth);
+            if (page.IsMissing)
+            {
+                return Lookup.Cold;
+            }
+
+            if (page.IsLeaf)
+            {
+                var index = page.FindRecord(key, out var isFound);
+                value = isFound ? ValueOf(page[index]) : default;
+                return !isFound ? Lookup.Absent : !page[index].HasOwnPages || TryNeed(value) ? Lookup.Found : Lookup.Cold;
+            }
+
+            number = page[page.FindChild(key)].Child;
+        }
+
+        return Lookup.Absent;
+    }
+
+    /// <summary>Goes down a tree at random, to see whether its pages are in memory.</summary>
+    public void Sample(int tree)
+    {
+        var number = RootOf(tree);
+        for (var depth = 0; number != PageFile.NoPage && File.IsCached(AddressOf(number)); depth++)
+        {
+            var page = TryRead(number, depth);
+            var node = page[Random.Shared.Next(page.Count)];
+            if (page.IsLeaf)
+            {
+                _ = node.HasOwnPages && File.IsCached(AddressOf(node.ValuePage));
+                return;
+            }
+
+            number = node.Child;
+        }
+    }
+
+    /// <summary>A branch or a leaf; <see cref="Page.IsMissing"/> if the reader must not wait for it.</summary>
+    /// <param name="depth">The pages above it.</param>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public Page TryRead(ulong number, int depth)
+    {
+        var page = new Page(AddressOf(number));
+        if (!File.IsCached(page.Start) && !MayWaitFor(page))
+        {
+            return default;
+        }
+
+        if (page.IsLeaf == page.IsBranch || page.Count <= 0 || depth >= DepthMax)
+        {
+            ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+        }
+
+        return page;
+    }
+
+    /// <summary>The value of a node in a leaf. It touches only the leaf.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ReadOnlySpan<byte> ValueOf(Node node) => node.HasOwnPages ? OwnPagesOf(node) : node.InlineValue;
+
+    /// <summary>The caller is about to read these bytes of the map. The cold ones are read together, and not page by page.</summary>
+    /// <returns>False: some are cold, and the reader must not wait.</returns>
+    public bool TryNeed(ReadOnlySpan<byte> bytes)
+    {
+        if (IsCached(bytes))
+        {
+            return true;
+        }
+
+        Want(bytes);
+        StartWanted();
+        return Cold is null;
+    }
+
+    public bool IsCached(ulong number) => File.IsCached(AddressOf(number));
+
+    public bool IsCached(ReadOnlySpan<byte> bytes) => bytes.IsEmpty || File.IsCached(AddressOf(bytes), bytes.Length);
+
+    /// <summary>Notes a page to be read ahead. <see cref="StartWanted"/> follows.</summary>
+    public void Want(ulong number) => (Cold ?? _ahead).Add(File, AddressOf(number) - File.Start, File.PageBytes);
+
+    /// <inheritdoc cref="Want(ulong)"/>
+    public void Want(ReadOnlySpan<byte> bytes)
+    {
+        var offset = AddressOf(bytes) - File.Start;
+        var first = offset / File.PageBytes * File.PageBytes;
+        (Cold ?? _ahead).Add(File, first, (offset + bytes.Length - first + File.PageBytes - 1) / File.PageBytes * File.PageBytes);
+    }
+
+    /// <summary>Starts the reads, unless that is left to the owner of <see cref="Cold"/>.</summary>
+    public void StartWanted()
+    {
+        _ahead.StartReading();
+        _ahead.Clear();
+    }
+
+    [DoesNotReturn]
+    public void ThrowCold()
+    {
+        WasInterrupted = true;
+        throw new ColdPageException();
+    }
+
+    [DoesNotReturn]
+    public void ThrowDamaged(int code) => LmdbException.Throw(code, "read of a page", damaged);
+
+    private bool MayWaitFor(Page page)
+    {
+        if (Cold is null)
+        {
+            File.Disk?.WaitFor(page.Start - File.Start, File.PageBytes);
+        }
+
+        Cold?.Add(File, page.Start - File.Start, File.PageBytes);
+        return Cold is null;
+    }
+
+    /// <summary>By the newer of the two meta pages. No state has more.</summary>
+    private static ulong CountPages(MappedFile file) =>
+        Math.Max(*(ulong*)(file.Start + PageFile.LastPageAt), *(ulong*)(file.Start + file.PageBytes + PageFile.LastPageAt)) + 1;
+
+    private static byte* AddressOf(ReadOnlySpan<byte> bytes) => (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(bytes));
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private byte* AddressOf(ulong number)
+    {
+        if (number >= _pages)
+        {
+            ThrowDamaged(LmdbNative.MDB_PAGE_NOTFOUND);
+        }
+
+        return File.Start + (number * (ulong)File.PageBytes);
+    }
+
+    private ReadOnlySpan<byte> OwnPagesOf(Node node)
+    {
+        var first = AddressOf(node.ValuePage);
+        _ = AddressOf(node.ValuePage + (((ulong)(uint)node.ValueBytes + PageFile.HeaderBytes - 1) / (ulong)File.PageBytes));
+        return new ReadOnlySpan<byte>(first + PageFile.HeaderBytes, node.ValueBytes);
+    }
+
+    private ulong ReadRoot(int tree)
+    {
+        if (!transaction.TryGet(LmdbNative.MainDatabase, names[tree], out var record) || record.Length != PageFile.TreeBytes)
+        {
+            ThrowDamaged(LmdbNative.MDB_CORRUPTED);
+        }
+
+        return PageFile.RootOf(record);
+    }
+}
+
+/// <summary>The result of <see cref="TreeReader.Find"/>.</summary>
+internal enum Lookup : byte
+{
+    Absent,
+    Found,
+
+    /// <summary>A page on the way is not in memory, and the reader must not wait.</summary>
+    Cold,
+}

@@ -1,0 +1,168 @@
+using System.Text;
+using KvNode.Native;
+using Xunit;
+
+namespace KvNode.Storage.Tests;
+
+/// <summary>A store whose pages are not in memory: what it reads, and how much of it at a time.</summary>
+public sealed class ColdStoreTests : IDisposable
+{
+    private const int Keys = 20_000;
+
+    // Nine keys share a leaf.
+    private const int Leaves = Keys / 9;
+
+    private readonly DiskTestDirectory _directory = new();
+    private Store _store;
+
+    public ColdStoreTests()
+    {
+        _store = Open();
+        Write(step: 1, new byte[400]);
+        _store.Checkpoint();
+    }
+
+    public void Dispose()
+    {
+        _store.Dispose();
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public void AViewThatMustNotWaitNamesOnePageAfterTheOther()
+    {
+        var disk = new ColdDisk(_store);
+        using var view = _store.OpenView();
+        var cold = view.Cold = new ColdPages();
+        for (var depth = 0; depth < 3; depth++)
+        {
+            _ = Assert.Throws<ColdPageException>(() => view.Exists(Key(7)));
+            Assert.Equal(1, cold.Count);
+            cold.Fetch();
+        }
+
+        Assert.True(view.Exists(Key(7)));
+        Assert.Equal((3, 0), (disk.Reads, disk.Faults));
+    }
+
+    [Fact]
+    public void ARecordThatWasReadLatelyIsColdAgainAfterItsEviction()
+    {
+        var disk = new ColdDisk(_store);
+        using var view = _store.OpenView();
+        Assert.True(SpinWait.SpinUntil(
+            () => Enumerable.Range(0, Keys).All(i => view.Exists(Key(i))) && view.Layers.Disk.Leaves!.TryGet(0, Key(7), WriteBuffer.Hash(0, Key(7)), out _),
+            TimeSpan.FromMinutes(1)));
+        disk.Evict();
+        view.Cold = new ColdPages();
+        _ = Assert.Throws<ColdPageException>(() => view.Exists(Key(7)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void AWalkReadsAheadAndOnlyItsBranchesAlone(bool isDescending)
+    {
+        var disk = new ColdDisk(_store);
+        Assert.Equal(Keys, Walk(isDescending, Keys));
+        Assert.InRange(disk.Reads, Leaves, Leaves + 30);
+        Assert.InRange(disk.Faults, 1, 30);
+        Assert.InRange(disk.MostInFlight, 100, 1000);
+    }
+
+    [Fact]
+    public void AShortWalkReadsLittleAhead()
+    {
+        var disk = new ColdDisk(_store);
+        _ = Walk(isDescending: false, 12);
+        Assert.InRange(disk.Reads, 4, 6);
+    }
+
+    [Fact]
+    public void AWalkAsksForTheNextLongValuesTogether()
+    {
+        Write(step: 40, new byte[10_000]);
+        _store.Checkpoint();
+        var disk = new ColdDisk(_store);
+        _ = Walk(isDescending: false, Keys);
+        Assert.InRange(disk.Reads, Leaves + (3 * Keys / 40), Leaves + (3 * Keys / 40) + 30);
+    }
+
+    [Fact]
+    public void AFlushAndACountReadManyPagesAtATime()
+    {
+        var disk = new ColdDisk(_store);
+        Write(step: 20, new byte[400]);
+        Assert.Equal(0, disk.Reads);
+        Assert.Equal(Keys, _store.CountKeys());
+        AssertReadTogether();
+
+        disk.Evict();
+        _store.Checkpoint();
+        AssertReadTogether();
+
+        void AssertReadTogether()
+        {
+            Assert.InRange(disk.Reads, Keys / 20, (Keys / 20) + 30);
+            Assert.Equal((0, ColdPages.ReadsMax), (disk.Faults, disk.MostInFlight));
+        }
+    }
+
+    /// <summary>The kernel's own cache. A file system that keeps all in memory has nothing to drop.</summary>
+    [Fact]
+    public unsafe void ALookupBringsOnlyItsOwnPagesFromTheDisk()
+    {
+        _store.Dispose();
+        using (var file = File.OpenHandle(Path.Combine(Store.FolderIn(_directory.Path), "data.mdb")))
+        {
+            PageCache.Drop(file, 0, 0);
+        }
+
+        _store = Open();
+        var before = CountCached();
+        Assert.SkipWhen(before > Leaves / 2, "the file system has kept the file in memory");
+        Assert.True(_store.HasColdPages);
+        using var view = _store.OpenView();
+        Assert.All(Enumerable.Range(1, 10), i => Assert.True(view.Exists(Key(i * Keys / 11))));
+        Assert.InRange(CountCached() - before, int.MinValue, 30);
+
+        int CountCached()
+        {
+            var pages = new byte[_store.Status.FileBytes / Environment.SystemPageSize];
+            PageCache.FindCached(_store.Disk.Map.Start, pages);
+            return pages.Count(static page => (page & 1) != 0);
+        }
+    }
+
+    private static byte[] Key(int number) => Encoding.ASCII.GetBytes($"key:{number:D12}");
+
+    private Store Open() => Store.Open(_directory.Path, new StoreOptions
+    {
+        FlushInterval = TimeSpan.FromHours(1),
+        Fatal = static e => throw new InvalidOperationException("the store gave up", e),
+    });
+
+    private void Write(int step, byte[] value)
+    {
+        var batch = _store.BeginBatch();
+        for (var i = 0; i < Keys; i += step)
+        {
+            batch.SetString(Key(i), value);
+        }
+
+        _store.Publish(_store.AppliedIndex + 1, 1, 1);
+    }
+
+    private int Walk(bool isDescending, int keysMax)
+    {
+        using var view = _store.OpenView();
+        using var keys = view.Scan(new KeyRange { Descending = isDescending });
+        var count = 0;
+        while (count < keysMax && keys.MoveNext())
+        {
+            count += keys.Value.IsEmpty ? 0 : 1;
+        }
+
+        return count;
+    }
+}

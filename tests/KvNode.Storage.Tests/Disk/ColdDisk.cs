@@ -1,0 +1,110 @@
+using KvNode.Storage.Lmdb;
+
+namespace KvNode.Storage.Tests;
+
+/// <summary>A disk in the place of a store's page cache. No page is in memory until somebody has waited for it.</summary>
+internal sealed class ColdDisk : IColdDisk
+{
+    private static readonly int PageBytes = Environment.SystemPageSize;
+
+    private readonly object _gate = new();
+    private readonly HashSet<long> _cached = [];
+    private readonly HashSet<long> _inFlight = [];
+    private readonly MappedFile _map;
+    private long _answers;
+    private bool _isHeld;
+
+    public ColdDisk(Store store)
+    {
+        _map = store.Disk.Map;
+        _map.Disk = this;
+        Evict();
+    }
+
+    /// <summary>Pages that were read.</summary>
+    public int Reads { get; private set; }
+
+    /// <summary>Pages that somebody waited for without having asked for them: one read in flight.</summary>
+    public int Faults { get; private set; }
+
+    public int MostInFlight { get; private set; }
+
+    /// <summary>Threads that wait for <see cref="Answer"/>.</summary>
+    public int Waiters { get; private set; }
+
+    /// <summary>Empties the cache and clears the counters. The store notices it.</summary>
+    public unsafe void Evict()
+    {
+        lock (_gate)
+        {
+            _cached.Clear();
+            _inFlight.Clear();
+            Reads = Faults = MostInFlight = 0;
+        }
+
+        _map.Forget();
+        _ = _map.IsCached(_map.Start);
+    }
+
+    /// <summary>From now on a read takes until the next <see cref="Answer"/>.</summary>
+    public void Hold()
+    {
+        lock (_gate)
+        {
+            _isHeld = true;
+        }
+    }
+
+    /// <summary>Ends the reads that somebody waits for.</summary>
+    /// <param name="staysHeld">False: later reads take no time.</param>
+    public void Answer(bool staysHeld = true)
+    {
+        lock (_gate)
+        {
+            (_isHeld, Waiters) = (staysHeld, 0);
+            _answers++;
+            Monitor.PulseAll(_gate);
+        }
+    }
+
+    public void FindCached(long offset, Span<byte> pages)
+    {
+        lock (_gate)
+        {
+            for (var i = 0; i < pages.Length; i++)
+            {
+                pages[i] = _cached.Contains((offset / PageBytes) + i) ? (byte)1 : (byte)0;
+            }
+        }
+    }
+
+    public void StartReading(long offset, long bytes)
+    {
+        lock (_gate)
+        {
+            Reads += PagesOf(offset, bytes).Count(page => !_cached.Contains(page) && _inFlight.Add(page));
+            MostInFlight = Math.Max(MostInFlight, _inFlight.Count);
+        }
+    }
+
+    public void WaitFor(long offset, long bytes)
+    {
+        lock (_gate)
+        {
+            if (_isHeld && !PagesOf(offset, bytes).All(_cached.Contains))
+            {
+                Waiters++;
+                for (var answers = _answers; answers == _answers;)
+                {
+                    _ = Monitor.Wait(_gate);
+                }
+            }
+
+            var unasked = PagesOf(offset, bytes).Count(page => _cached.Add(page) && !_inFlight.Remove(page));
+            (Reads, Faults) = (Reads + unasked, Faults + unasked);
+        }
+    }
+
+    private static IEnumerable<long> PagesOf(long offset, long bytes) =>
+        Enumerable.Range(0, (int)((bytes + PageBytes - 1) / PageBytes)).Select(page => (offset / PageBytes) + page);
+}
