@@ -70,7 +70,7 @@ public interface IReplicatedStateMachine
 
     /// <summary>
     /// Whether applying this payload may take so long that no other work of the engine's should wait for it: its work is out
-    /// of proportion to its bytes. Cheap; any thread.
+    /// of proportion to its bytes, or it reads from a disk. Cheap; within a turn.
     /// </summary>
     /// <param name="payload">The result of a <see cref="Proposal.Seal"/>, on this node or on another.</param>
     bool IsLong(ReadOnlySpan<byte> payload);
@@ -80,6 +80,15 @@ public interface IReplicatedStateMachine
     /// a leader before it becomes an entry, for an entry that cannot be applied ends every node. The engine's thread.
     /// </summary>
     string? Check(ReadOnlySpan<byte> payload);
+
+    /// <summary>Parts of the state are not in memory, so <see cref="Warm"/> is worth a call. Cheap; any thread.</summary>
+    bool IsCold => false;
+
+    /// <summary>Reads from the disk what these payloads will need when they are applied, and waits for it. It changes nothing. Never at the same
+    /// time as <see cref="Apply"/>.</summary>
+    void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
+    {
+    }
 
     /// <summary>Whether an Apply now might wait for a disk, for it has fallen behind. Cheap; any thread.</summary>
     bool ApplyMayWait { get; }

@@ -320,6 +320,15 @@ internal static class Limits
     /// <summary>Such threads at one time; further commands wait.</summary>
     public const int LongCommandsMax = 8;
 
+    /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>
+    public const int PageFetchersMax = 64;
+
+    /// <summary>Commands behind a cold one in a pipeline, whose pages are read with its own.</summary>
+    public const int ColdCommandsAhead = 128;
+
+    /// <summary>A session keeps a buffer of this size for the next command that waits for its pages.</summary>
+    public const int ColdCommandBytesKept = 4 * KiB;
+
     /// <summary>How long the command of a client that sends nothing more waits or works before it answers, in milliseconds.</summary>
     public const int EndedClientMilliseconds = 10_000;
 

@@ -23,6 +23,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public ServerStats Stats { get; } = stats;
 
+    public CommandTable Table => table;
+
     /// <summary>The cluster's time as this node knows it.</summary>
     public Func<long>? ClusterMs => clusterMs;
 
@@ -52,6 +54,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             var sent = RunAsCommands.SentBy(command, ref args);
             Account(sent, args, sent == command || sent.Stats.IsTimed ? began : 0, reply, errors);
         }
+    }
+
+    /// <summary>Runs a read only to see which pages it needs. Nothing counts it, and nobody hears of it.</summary>
+    public void Rehearse(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter dropped)
+    {
+        var cx = new ReadContext(args, view, dropped, Cursors) { ClusterMs = clusterMs, State = State };
+        command.Run(ref cx);
     }
 
     /// <summary>Begins a reply that the caller goes on to write in pieces.</summary>

@@ -15,6 +15,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     // Replies of entries that nobody on this node waits for.
     private readonly RespWriter _discard = new();
 
+    // One for the engine's turns, one for the apply thread.
+    private readonly EntryWarmer _lookout = new(store, executor.Table);
+    private readonly EntryWarmer _warmer = new(store, executor.Table);
+
     // Of the last applied entry.
     private ulong _term;
 
@@ -54,7 +58,12 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public string? EntryRefusal => store.EntryRefusal;
 
-    public bool IsLong(ReadOnlySpan<byte> payload) => !payload.IsEmpty && EntryHeader.MayBeLong(payload);
+    public bool IsLong(ReadOnlySpan<byte> payload) =>
+        !payload.IsEmpty && (EntryHeader.MayBeLong(payload) || (store.HasColdPages && _lookout.MayWait(payload)));
+
+    public bool IsCold => store.HasColdPages;
+
+    public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads) => _warmer.Warm(payloads);
 
     public string? Check(ReadOnlySpan<byte> payload) => executor.Check(payload);
 

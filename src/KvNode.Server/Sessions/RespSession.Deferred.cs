@@ -89,6 +89,11 @@ internal sealed partial class RespSession
         reply.ItemsMax = int.MaxValue;
         var args = CommandReader.Parse(raw);
         var spec = Admit(args, reply, isPermitted: true);
+        if (_isDeferredLong && spec is not null && spec.IsBlind?.Invoke(args) != true)
+        {
+            WarmHere(spec, args);
+        }
+
         if (spec is LocalCommand { IsAfterWrites: false, CatchesUp: null } local)
         {
             RunLocal(local, args, reply);
@@ -100,6 +105,16 @@ internal sealed partial class RespSession
 
         SendReply();
         return null;
+    }
+
+    /// <summary>Reads the cold pages of all the command's keys together. Not on a thread that others wait for.</summary>
+    private void WarmHere(CommandSpec spec, CommandArgs args)
+    {
+        if (KeyWarmer.NamesKeys(spec) && _services.Store.HasColdPages)
+        {
+            using var view = OpenView();
+            ColdGate.WarmHere(spec, args, view);
+        }
     }
 
     private void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)

@@ -7,6 +7,10 @@ namespace KvNode.Server.Sessions;
 
 internal sealed partial class RespSession
 {
+    // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
+    [ThreadStatic]
+    private static ColdPages? t_unwanted;
+
     /// <summary>
     /// One pass over the received bytes: runs reads and local commands at once, and from the first write on adds to the
     /// proposer's batch, whose lock it then holds until the pass ends.
@@ -23,6 +27,9 @@ internal sealed partial class RespSession
         // The store's state when the pass began to add: good enough for estimates, too old for answers.
         private StoreReadView? _estimates;
         private bool _adding;
+
+        // The present command may need pages that are not in memory.
+        private bool _mayBeCold;
         private long _beganMs;
         private int _commands;
 
@@ -45,6 +52,12 @@ internal sealed partial class RespSession
             }
 
             _session._longestWrite = _session.Outstanding == 0 ? 0 : _session._longestWrite;
+            var isCold = _services.Store.HasColdPages;
+            if (_session._coldGate is { IsHolding: true } gate && DispatchIfWarm(gate.Release(), isSupervised) is not Turn.Next and var waited)
+            {
+                return waited;
+            }
+
             while (true)
             {
                 if (IsOver)
@@ -65,7 +78,9 @@ internal sealed partial class RespSession
                 }
 
                 _commands++;
-                var turn = status != ReadStatus.Command ? Refuse(status) : isSupervised ? DispatchSupervised(args) : Dispatch(args);
+                var turn = status != ReadStatus.Command ? Refuse(status)
+                    : isCold ? DispatchIfWarm(args, isSupervised)
+                    : isSupervised ? DispatchSupervised(args) : Dispatch(args);
                 if (turn == Turn.Next && _reply.Length > Limits.ReplyChunkBytes)
                 {
                     turn = SendChunk();
@@ -104,6 +119,27 @@ internal sealed partial class RespSession
         private readonly bool IsOver => _commands % TimedCommands == TimedCommands - 1 && _session.IsTurnOver;
 
         private readonly bool Direct => !_adding && _session.Outstanding == 0;
+
+        private Turn DispatchIfWarm(CommandArgs args, bool isSupervised)
+        {
+            var warmth = _session.IsLoggedIn && _services.Table.TryFindForClients(args, out var spec) && MayNeedPages(spec, args)
+                ? (_session._coldGate ??= new ColdGate(_services)).Look(spec, args, _session._received.FirstSpan, Estimates())
+                : Warmth.Warm;
+            if (warmth == Warmth.Cold)
+            {
+                return Turn.Cold;
+            }
+
+            _mayBeCold = warmth == Warmth.Unknown;
+            var turn = isSupervised ? DispatchSupervised(args) : Dispatch(args);
+            _mayBeCold = false;
+            return turn;
+        }
+
+        // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.
+        private readonly bool MayNeedPages(CommandSpec spec, CommandArgs args) =>
+            (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
+            && (spec.IsBlind?.Invoke(args) != true || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
 
         private Turn Dispatch(CommandArgs args)
         {
@@ -323,7 +359,7 @@ internal sealed partial class RespSession
         /// <param name="isOld">The state's clock is known to be behind a key that the command found.</param>
         private Turn EnqueueRead(ReadCommand command, CommandArgs args, bool isOld = false)
         {
-            if (IsTooLongAmongWrites(command, args))
+            if (_mayBeCold || IsTooLongAmongWrites(command, args))
             {
                 return Defer(args, isLong: true);
             }
@@ -386,6 +422,7 @@ internal sealed partial class RespSession
         {
             var view = _session.OpenView();
             view.DeletedItemsMax = Limits.PromptItemsMax;
+            (view.Cold = t_unwanted ??= new ColdPages()).Clear();
             return view;
         }
 

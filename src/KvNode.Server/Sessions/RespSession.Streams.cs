@@ -14,7 +14,10 @@ internal sealed partial class RespSession
 
     private ValueTask StreamAsync(StreamCommand command, byte[] raw, RespWriter reply) =>
         StreamAsync(command, raw, reply, (view, answer) =>
-            command.Run(new StreamContext(CommandReader.Parse(raw).CopyFrom(0), view, reply, () => DrainAsync(reply, answer), () => answer.Gone)));
+            command.Run(new StreamContext(CommandReader.Parse(raw).CopyFrom(0), view, reply, () => DrainAsync(reply, answer), () => answer.Gone)
+            {
+                Pause = PauseWalkAsync,
+            }));
 
     /// <summary>Answers in pieces. A thread of its own makes the first one, because the command may count or sort before it begins.</summary>
     private ValueTask StreamReplyAsync(ReadCommand command, byte[] raw, RespWriter reply) =>
@@ -36,7 +39,7 @@ internal sealed partial class RespSession
                     }
 
                     // The thread that serves the clients has others to serve.
-                    await Task.Yield();
+                    await PauseWalkAsync();
                     answer.Gone.ThrowIfCancellationRequested();
                     isMore = TryFill(reply, rest);
                 }
@@ -92,6 +95,7 @@ internal sealed partial class RespSession
             _ = await WithPatienceAsync(async gone =>
             {
                 answer.Gone = gone;
+                await LeaveIfColdAsync().ConfigureAwait(false);
                 await run(view, answer);
                 return true;
             });
@@ -121,6 +125,22 @@ internal sealed partial class RespSession
         return CommandCost.IsLong(args) || DueReads.MayFind(command, args, view, _services.Engine.TimeMs);
     }
 
+    /// <summary>A walk waits for its cold pages, so it must not go on where other clients are served.</summary>
+    private ValueTask LeaveIfColdAsync() => _services.Store.HasColdPages ? _services.Fetchers.LendThreadAsync() : default;
+
+    /// <summary>Lets others run between two steps of a walk.</summary>
+    private async ValueTask PauseWalkAsync()
+    {
+        if (_services.Store.HasColdPages)
+        {
+            await _services.Fetchers.LendThreadAsync();
+        }
+        else
+        {
+            await Task.Yield();
+        }
+    }
+
     private async ValueTask DrainAsync(RespWriter reply, LongAnswer answer)
     {
         answer.Sent(reply.Length);
@@ -128,6 +148,7 @@ internal sealed partial class RespSession
         reply.Reset();
         await _output.WhenFlushedAsync();
         answer.Taken();
+        await LeaveIfColdAsync();
 
         // The client is there: it takes the answer, however long that lasts.
         answer.Gone = _gone.Token;

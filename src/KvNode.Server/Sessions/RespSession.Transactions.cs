@@ -84,12 +84,19 @@ internal sealed partial class RespSession
         {
             if (!Direct || CommandCost.IsLong(args) || !_services.Engine.CanReadLocally(_session.ReadLevel))
             {
-                return Defer(args);
+                return Defer(args, CommandCost.IsLong(args));
             }
 
             _view ??= OpenPromptView();
             _view.Database = _session.Database;
-            return _session.TryWatch(args, _view, _reply, mayBeOld: false) ? Turn.Next : Defer(args);
+            try
+            {
+                return _session.TryWatch(args, _view, _reply, mayBeOld: false) ? Turn.Next : Defer(args);
+            }
+            catch (ColdPageException)
+            {
+                return Defer(args, isLong: true);
+            }
         }
 
         private Turn Execute(QueuedTransaction transaction)

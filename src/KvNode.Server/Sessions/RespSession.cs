@@ -39,6 +39,9 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     private byte[]? _deferred;
     private bool _isDeferredLong;
 
+    // Made when the session first meets a store with cold pages.
+    private ColdGate? _coldGate;
+
     // Of the writes that are outstanding, and maybe of some before them.
     private int _longestWrite;
     private volatile bool _stopping;
@@ -93,6 +96,9 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
 
         /// <summary>Too much is outstanding: no further command is read before it is answered.</summary>
         Full,
+
+        /// <summary>The next command waits in the <see cref="ColdGate"/> for its pages.</summary>
+        Cold,
 
         /// <summary>The pass has taken long enough: others get their turn.</summary>
         Pause,
@@ -257,7 +263,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     public long IdleMs(long nowMs)
     {
         var sends = Socket?.ResumedSends ?? 0;
-        if (Outstanding > 0 || Streaming || (_held ?? _deferred) is not null || sends != _sendsSeen
+        if (Outstanding > 0 || Streaming || (_held ?? _deferred) is not null || _coldGate is { IsHolding: true } || sends != _sendsSeen
             || IsSubscriber || Info.IsMonitor || Info.Replica is { IsReplica: true })
         {
             (_servedAtMs, _sendsSeen) = (nowMs, sends);
@@ -293,9 +299,15 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
             _hasCaughtUp = false;
             Interlocked.Add(ref _services.Stats.NetInputBytes, _received.Length - carried);
             var turn = IsTooLate ? Turn.Close : ProcessReceived();
-            while (turn is Turn.Deferred or Turn.Full or Turn.Pause)
+            while (turn is Turn.Deferred or Turn.Full or Turn.Pause or Turn.Cold)
             {
-                turn = await ResumeAsync(turn);
+                if (turn == Turn.Cold)
+                {
+                    await _coldGate!.FetchAsync();
+                    _turnBegan = Stopwatch.GetTimestamp();
+                }
+
+                turn = turn == Turn.Cold && !_output.Behind && !_output.Closed ? ProcessReceived() : await ResumeAsync(turn);
             }
 
             carried = _received.Length;

@@ -23,6 +23,9 @@ internal sealed record SessionServices(
     public LongCommands LongCommands { get; } = new();
 
     /// <inheritdoc cref="LongCommands"/>
+    public PageFetchers Fetchers { get; } = new();
+
+    /// <inheritdoc cref="LongCommands"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
 
     /// <summary>Serves plain Redis replicas.</summary>

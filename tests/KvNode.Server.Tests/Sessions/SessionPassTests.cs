@@ -5,12 +5,14 @@ using KvNode.Server.Commands;
 using KvNode.Server.Replication;
 using KvNode.Server.Resp;
 using KvNode.Server.Sessions;
+using KvNode.Storage;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
 /// <summary>A session between two pipes: what one pass over a client's commands may answer before the client has taken it.</summary>
-public sealed class SessionPassTests
+public sealed class SessionPassTests : IDisposable
 {
     private const int PauseBytes = 64 * 1024;
     private const int OutputBytesMax = 256 * 1024;
@@ -20,7 +22,17 @@ public sealed class SessionPassTests
     private readonly Pipe _commands = Inline(long.MaxValue);
     private readonly Pipe _replies = Inline(PauseBytes);
     private readonly ServerStats _stats = new();
+    private readonly TempDirectory _directory = new("pass");
+    private readonly Store _store;
     private string? _aborted;
+
+    public SessionPassTests() => _store = Store.Open(_directory.Sub("data"), new StoreOptions { Fatal = static e => Assert.Fail(e.ToString()) });
+
+    public void Dispose()
+    {
+        _store.Dispose();
+        _directory.Dispose();
+    }
 
     [Theory]
     [InlineData("COMMAND\r\n", 200)]
@@ -276,7 +288,7 @@ public sealed class SessionPassTests
     {
         var services = new SessionServices(
             CommandTable.Default,
-            Store: null!,
+            _store,
             Engine: null!,
             new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)),
             new Executor(CommandTable.Default, _stats),

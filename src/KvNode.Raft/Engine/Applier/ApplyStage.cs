@@ -10,6 +10,9 @@ namespace KvNode.Raft.Engine;
 /// <remarks>Only one thread applies at a time, and in order.</remarks>
 internal sealed class ApplyStage
 {
+    // The first of the entries that are warmed together waits for all of them.
+    private const int WarmBytes = 64 << 10;
+
     private readonly IReplicatedStateMachine _machine;
     private readonly PendingProposals _pending;
     private readonly ulong _node;
@@ -23,6 +26,7 @@ internal sealed class ApplyStage
     private readonly List<CommittedEntry> _items = [];
     private readonly List<Answer> _answers = [];
     private readonly List<Proposal> _reads = [];
+    private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private EngineState _state;
     private bool _poked;
 
@@ -264,9 +268,10 @@ internal sealed class ApplyStage
     /// each. A guest leaves the rest then.</summary>
     private void Process(bool isOwn)
     {
-        var done = 0;
+        var (done, warm) = (0, 0);
         while (done < _taken.Count && (isOwn || done == 0 || !_machine.ApplyMayWait))
         {
+            warm = isOwn && done >= warm && _machine.IsCold ? WarmFrom(done) : warm;
             var entry = _taken[done++];
             Add(entry);
             _machine.Apply(CollectionsMarshal.AsSpan(_items), _state.Encode());
@@ -287,6 +292,29 @@ internal sealed class ApplyStage
 
         _taken.Clear();
         ServeReady();
+    }
+
+    /// <summary>Lets the state machine read what the next entries need, all at once.</summary>
+    /// <returns>The first entry that it left out.</returns>
+    private int WarmFrom(int next)
+    {
+        for (var bytes = 0; next < _taken.Count && bytes < WarmBytes; next++)
+        {
+            var payload = _taken[next].Payload;
+            bytes += payload.Length;
+            if (_taken[next].Kind == EntryKind.Normal)
+            {
+                _ = EntryStamp.Read(ref payload);
+                while (EntryPart.TryRead(ref payload, out var part))
+                {
+                    _payloads.Add(part.Payload);
+                }
+            }
+        }
+
+        _machine.Warm(CollectionsMarshal.AsSpan(_payloads));
+        _payloads.Clear();
+        return next;
     }
 
     private void Add(in LogEntry entry)

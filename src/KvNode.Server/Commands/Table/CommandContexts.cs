@@ -167,11 +167,18 @@ internal sealed class StreamContext(
     /// every 64 KiB or so. Throws <see cref="OperationCanceledException"/> when the client is gone or has been stuck for too long.</summary>
     public ValueTask DrainAsync() => drain();
 
-    /// <summary>Lets others run and goes on as a new item of the thread pool. Throws <see cref="OperationCanceledException"/> when nobody waits
+    /// <summary>Lets others run, and goes on with a thread that may walk. Null: as a new item of the thread pool.</summary>
+    public Func<ValueTask>? Pause { get; init; }
+
+    /// <summary>Lets others run. Throws <see cref="OperationCanceledException"/> when nobody waits
     /// for the answer any more: the client is gone or the node stops.</summary>
     public async ValueTask PauseAsync()
     {
-        if (!IsWithinStep)
+        if (Pause is not null)
+        {
+            await Pause();
+        }
+        else if (!IsWithinStep)
         {
             // There is no synchronization context, so this is the pool.
             await Task.Yield();

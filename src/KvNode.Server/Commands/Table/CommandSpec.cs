@@ -201,6 +201,9 @@ internal abstract class CommandSpec(
     /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
     public Func<CommandArgs, bool>? IsReadOnly { get; init; }
 
+    /// <summary>Whether a write stores without looking at what its keys hold, so that it needs no page of the disk. Null for most.</summary>
+    public Func<CommandArgs, bool>? IsBlind { get; init; }
+
     public bool HasKeys => Keys.First > 0 || KeyCountAt > 0 || KeyWordFrom > 0;
 
     /// <summary>The access to the keys whose number is an argument. Nobody knows what a script does with its keys.</summary>

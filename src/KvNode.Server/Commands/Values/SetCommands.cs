@@ -16,6 +16,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
             KeyNotes = "RW and ACCESS due to the optional `GET` argument",
             Check = OptionsFit,
+            IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Sets the string value of a key that does not exist.", SetMissing)
@@ -57,6 +58,7 @@ internal static class SetCommands
             Syntax = $"key {amount} value",
             Since = since,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            IsBlind = static _ => true,
         };
 
     private static void Set(ref WriteContext cx)
@@ -85,6 +87,13 @@ internal static class SetCommands
         }
 
         var key = cx.Args[1];
+        if (options.IsBlind)
+        {
+            cx.Db.SetString(key, cx.Args[2], expireAtMs);
+            cx.Reply.Ok();
+            return;
+        }
+
         var exists = cx.Db.TryGet(key, out var old, out var kind);
         if (options.AnswersOld && exists && kind != ValueKind.String)
         {

@@ -7,6 +7,9 @@ namespace KvNode.Server.Commands;
 /// <param name="ExpiryAt">The argument that says when the key expires, in that unit.</param>
 internal readonly record struct SetOptions(KeyCondition Condition, bool AnswersOld, ExpiryUnit Expiry, int ExpiryAt)
 {
+    /// <summary>Neither the effect nor the reply depends on what the key holds.</summary>
+    public bool IsBlind => Condition.Kind == default && !AnswersOld && Expiry != ExpiryUnit.Unchanged;
+
     public static bool TryParse(CommandArgs args, out SetOptions options)
     {
         options = default;

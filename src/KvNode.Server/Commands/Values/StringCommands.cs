@@ -38,6 +38,7 @@ internal static class StringCommands
             Complexity = "O(N) where N is the number of keys.",
             Since = "1.0.1",
             KeyAccess = KeyAccess.Overwrite | access,
+            IsBlind = _ => access == KeyAccess.Update,
             Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
             Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
         };

@@ -1,0 +1,146 @@
+using KvNode.Server.Commands;
+using KvNode.Server.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The answer of <see cref="ColdGate.Look"/>.</summary>
+internal enum Warmth
+{
+    /// <summary>The command will hardly wait for the disk.</summary>
+    Warm,
+
+    /// <summary>The session fetches pages, and asks again.</summary>
+    Cold,
+
+    /// <summary>Nobody knows. A read must not run among the commands of other clients.</summary>
+    Unknown,
+}
+
+/// <summary>Holds a client's command back until its pages are in memory. So only this client waits for them.</summary>
+/// <remarks>The command goes its usual way afterwards, so the gate changes neither a result nor the order. A session uses it only while the store
+/// has cold pages.</remarks>
+internal sealed class ColdGate(SessionServices services)
+{
+    [ThreadStatic]
+    private static RespWriter? t_dropped;
+
+    private readonly PageRequest _request = new(services.Fetchers);
+    private ArgRange[] _ranges = [];
+    private byte[] _held = [];
+    private int _heldBytes;
+    private int _rounds;
+
+    /// <summary>A command waits here.</summary>
+    public bool IsHolding => _heldBytes > 0;
+
+    /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the gate holds a copy of the command.</summary>
+    /// <param name="behind">The bytes that the client has sent after it. The pages of these commands are read at the same time.</param>
+    /// <param name="view">With the client's database. It may have another one afterwards.</param>
+    public Warmth Look(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
+    {
+        var pages = view.Cold = _request.Pages;
+        var warmth = Find(spec, args, view);
+        if (pages.Count > 0 && ++_rounds < ColdPages.RoundsMax)
+        {
+            Hold(args.Raw);
+            WarmPipeline(behind, view);
+            warmth = Warmth.Cold;
+        }
+        else
+        {
+            warmth = pages.Count > 0 ? Warmth.Unknown : warmth;
+            pages.Clear();
+            _rounds = 0;
+        }
+
+        view.Cold = null;
+        return warmth;
+    }
+
+    /// <summary>Completes when the pages have come, on a thread that has others to serve.</summary>
+    public ValueTask FetchAsync() => _request.FetchAsync();
+
+    /// <summary>Gives the held command back. Its bytes stay until the gate holds another one.</summary>
+    public CommandArgs Release()
+    {
+        _ = CommandReader.TryParse(_held.AsSpan(0, _heldBytes), ref _ranges, out var args, out _);
+        _heldBytes = 0;
+        _held = _held.Length > Limits.ColdCommandBytesKept ? [] : _held;
+        return args;
+    }
+
+    /// <summary>Reads the pages of a command with very many keys, and waits for them. Not on a thread that others wait for.</summary>
+    public static void WarmHere(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var pages = view.Cold = new ColdPages();
+        for (var round = 0; pages.BeginRound(round); round++)
+        {
+            _ = KeyWarmer.Warm(spec, args, view);
+        }
+
+        view.Cold = null;
+    }
+
+    private void Hold(ReadOnlySpan<byte> raw)
+    {
+        // A command that is held once more may lie in this buffer already.
+        _held = _held.Length < raw.Length ? new byte[raw.Length] : _held;
+        raw.CopyTo(_held);
+        _heldBytes = raw.Length;
+    }
+
+    private Warmth Find(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var isCollection = KeyWarmer.NamesKeys(spec) && KeyWarmer.Warm(spec, args, view);
+        if (view.Cold!.Count > 0 || (spec.Flags.HasFlag(CommandFlags.Fast) && spec.Work is null))
+        {
+            return Warmth.Warm;
+        }
+
+        if (!spec.HasKeys || spec is ReadCommand { CursorAt: > 0 } || spec.NeedsAllKeys?.Invoke(args) == true)
+        {
+            return Warmth.Unknown;
+        }
+
+        if (isCollection && spec is (ReadCommand or WriteCommand))
+        {
+            Rehearse(spec, args, view);
+        }
+
+        return Warmth.Warm;
+    }
+
+    /// <summary>Only the command itself knows which items it reads. So its estimate runs, and then a read runs with a reply that is dropped.</summary>
+    private void Rehearse(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var reply = t_dropped ??= new RespWriter();
+        reply.BytesMax = Limits.PromptBytesMax;
+        reply.ItemsMax = Limits.PromptItemsMax;
+        try
+        {
+            if (CommandTable.Fits(spec, args, reply, services.RespLimits.ValueBytesMax)
+                && CommandCost.EstimateAtOnce(spec, args, view) <= Limits.PromptCostMax && spec is ReadCommand read)
+            {
+                services.Executor.Rehearse(read, args, view, reply);
+            }
+        }
+        catch (Exception e) when (e is LongWalkException or ReplyTooLargeException)
+        {
+            // The view has noted a cold page, or the command will get a thread of its own.
+        }
+
+        reply.Reset();
+    }
+
+    private void WarmPipeline(ReadOnlySpan<byte> commands, KeyspaceView view)
+    {
+        Span<ArgRange> ranges = stackalloc ArgRange[CommandCost.FewArguments];
+        for (var i = 0; i < Limits.ColdCommandsAhead && view.Cold!.Count < ColdPages.ReadsMax
+            && CommandReader.TryParse(commands, ranges, out var args, out var consumed); i++)
+        {
+            commands = commands[consumed..];
+            _ = KeyWarmer.WarmNext(services.Table, args, view);
+        }
+    }
+}

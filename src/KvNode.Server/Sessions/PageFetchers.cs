@@ -1,0 +1,224 @@
+using System.Threading.Tasks.Sources;
+using KvNode.Native;
+using KvNode.Sockets;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Threads that wait for the disk in the place of the one that polls the sockets. A session goes on where its pages have come.</summary>
+/// <remarks>
+/// A thread gives the reads of all new requests to the disk, and only then turns to the oldest one. On a fast disk its pages are there by then, so
+/// one thread serves all clients without sleeping. A thread that has to wait wakes another one first. So no request waits for the pages of another.
+/// </remarks>
+internal sealed class PageFetchers
+{
+    private const int IdleMilliseconds = 30_000;
+
+    // The thread runs a walk, and the others serve the queues meanwhile.
+    [ThreadStatic]
+    private static bool t_isLent;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<PageRequest> _new = new();
+    private readonly Queue<PageRequest> _started = new();
+    private readonly List<Signal> _sleepers = [];
+    private readonly Action _wake;
+    private int _threads;
+
+    // Threads that neither sleep nor wait for the disk. Each of them looks at the queues again.
+    private int _awake;
+
+    public PageFetchers() => _wake = WakeIfNeeded;
+
+    /// <summary>Any thread.</summary>
+    public void Add(PageRequest request)
+    {
+        lock (_lock)
+        {
+            _new.Enqueue(request);
+        }
+
+        // One thread is woken for all that a pass over the sockets brings.
+        if (!SocketLoop.TryRunAfterPass(_wake))
+        {
+            WakeIfNeeded();
+        }
+    }
+
+    /// <summary>Goes on with a thread that the caller may block until its next await. It is for walks, which wait for one cold page after
+    /// another.</summary>
+    public ValueTask LendThreadAsync() => t_isLent ? default : new PageRequest(this) { KeepsThread = true }.FetchAsync();
+
+    private void WakeIfNeeded()
+    {
+        Signal? sleeper = null;
+        lock (_lock)
+        {
+            if (_awake > 0 || _new.Count + _started.Count == 0 || (_sleepers.Count == 0 && _threads == Limits.PageFetchersMax))
+            {
+                return;
+            }
+
+            _awake++;
+            if (_sleepers.Count > 0)
+            {
+                sleeper = _sleepers[^1];
+                _sleepers.RemoveAt(_sleepers.Count - 1);
+            }
+            else
+            {
+                _threads++;
+            }
+        }
+
+        if (sleeper is null)
+        {
+            new Thread(Run) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
+        }
+
+        sleeper?.Set();
+    }
+
+    private void Run()
+    {
+        var signal = new Signal();
+        PageRequest? started = null;
+        while (true)
+        {
+            var request = Take(started, signal, out var isNew);
+            started = isNew ? request : null;
+            if (isNew)
+            {
+                request!.Pages.StartReading();
+            }
+            else if (request is not null)
+            {
+                Finish(request);
+            }
+            else if (!Sleep(signal))
+            {
+                return;
+            }
+        }
+    }
+
+    /// <param name="started">The request whose reads this thread has just started.</param>
+    /// <returns>Null: there is none, and the thread counts as asleep.</returns>
+    private PageRequest? Take(PageRequest? started, Signal signal, out bool isNew)
+    {
+        lock (_lock)
+        {
+            if (started is not null)
+            {
+                _started.Enqueue(started);
+            }
+
+            isNew = _new.TryDequeue(out var request);
+            if (!isNew && !_started.TryDequeue(out request))
+            {
+                _awake--;
+                signal.Reset();
+                _sleepers.Add(signal);
+            }
+
+            return request;
+        }
+    }
+
+    private void Finish(PageRequest request)
+    {
+        if (request.KeepsThread)
+        {
+            StepAside();
+            t_isLent = true;
+            request.Complete();
+            t_isLent = false;
+            ChangeAwake(1);
+            return;
+        }
+
+        if (!request.Pages.HaveArrived)
+        {
+            StepAside();
+            request.Pages.Wait();
+            ChangeAwake(1);
+        }
+
+        request.Complete();
+    }
+
+    private void StepAside()
+    {
+        ChangeAwake(-1);
+        WakeIfNeeded();
+    }
+
+    private void ChangeAwake(int change)
+    {
+        lock (_lock)
+        {
+            _awake += change;
+        }
+    }
+
+    /// <returns>False: nobody has needed the thread for long, and it ends.</returns>
+    private bool Sleep(Signal signal)
+    {
+        var endMs = Environment.TickCount64 + IdleMilliseconds;
+        while (true)
+        {
+            signal.Wait(IdleMilliseconds);
+            lock (_lock)
+            {
+                if (!_sleepers.Contains(signal))
+                {
+                    return true;
+                }
+
+                if (Environment.TickCount64 >= endMs)
+                {
+                    _ = _sleepers.Remove(signal);
+                    _threads--;
+                    return false;
+                }
+
+                signal.Reset();
+            }
+        }
+    }
+}
+
+/// <summary>The pages that one session waits for. It is used again and again.</summary>
+internal sealed class PageRequest(PageFetchers fetchers) : IValueTaskSource
+{
+    private ManualResetValueTaskSourceCore<bool> _done;
+
+    public ColdPages Pages { get; } = new();
+
+    /// <summary>The session goes on for long, and waits for the disk by itself.</summary>
+    public bool KeepsThread { get; init; }
+
+    /// <summary>The reads begin when the caller awaits the result. So it always goes on with one of the fetchers' threads.</summary>
+    public ValueTask FetchAsync()
+    {
+        _done.Reset();
+        return new ValueTask(this, _done.Version);
+    }
+
+    /// <summary>Runs the session on the caller's thread, until it waits again.</summary>
+    public void Complete()
+    {
+        Pages.Clear();
+        _done.SetResult(true);
+    }
+
+    public void GetResult(short token) => _done.GetResult(token);
+
+    public ValueTaskSourceStatus GetStatus(short token) => _done.GetStatus(token);
+
+    public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        _done.OnCompleted(continuation, state, token, flags);
+        fetchers.Add(this);
+    }
+}

@@ -1,0 +1,158 @@
+using KvNode.Raft;
+using KvNode.Server.Commands;
+using KvNode.Server.Replication;
+using KvNode.Storage.Tests;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>One client needs pages that the disk holds back for as long as the test likes. Commands are divided by bars.</summary>
+public sealed class ColdClientTests
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+
+    private static readonly string[] Reads =
+    [
+        "GET k700", "MGET k100 k900 k1500 absent", "EXISTS k300", "TTL k301", "GETRANGE long 30000 30010", "DUMP k400", $"GET {new string('n', 700)}",
+        "HGET hash f900", "HMGET hash f100 f1900", "HGETALL small", "HSCAN hash 0 COUNT 300", "HKEYS hash", "HRANDFIELD small 9",
+        "SISMEMBER set f1200", "SINTER set other", "SINTERCARD 2 set other", "LRANGE list 900 930", "LINDEX list 1500", "LPOS list f1700",
+        "ZSCORE sorted f800", "ZRANK sorted f1300", "ZRANGE sorted 700 740", "ZRANGEBYSCORE sorted 1100 1150", "ZCOUNT sorted 100 900",
+        "XRANGE stream 900 920", "XREAD COUNT 5 STREAMS stream 1400", "SORT_RO list ALPHA LIMIT 5 3", "KEYS k15*", "SCAN 0 MATCH nothing COUNT 100000",
+        "EVAL_RO return(redis.call('GET','k1234')) 0", "EVAL_RO return(redis.call('HGET',KEYS[1],'f77')) 1 hash",
+        "MULTI|GET k55|LRANGE list 500 510|EXEC", "WATCH k66|MULTI|GET k1666|EXEC", "GET k10|GET k610|GET k1210|HGET hash f5",
+        "MGET " + string.Join(' ', Enumerable.Range(0, 1100).Select(static i => $"k{i}")),
+    ];
+
+    private static readonly string[] Writes =
+    [
+        "APPEND k700 x", "SET k800 v NX", "DEL k900", "HSET hash f900 v", "HDEL hash f1500", "SADD set f1000", "LPOP list", "RPOP list", "ZPOPMIN sorted",
+        "XADD stream 5000 f v", "EVAL return(redis.call('STRLEN',KEYS[1])+redis.call('DEL',KEYS[1])) 1 k1000", "MULTI|APPEND k1100 x|HSET small f1 v|EXEC",
+    ];
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task ASlowPageOfOneClientDoesNotDelayAnother(bool readsLocally)
+    {
+        using var twin = NewNode(readsLocally);
+        using var warm = twin.Connect();
+        using var node = NewNode(readsLocally);
+        using var slow = node.Connect();
+        using var other = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        foreach (var commands in Reads.Concat(Writes))
+        {
+            node.Store.Checkpoint();
+            disk.Evict();
+            _ = other.Ask(Encode("GET zhot|INCR zcount"));
+            disk.Hold();
+            try
+            {
+                var reply = slow.Begin(Encode(commands));
+                var waits = 0;
+                for (; WaitsForDisk(disk, reply); waits++)
+                {
+                    var answer = other.Begin(Encode("GET zhot|INCR zcount"));
+                    Assert.True(await Task.WhenAny(answer, Task.Delay(Patience)) == answer, $"the other client waits for {commands}");
+                    Assert.StartsWith("$3\r\nhot\r\n:", await answer, StringComparison.Ordinal);
+                    disk.Answer();
+                }
+
+                Assert.True(waits > 0, $"{commands} met no cold page");
+                Assert.Equal(WithoutCursor(warm.Ask(Encode(commands))), WithoutCursor(await reply));
+            }
+            finally
+            {
+                disk.Answer(staysHeld: false);
+            }
+        }
+
+        static string WithoutCursor(string reply) => reply.Length > 200 ? reply[100..] : string.Concat(reply.Order());
+    }
+
+    [Fact]
+    public async Task TwoColdClientsWaitAtTheSameTime()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var first = node.Connect();
+        using var second = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        disk.Hold();
+        var replies = new[] { first.Begin(Encode("STRLEN k100")), second.Begin(Encode("STRLEN k1900")) };
+        var isBoth = SpinWait.SpinUntil(() => disk.Waiters == 2, Patience);
+        disk.Answer(staysHeld: false);
+        Assert.True(isBoth);
+        Assert.Equal([":400\r\n", ":400\r\n"], await Task.WhenAll(replies));
+    }
+
+    [Theory]
+    [InlineData("MGET ", " ")]
+    [InlineData("GET ", "|GET ")]
+    [InlineData("APPEND ", " x|APPEND ", " x")]
+    public void TheKeysOfACommandAndOfAPipelineAreReadTogether(string first, string between, string last = "")
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        _ = client.Ask(Encode(first + string.Join(between, Enumerable.Range(10, 40).Select(static i => $"k{i * 37}")) + last));
+        Assert.Equal(0, disk.Faults);
+        Assert.InRange(disk.MostInFlight, 30, 40);
+    }
+
+    [Fact]
+    public void AWriteThatLooksAtNothingReadsNothing()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        Assert.Equal(string.Concat(Enumerable.Repeat("+OK\r\n", 4)), client.Ask(Encode("SET k1 v|SET k500 v EX 100|SETEX k900 100 v|MSET k1300 v k1700 v")));
+        Assert.Equal(0, disk.Reads);
+    }
+
+    [Fact]
+    public void AnEntryOfAnotherNodeIsWarmedBeforeItIsApplied()
+    {
+        using var node = NewNode(readsLocally: false);
+        using var machine = new KvStateMachine(node.Store, new Executor(CommandTable.Default, new ServerStats()));
+        var blind = Payload("SET k5 v");
+        var payload = Payload(string.Join('|', Enumerable.Range(10, 40).Select(static i => $"APPEND k{i * 37} x")) + "|HSET hash f900 v|LPOP list");
+        Assert.False(machine.IsLong(Payload("APPEND k370 x")));
+
+        var disk = new ColdDisk(node.Store);
+        Assert.False(machine.IsLong(blind));
+        Assert.True(machine.IsLong(payload));
+        machine.Warm([blind, payload]);
+        Assert.InRange(disk.MostInFlight, 30, 50);
+        machine.Apply([new CommittedEntry(new EntryId(1, node.Store.AppliedIndex + 1), EntryKind.Normal, payload, null, new EntryStamp(1, 1))], []);
+        Assert.Equal(0, disk.Faults);
+
+        static byte[] Payload(string commands)
+        {
+            var header = new byte[EntryHeader.Bytes];
+            new EntryHeader(Encode(commands).Length, IsLong: false).Write(header);
+            return [.. header, .. Encode(commands).SelectMany(static command => command)];
+        }
+    }
+
+    private static bool WaitsForDisk(ColdDisk disk, Task reply)
+    {
+        Assert.True(SpinWait.SpinUntil(() => disk.Waiters > 0 || reply.IsCompleted, Patience));
+        return !reply.IsCompleted;
+    }
+
+    private static byte[][] Encode(string commands) =>
+        [.. commands.Split('|').Select(static command => Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw)];
+
+    private static LoneNode NewNode(bool readsLocally)
+    {
+        var node = new LoneNode(readsLocally);
+        using var client = node.Connect();
+        var value = new string('v', 400);
+        _ = client.Ask(Encode(string.Join('|', Enumerable.Range(0, 2000).Select(i =>
+            $"SET k{i} {value}|HSET hash f{i} {value[..40]}|SADD set f{i}|SADD other f{i * 7}|RPUSH list f{i}|ZADD sorted {i} f{i}|XADD stream {i + 1} f v"))));
+        _ = client.Ask(Encode($"HSET small f1 a f2 b|SET long {new string('l', 50_000)}|SET {new string('n', 700)} v|SET zhot hot|SET zcount 0|"
+            + string.Join('|', Enumerable.Range(0, 30).Select(i => $"SET y{i} {value}"))));
+        node.Store.Checkpoint();
+        return node;
+    }
+}
