@@ -38,6 +38,24 @@ public sealed class CompactionTests : IDisposable
         Check(Data);
     }
 
+    [Fact]
+    public void AFollowerCompactsOnlyItsOwnStoreAndOnlyForAnAdmin()
+    {
+        using var leader = NodeProcess.Start(Options(Data));
+        using var follower = NodeProcess.Start(_directory.Sub("follower"), "--join", $"127.0.0.1:{leader.Port}", "--write-buffer", "1mb");
+        using var first = leader.Connect();
+        using var second = follower.Connect();
+        Assert.Equal("+OK", first.Text("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-@admin"));
+        AddBallast(first, 300);
+        Waiting.Until(() => second.Text("SELECT", BallastDatabase) == "+OK" && second.Text("DBSIZE") == ":300", "the follower does not catch up");
+        Assert.Equal("ok", Compact(second));
+        Assert.Equal("none", Info(first, "store_compact_last_status"));
+        Assert.Equal("+OK", second.Text("SET", "after", "compaction"));
+        Assert.Equal(":301", second.Text("DBSIZE"));
+        Assert.Equal("+OK", second.Text("AUTH", "app", "secret"));
+        Assert.StartsWith("-NOPERM ", second.Text("RAFT", "COMPACT"), StringComparison.Ordinal);
+    }
+
     /// <summary>A power failure that loses nothing is a kill, so the journal has both for every step.</summary>
     [Fact]
     public void PowerLossOrAKillAtEachStepLosesNoAnsweredWrite() => Seeds.Run(nameof(PowerLossOrAKillAtEachStepLosesNoAnsweredWrite), random =>

@@ -22,7 +22,7 @@ internal sealed class ChangedKeys(string path) : IDisposable
 
     // A change writes at least one page, unless its neighbour has written that one.
     private const int PageBytes = 4096;
-    private const long WrittenBytesOfBlock = 8L << 20;
+    private const long WrittenBytesOfBlock = 4L << 20;
 
     private readonly byte[] _block = new byte[BlockBytes];
     private readonly List<(int Length, long Bytes)> _blocksInFile = [];
