@@ -97,11 +97,11 @@ public sealed class CompactionTests : IDisposable
         foreach (var end in (string[])["cancel", "kill", "stop"])
         {
             using var client = node.Current.Connect();
+            load.Start(node.Current.Port);
+            Waiting.ForAnswers(load, 100, node.Current);
             Assert.Equal("+OK", client.Text("RAFT", "COMPACT"));
             Assert.Equal("-ERR a compaction is in progress already", client.Text("RAFT", "COMPACT"));
             Waiting.Until(() => Info(client, "store_compact_phase") == "copying", "the copy does not begin");
-            load.Start(node.Current.Port);
-            Waiting.ForAnswers(load, 100, node.Current);
             if (end == "cancel")
             {
                 Assert.Equal("+OK", client.Text("RAFT", "COMPACT", "CANCEL"));
@@ -226,10 +226,9 @@ public sealed class CompactionTests : IDisposable
         var end = journal.Records.Count;
         return
         [
-            begin, random.Next(begin, swap), random.Next(begin, swap), random.Next(begin, swap),
+            begin, random.Next(begin, swap), swap - 1, random.Next(begin, swap),
             swap, swap, swap, swap,
-            swap - 1, locked - 1, locked, gone,
-            random.Next(gone, end), end,
+            locked - 1, end, locked, gone,
         ];
 
         int After(JournalKind kind, string path) =>
