@@ -162,6 +162,9 @@ public static unsafe class Libc
         return memory;
     }
 
+    /// <summary>Removes the page table entries of a part of a mapped file. The pages stay in the cache, so an error changes nothing.</summary>
+    public static void DropMappings(byte* start, nuint bytes) => _ = MadvisePointer(start, bytes, MADV_DONTNEED);
+
     /// <summary>Gives back what <see cref="MapMemory"/> handed out; same address, same size.</summary>
     public static void UnmapMemory(byte* memory, nuint bytes) => _ = MunmapPointer(memory, bytes);
 

@@ -53,6 +53,7 @@ public static class Linux
     public const int PROT_WRITE = 2;
     public const int MAP_PRIVATE = 2;
     public const int MAP_ANONYMOUS = 0x20;
+    public const int MADV_DONTNEED = 4;
     public const int MADV_HUGEPAGE = 14;
 
     public const int POSIX_FADV_RANDOM = 1;

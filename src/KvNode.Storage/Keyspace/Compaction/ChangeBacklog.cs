@@ -31,6 +31,9 @@ internal sealed class ChangeBacklog(string folder, long fullBytes) : IDiskWatche
     /// <summary>The number of the last flush that has begun.</summary>
     public long Begun => Volatile.Read(ref _begun);
 
+    /// <summary>From 0 to 1, at which a flush has to wait for the compaction.</summary>
+    public double Pressure => _open is { } open && Bytes > 0 ? Math.Min(1, (double)(Bytes + open.Bytes) / Volatile.Read(ref _bytesMax)) : 0;
+
     private bool HasRoom => Bytes == 0 || Bytes + _open!.Bytes <= _bytesMax || !Volatile.Read(ref _isBounded);
 
     public void Begin()

@@ -15,9 +15,15 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     // A record costs about so much beside its key and value.
     private const int RecordBytes = 32;
 
+    private readonly KeyList _changed = new();
+    private readonly ColdPages _cold = new();
+
     // The watermark.
     private byte _table;
     private byte[] _key = [];
+
+    /// <inheritdoc cref="DiskWriter.Urgency"/>
+    public Func<double>? Urgency { get; init; }
 
     /// <summary>The watermark has passed all tables.</summary>
     public bool IsComplete => _table > Tables.SystemRecords;
@@ -50,30 +56,29 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
 
                 table++;
             }
-
-            return true;
         });
         (_table, _key) = (table, key);
     }
 
     /// <summary>Copies the changed records below the watermark again, as the source has them now. The steps will find the others.</summary>
     /// <param name="block">Of <see cref="ChangedKeys"/>, from a transaction that is committed.</param>
-    public void Apply(ReadOnlyMemory<byte> block) => Transact((reader, writer) =>
+    public void Apply(ReadOnlySpan<byte> block)
     {
-        var hasChanged = false;
-        for (var rest = block.Span; !rest.IsEmpty;)
+        _changed.Clear();
+        while (!block.IsEmpty)
         {
-            cancellation.ThrowIfCancellationRequested();
-            var key = ChangedKeys.Take(ref rest, out var table);
+            var key = ChangedKeys.Take(ref block, out var table);
             if (table < _table || (table == _table && key.SequenceCompareTo(_key) < 0))
             {
-                CopyAgain(reader, writer, table, key);
-                hasChanged = true;
+                _changed.Add(table, key);
             }
         }
 
-        return hasChanged;
-    });
+        if (_changed.Count > 0)
+        {
+            Transact(CopyChanged);
+        }
+    }
 
     /// <summary>Gives the complete copy the source's log position and counts. The source must stand still, with all its changes applied.</summary>
     /// <exception cref="DiskFormatException">The copy does not have as many records as the source says that it has.</exception>
@@ -85,7 +90,6 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
             reader.ReadDatabases(out var databases, out var counts);
             writer.WriteDatabases(databases, counts);
             writer.SetState(reader.State, reader.EngineState);
-            return true;
         });
 
         // LMDB's pages have no checksums, and a damaged one can hide records from a walk.
@@ -223,19 +227,36 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         return null;
     }
 
-    /// <param name="work">Runs again when the target's map was full. Returns false when it has nothing to commit.</param>
-    private void Transact(Func<DiskReader, DiskWriter, bool> work)
+    private void CopyChanged(DiskReader reader, DiskWriter writer)
+    {
+        for (var i = 0; i < _changed.Count; i++)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            if (i % ColdPages.ReadsMax == 0 && source.HasColdPages)
+            {
+                _changed.Warm(i, reader, _cold);
+            }
+
+            if (i % ColdPages.ReadsMax == 0 && target.HasColdPages)
+            {
+                _changed.Warm(i, writer.Before, _cold);
+            }
+
+            CopyAgain(reader, writer, _changed.TableAt(i), _changed.KeyAt(i));
+        }
+    }
+
+    /// <param name="work">Runs again when the target's map was full.</param>
+    private void Transact(Action<DiskReader, DiskWriter> work)
     {
         while (true)
         {
             try
             {
                 using var writer = target.BeginWrite();
-                if (WithReader(work, writer))
-                {
-                    writer.Commit();
-                }
-
+                writer.Urgency = Urgency;
+                WithReader(work, writer);
+                writer.Commit();
                 return;
             }
             catch (MapFullException)
@@ -246,12 +267,12 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     }
 
     // The reader is back before the commit waits for the disk.
-    private bool WithReader(Func<DiskReader, DiskWriter, bool> work, DiskWriter writer)
+    private void WithReader(Action<DiskReader, DiskWriter> work, DiskWriter writer)
     {
         var reader = source.RentReader();
         try
         {
-            return work(reader, writer);
+            work(reader, writer);
         }
         finally
         {

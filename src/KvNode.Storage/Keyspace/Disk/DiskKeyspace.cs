@@ -288,6 +288,7 @@ internal sealed class DiskKeyspace : IDisposable
         var closed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var closing = new Thread(() =>
         {
+            _map.DropMappings(_environment.UsedBytes);
             _environment.Dispose();
             LargeFile.Close(_dataFile, isUrgent);
             closed.SetResult();

@@ -32,6 +32,9 @@ internal sealed class CompactionRun : IDisposable
     // The wait for removals ends after so many flushes that added records: steady writes may never let them end.
     private const int GrowingFlushesMax = 16;
 
+    // The last flush and the copying of its changes share the room in the next write buffer.
+    private const double LastFlushShare = 0.5;
+
     private readonly Store _store;
     private readonly Action<CompactionPhase, CompactionProgress> _report;
     private readonly DiskKeyspace _source;
@@ -49,6 +52,9 @@ internal sealed class CompactionRun : IDisposable
     private long _owedBytes;
     private long _copyBeganAt;
     private CompactionProgress _progress;
+
+    // The backlog when flushes were paused; 0 before that.
+    private long _lastChangesBytes;
 
     /// <param name="report">Called after each step, on the running thread.</param>
     public CompactionRun(Store store, Action<CompactionPhase, CompactionProgress> report)
@@ -153,7 +159,7 @@ internal sealed class CompactionRun : IDisposable
                 WaitAMoment();
             }
 
-            var copy = new KeyspaceCopy(_source, _target, _stepBytes, _cancellation.Token);
+            var copy = new KeyspaceCopy(_source, _target, _stepBytes, _cancellation.Token) { Urgency = FindUrgency };
             CopyAll(copy);
             CatchUp(copy);
             return Swap(copy);
@@ -161,6 +167,7 @@ internal sealed class CompactionRun : IDisposable
         finally
         {
             _source.Watcher = null;
+            _store.FlushShare = 1;
             _backlog.Dispose();
         }
     }
@@ -193,9 +200,10 @@ internal sealed class CompactionRun : IDisposable
         }
     }
 
-    /// <summary>Applies the changes of all flushes that have begun, so that little is left for the time without flushes.</summary>
+    /// <summary>Applies the changes of all flushes that let the writers fill a whole buffer meanwhile. Later flushes leave room.</summary>
     private void CatchUp(KeyspaceCopy copy)
     {
+        _store.FlushShare = LastFlushShare;
         var flush = _backlog.Begun;
         while (_backlog.HasChangesUpTo(flush))
         {
@@ -213,6 +221,7 @@ internal sealed class CompactionRun : IDisposable
         _store.PauseFlushing(_cancellation.Token);
         try
         {
+            _lastChangesBytes = _backlog.Bytes;
             while (TryApplyOldest(copy))
             {
                 // Clients write to the buffer meanwhile.
@@ -254,8 +263,13 @@ internal sealed class CompactionRun : IDisposable
 
         foreach (var block in changes.ReadBlocks())
         {
+            if (_lastChangesBytes > 0)
+            {
+                _store.PaceWriters(double.Lerp(1, LastFlushShare, (double)(_backlog.Bytes - block.Bytes) / _lastChangesBytes));
+            }
+
             Step(CompactionStep.ApplyChanges);
-            copy.Apply(block.Keys);
+            copy.Apply(block.Keys.Span);
             Report(copy);
             _owedBytes += Math.Max(BytesCopiedPerChanged * block.Bytes, _stepBytes / ChangeBacklog.FlushesMax);
             while (_owedBytes >= _stepBytes && !copy.IsComplete)
@@ -269,6 +283,8 @@ internal sealed class CompactionRun : IDisposable
         _backlog.RemoveOldest();
         return true;
     }
+
+    private double FindUrgency() => _lastChangesBytes > 0 ? _store.WritersUrgency : _backlog.Pressure;
 
     private void WaitAMoment()
     {

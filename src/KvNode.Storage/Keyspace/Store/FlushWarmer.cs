@@ -46,22 +46,10 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
     /// <summary>Warms the keys of a list from an index on.</summary>
     public void Warm(KeyList keys, int first)
     {
-        if (first == keys.Count || !disk.HasColdPages)
+        if (first < keys.Count && disk.HasColdPages)
         {
-            return;
+            keys.Warm(first, writer.Before, _cold);
         }
-
-        var reader = writer.Before;
-        reader.Cold = _cold;
-        for (var round = 0; _cold.BeginRound(round); round++)
-        {
-            for (var i = first; i < Math.Min(first + Keys, keys.Count); i++)
-            {
-                _ = reader.Find(keys.TableAt(i), keys.KeyAt(i), out _);
-            }
-        }
-
-        reader.Cold = null;
     }
 
     /// <summary>Warms the first records of a table that begin so, before they are removed.</summary>

@@ -443,8 +443,9 @@ public sealed partial class Store
     {
         // Writers keep this much of their room for the removals and the commit.
         const double Rest = 0.1;
-        pass.Write(buffer, done => ReportProgress((1 - Rest) * done / buffer.Records));
-        ReportProgress(1);
+        var share = FlushShare;
+        pass.Write(buffer, done => ReportProgress(share * (1 - Rest) * done / buffer.Records));
+        ReportProgress(share);
     }
 
     private sealed class StopRetryingException : Exception;

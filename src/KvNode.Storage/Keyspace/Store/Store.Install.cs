@@ -60,6 +60,17 @@ public sealed partial class Store
 
     internal bool IsInstalling => Volatile.Read(ref _installing);
 
+    /// <summary>Writers get this part of the next buffer's room during a flush that begins from now on. A compaction that is about to pause flushing
+    /// keeps the rest for <see cref="PaceWriters"/>.</summary>
+    internal double FlushShare
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = 1;
+
+    /// <summary>While flushing is paused: how soon the writers run out of room, see <see cref="WriteBack.Urgency"/>.</summary>
+    internal double WritersUrgency => _pace.UrgencyAt(_layers.Active.Bytes);
+
     internal bool IsFlushing
     {
         get
@@ -243,10 +254,18 @@ public sealed partial class Store
         }
     }
 
+    /// <summary>While flushing is paused: gives the writers room as if a flush had come so far, from 0 to 1.</summary>
+    internal void PaceWriters(double part) => ReportProgress(part);
+
     internal void ResumeFlushing()
     {
         lock (_gate)
         {
+            if (!_flushing)
+            {
+                _pace.End();
+            }
+
             _swapping = false;
             Monitor.PulseAll(_gate);
         }

@@ -124,6 +124,18 @@ internal sealed unsafe class MappedFile : IDisposable
         }
     }
 
+    /// <summary>Takes the pages out of the process's page tables, in steps, while the environment is open. One munmap(2) of gigabytes
+    /// would hold up each thread that maps memory meanwhile.</summary>
+    /// <param name="usedBytes">At most the size of the map.</param>
+    public void DropMappings(long usedBytes)
+    {
+        const long StepBytes = 16L << 20;
+        for (var offset = 0L; offset < usedBytes; offset += StepBytes)
+        {
+            Libc.DropMappings(Start + offset, (nuint)Math.Min(StepBytes, usedBytes - offset));
+        }
+    }
+
     public void Dispose() => _file.Dispose();
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

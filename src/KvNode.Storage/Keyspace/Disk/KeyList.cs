@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
 
-/// <summary>Copies of keys with their tables, which a flush wants to visit later and in order.</summary>
+/// <summary>Copies of keys with their tables, which a writer wants to visit later and in order.</summary>
 internal sealed class KeyList
 {
     // Each key stands behind its table's number.
@@ -24,6 +24,21 @@ internal sealed class KeyList
         _keys.Add((_bytes.Count, 1 + key.Length));
         _bytes.Add(table);
         _bytes.AddRange(key);
+    }
+
+    /// <summary>Brings the pages of <see cref="ColdPages.ReadsMax"/> keys into memory, all at the same time.</summary>
+    public void Warm(int first, DiskReader reader, ColdPages cold)
+    {
+        reader.Cold = cold;
+        for (var round = 0; cold.BeginRound(round); round++)
+        {
+            for (var i = first; i < Math.Min(first + ColdPages.ReadsMax, Count); i++)
+            {
+                _ = reader.Find(TableAt(i), KeyAt(i), out _);
+            }
+        }
+
+        reader.Cold = null;
     }
 
     public void Sort() => _keys.Sort((left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)));
