@@ -83,6 +83,13 @@ internal sealed class FakeMachine : IReplicatedStateMachine
 
     public bool IsLong(ReadOnlySpan<byte> payload) => IsLongAlways;
 
+    public bool IsCold { get; init; }
+
+    /// <summary>For each call of <see cref="Warm"/>: the entries that were applied before it, and its payloads.</summary>
+    public List<(int Applied, int Payloads)> Warmings { get; } = [];
+
+    public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads) => Warmings.Add((Count, payloads.Length));
+
     public string? Flaw { get; set; }
 
     public string? Check(ReadOnlySpan<byte> payload) => Flaw;

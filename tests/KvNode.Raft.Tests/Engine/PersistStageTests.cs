@@ -106,13 +106,15 @@ public sealed class PersistStageTests
         Assert.Null(stage.TakeLastRefusal());
     }
 
-    [Fact]
-    public void LongWritesAreTheThreads()
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1000, true)]
+    public void LongWritesAndThoseToABusyDiskAreTheThreads(long shortBytes, bool isBusy)
     {
         using var log = WriteAheadLog.Open(new SimDisk(), WalRig.SmallSegments, newLogId: 1);
         using var persisted = new BlockingCollection<ulong>();
         var writer = 0;
-        var stage = new PersistStage(log, new PersistOptions { ShortWriteBytes = 0 }, sequence =>
+        var stage = new PersistStage(log, new PersistOptions { ShortWriteBytes = shortBytes, IsDiskBusy = () => isBusy }, sequence =>
         {
             writer = Environment.CurrentManagedThreadId;
             persisted.Add(sequence);

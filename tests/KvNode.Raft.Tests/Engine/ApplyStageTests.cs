@@ -1,0 +1,31 @@
+using KvNode.Raft.Core;
+using KvNode.Raft.Engine;
+using Xunit;
+
+namespace KvNode.Raft.Tests;
+
+public sealed class ApplyStageTests
+{
+    [Theory]
+    [InlineData(true, new[] { 0, 4, 8 })]
+    [InlineData(false, new int[0])]
+    public void AColdMachineWarmsSeveralEntriesBeforeItAppliesTheFirst(bool isCold, int[] appliedAtWarming)
+    {
+        var machine = new FakeMachine { IsCold = isCold };
+        var stage = new ApplyStage(machine, new PendingProposals(), EngineState.Decode(default), 0, new NodeStart(1, 1), static _ => { });
+        stage.HandOver([.. Enumerable.Range(1, 10).Select(static i => Entry((ulong)i, new byte[20_000]))]);
+        Assert.True(stage.RunOnce());
+        Assert.Equal(10, machine.Count);
+        Assert.Equal(appliedAtWarming, machine.Warmings.Select(static warming => warming.Applied));
+        Assert.Equal(isCold ? 10 : 0, machine.Warmings.Sum(static warming => warming.Payloads));
+    }
+
+    private static LogEntry Entry(ulong index, byte[] payload)
+    {
+        var part = new EntryPart(Origin: 2, Incarnation: 1, Sequence: index, payload);
+        var bytes = new byte[EntryStamp.Bytes + part.EncodedBytes];
+        new EntryStamp(Level: 1, TimeMs: 1).Encode(bytes);
+        _ = part.Encode(bytes.AsSpan(EntryStamp.Bytes));
+        return new LogEntry(new EntryId(1, index), EntryKind.Normal, bytes);
+    }
+}
