@@ -55,7 +55,6 @@ public sealed class MemoryLimitTests
     {
         var options = Options("--memory", memory);
         Assert.Equal((writeBuffer * MiB, bound * MiB), (options.WriteBufferBytes, options.MemoryBoundBytes));
-        Assert.Equal(Math.Min(64, writeBuffer) * MiB, options.MaxValueBytes);
         Assert.Empty(options.Warnings);
     }
 
@@ -65,7 +64,7 @@ public sealed class MemoryLimitTests
         for (var bytes = Limits.MemoryBytesMin; bytes < 4096 * MiB; bytes += MiB)
         {
             var plan = new MemoryPlan(new MemoryLimit(bytes, "cgroup"));
-            Assert.Empty(plan.Warnings(plan.WriteBufferBytes, plan.ValueBytes));
+            Assert.Empty(plan.Warnings(plan.WriteBufferBytes));
         }
     }
 
@@ -76,17 +75,8 @@ public sealed class MemoryLimitTests
         var options = Options("--memory", "512mb", "--write-buffer", "128mb");
         Assert.Equal(128 * MiB, options.WriteBufferBytes);
         Assert.Equal(
-            "The node may need 704 MiB of memory, but the limit is 512 MiB (flag). Lower --write-buffer, or give it more memory",
+            "The node may need 704 MiB of memory, but its limit is 512 MiB (flag). Lower --write-buffer, or give it more memory",
             Assert.Single(options.Warnings));
-    }
-
-    [Fact]
-    public void ALongestValueThatDoesNotFitGetsAWarning()
-    {
-        Assert.Empty(Options("--memory", "512mb", "--max-value", "64mb").Warnings);
-        var options = Options("--memory", "512mb", "--max-value", "100mb");
-        Assert.Equal(100 * MiB, options.MaxValueBytes);
-        Assert.StartsWith("The longest value needs 696 MiB of memory, but the limit is 512 MiB", Assert.Single(options.Warnings), StringComparison.Ordinal);
     }
 
     [Theory]

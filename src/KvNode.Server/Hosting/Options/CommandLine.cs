@@ -112,7 +112,7 @@ internal sealed class CommandLine
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
             "The address at which clients and other nodes reach this one; without it, `--addr`.", ValueParsers.OptionalAddress);
         AddPromises();
-        _maxValue = AddSize("--max-value", Limits.ValueBytes, "Longest value, at most 512mb. The default is smaller with less than 768mb of memory.");
+        _maxValue = AddSize("--max-value", Limits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
         _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
             static (options, value) => options with { MaxClients = value });
         _ = AddNumber("--timeout", Limits.IdleSeconds,
@@ -358,22 +358,20 @@ internal sealed class CommandLine
         var security = _security.Read(result);
         var memory = new MemoryPlan(result.GetValue(_memory) ?? MemoryLimit.Read());
         var writeBuffer = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes;
-        var maxValue = IsSet(result, _maxValue) ? result.GetValue(_maxValue) : memory.ValueBytes;
         var options = new NodeOptions
         {
             Listen = listen[0],
             ListenToo = listen[1..],
             Http = result.GetValue(_http) ?? AddressIn(http),
-            Warnings = [.. http.Warnings.Concat(security.Warnings()).Concat(memory.Warnings(writeBuffer, maxValue))],
+            Warnings = [.. http.Warnings.Concat(security.Warnings()).Concat(memory.Warnings(writeBuffer))],
             HttpSettings = http,
             Advertise = OrElse(result.GetValue(_advertise), listen[0].Reachable()),
             DataDirectory = data,
             LogDirectory = OrElse(result.GetValue(_logDirectory), data),
-            QueryBufferBytes = BufferBytes(result, _queryBuffer, maxValue),
-            OutputBufferBytes = BufferBytes(result, _outputBuffer, maxValue),
+            QueryBufferBytes = BufferBytes(result, _queryBuffer),
+            OutputBufferBytes = BufferBytes(result, _outputBuffer),
             Memory = memory,
             WriteBufferBytes = writeBuffer,
-            MaxValueBytes = maxValue,
             Security = security,
         };
         foreach (var take in _takes)
@@ -397,10 +395,10 @@ internal sealed class CommandLine
             : address;
 
     /// <summary>A buffer nobody set grows with the largest value; one that was set is left to <see cref="NodeOptions.Problem"/>.</summary>
-    private int BufferBytes(ParseResult result, Setting<int> buffer, int maxValue)
+    private int BufferBytes(ParseResult result, Setting<int> buffer)
     {
         var bytes = result.GetValue(buffer);
-        return IsSet(result, buffer) ? bytes : Math.Max(bytes, Limits.CommandBytesAroundValue + maxValue);
+        return IsSet(result, buffer) ? bytes : Math.Max(bytes, Limits.CommandBytesAroundValue + result.GetValue(_maxValue));
     }
 
     private bool IsSet(ParseResult result, ISetting setting) =>

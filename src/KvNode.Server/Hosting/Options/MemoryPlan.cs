@@ -15,9 +15,6 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>A follower keeps four such queues of entries that it has not applied. A write of its own clients has two more copies.</summary>
     private const int Queues = 6;
 
-    /// <summary>A value on its way is in the client's input, the batch, the log's entry and its frame, the write buffer, and LMDB's pages.</summary>
-    private const int ValueCopies = 6;
-
     /// <summary>The least memory for the full defaults, for half of them, and so on. A machine that is sold with 2 GB has the full ones.</summary>
     private static readonly long[] LimitsBytesMin = [1536 * MiB, 768 * MiB, 384 * MiB, 256 * MiB];
 
@@ -42,9 +39,6 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary><c>--write-buffer</c> when nobody sets it.</summary>
     public int WriteBufferBytes => (int)(Limits.WriteBufferBytes.Default >> Halvings);
 
-    /// <summary><c>--max-value</c> when nobody sets it.</summary>
-    public int ValueBytes => (int)Math.Min(Limits.ValueBytes.Default, WriteBufferBytes);
-
     /// <summary>Bytes of writes that wait for the log.</summary>
     public long QueueBytes => Limits.FullQueueBytes >> Halvings;
 
@@ -54,19 +48,13 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>The most memory that the node itself takes under any load of writes, without its clients' buffers.</summary>
     public long BoundBytes(int writeBufferBytes) => FixedBytes + (WriteBuffers * (long)writeBufferBytes) + (Queues * QueueBytes);
 
-    /// <summary>Sentences for the log about settings that need more than the limit.</summary>
-    public IEnumerable<string> Warnings(int writeBufferBytes, int valueBytes)
+    /// <summary>A sentence for the log if the bound is above the limit; else none.</summary>
+    public string[] Warnings(int writeBufferBytes)
     {
-        var limit = $"but the limit is {Limit.Bytes / MiB} MiB ({Limit.Source})";
-        if (BoundBytes(writeBufferBytes) is var bound && bound > Limit.Bytes)
-        {
-            var remedy = BoundBytes(WriteBufferBytes) <= Limit.Bytes ? "Lower --write-buffer, or give" : "Give";
-            yield return $"The node may need {bound / MiB} MiB of memory, {limit}. {remedy} it more memory";
-        }
-
-        if (FixedBytes + (ValueCopies * (long)valueBytes) is var needed && needed > Limit.Bytes && valueBytes > ValueBytes)
-        {
-            yield return $"The longest value needs {needed / MiB} MiB of memory, {limit}. Lower --max-value, or give the node more memory";
-        }
+        var bound = BoundBytes(writeBufferBytes);
+        var remedy = BoundBytes(Math.Min(writeBufferBytes, WriteBufferBytes)) <= Limit.Bytes ? "Lower --write-buffer, or give" : "Give";
+        return bound > Limit.Bytes
+            ? [$"The node may need {bound / MiB} MiB of memory, but its limit is {Limit.Bytes / MiB} MiB ({Limit.Source}). {remedy} it more memory"]
+            : [];
     }
 }
