@@ -168,6 +168,26 @@ public sealed class CompactionTests : IDisposable
     }
 
     [Fact]
+    public void ColdPagesOfChangedKeysAreReadManyAtATimeInBothFiles()
+    {
+        using var store = Open();
+        using var target = NamedState.Open(Path.Combine(_directory.Path, "copy"));
+        store.Fill(0, Keys, valueBytes: 400);
+        store.Checkpoint();
+        var copy = new KeyspaceCopy(store.Disk, target.Disk, stepBytes: long.MaxValue, TestContext.Current.CancellationToken);
+        copy.CopyStep();
+        using var changes = new ChangedKeys(Path.Combine(_directory.Path, "changes")) { Flush = 1 };
+        for (var number = 0; number < Keys; number += 20)
+        {
+            changes.Add(0, Key(number), valueBytes: 400);
+        }
+
+        ColdDisk[] disks = [new(store), new(target)];
+        copy.Apply(Assert.Single(changes.ReadBlocks()).Keys.Span);
+        Assert.All(disks, static disk => Assert.Equal((0, ColdPages.ReadsMax), (disk.Faults, disk.MostInFlight)));
+    }
+
+    [Fact]
     public void ACopyThatMissedAChangeIsRefused()
     {
         using var store = OpenFilled();
