@@ -14,7 +14,9 @@ namespace KvNode.Raft.Engine;
 /// one peer reads from the view instead, which gives the same bytes each time.
 /// </summary>
 /// <remarks>Any thread.</remarks>
+#pragma warning disable CA1001 // the last user that leaves closes the view and the file
 internal sealed class OutgoingSnapshot
+#pragma warning restore CA1001
 {
     private const int CopyBytes = 1 << 20;
 
