@@ -45,7 +45,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     private KeyCursor? _keys;
     private ItemCursor? _items;
 
-    public (long Records, long Bytes) Extent { get; } = Measure(view.Layers);
+    public (long Records, long Bytes) Extent { get; } = view.Extent;
 
     public int Database => view.Database;
 
@@ -95,10 +95,6 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         _keys?.Dispose();
         view.Database = 0;
     }
-
-    private static (long Records, long Bytes) Measure(LayerStack layers) => (
-        layers.Disk.Records + layers.Top.Keys + (layers.Flushing?.Keys ?? 0),
-        layers.Disk.LiveBytes + layers.Top.Bytes + (layers.Flushing?.Bytes ?? 0));
 
     private void EndItems()
     {

@@ -16,6 +16,11 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     /// <summary>Write commands applied since the cluster began, as of that position.</summary>
     public long Revision { get; private set; }
 
+    /// <summary>About how many keys and items all databases have, and how many bytes they take. It looks nothing up.</summary>
+    internal (long Records, long Bytes) Extent => (
+        Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),
+        Layers.Disk.LiveBytes + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
+
     /// <summary>The keys of all databases that expire first, soonest first. Some that were written a moment ago may be missing.</summary>
     public IReadOnlyList<ExpiringKey> FindExpiring(int count) => SoonExpiring.Find(this, count);
 
