@@ -1,6 +1,6 @@
 namespace KvNode.Raft;
 
-/// <summary>What a node does for a snapshot that moves between it and a peer.</summary>
+/// <summary>The work of a node for a snapshot that moves between it and a peer.</summary>
 public enum TransferStage
 {
     /// <summary>The leader reads its state to the end, because the peer needs the exact size first.</summary>
