@@ -332,7 +332,13 @@ public sealed partial class Store
         {
             _flushError = null;
             _flushing = false;
-            _pace.End();
+
+            // A pause that follows hands out the rest of the writers' room.
+            if (!_swapping)
+            {
+                _pace.End();
+            }
+
             if (buffer is not null)
             {
                 _durable = _sealedState;
