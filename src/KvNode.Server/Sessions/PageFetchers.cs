@@ -9,33 +9,39 @@ namespace KvNode.Server.Sessions;
 /// <remarks>
 /// A thread gives the reads of all new requests to the disk, and only then turns to the oldest one. On a fast disk its pages are there by then, so
 /// one thread serves all clients without sleeping. A thread that has to wait wakes another one first. So no request waits for the pages of another.
+/// A long request gets a thread to itself, and at most half of all threads are lent in this way.
 /// </remarks>
 internal sealed class PageFetchers
 {
     private const int IdleMilliseconds = 30_000;
 
-    // The thread runs a walk, and the others serve the queues meanwhile.
+    // The thread serves a long request, and the others serve the queues meanwhile.
     [ThreadStatic]
     private static bool t_isLent;
 
     private readonly Lock _lock = new();
     private readonly Queue<PageRequest> _new = new();
     private readonly Queue<PageRequest> _started = new();
+    private readonly Queue<PageRequest> _long = new();
     private readonly List<Signal> _sleepers = [];
     private readonly Action _wake;
     private int _threads;
+    private int _lent;
 
     // Threads that neither sleep nor wait for the disk. Each of them looks at the queues again.
     private int _awake;
 
     public PageFetchers() => _wake = WakeIfNeeded;
 
+    // Under the lock.
+    private bool MayLend => _long.Count > 0 && _lent < Limits.PageFetchersMax / 2;
+
     /// <summary>Any thread.</summary>
     public void Add(PageRequest request)
     {
         lock (_lock)
         {
-            _new.Enqueue(request);
+            (request.IsLong ? _long : _new).Enqueue(request);
         }
 
         // One thread is woken for all that a pass over the sockets brings.
@@ -47,14 +53,20 @@ internal sealed class PageFetchers
 
     /// <summary>Goes on with a thread that the caller may block until its next await. It is for walks, which wait for one cold page after
     /// another.</summary>
-    public ValueTask LendThreadAsync() => t_isLent ? default : new PageRequest(this) { KeepsThread = true }.FetchAsync();
+    public ValueTask LendThreadAsync()
+    {
+        lock (_lock)
+        {
+            return t_isLent && _long.Count == 0 ? default : new PageRequest(this) { KeepsThread = true }.FetchAsync();
+        }
+    }
 
     private void WakeIfNeeded()
     {
         Signal? sleeper = null;
         lock (_lock)
         {
-            if (_awake > 0 || _new.Count + _started.Count == 0 || (_sleepers.Count == 0 && _threads == Limits.PageFetchersMax))
+            if (_awake > 0 || (_new.Count + _started.Count == 0 && !MayLend) || (_sleepers.Count == 0 && _threads == Limits.PageFetchersMax))
             {
                 return;
             }
@@ -73,13 +85,26 @@ internal sealed class PageFetchers
 
         if (sleeper is null)
         {
-            new Thread(Run) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
+            StartThread();
         }
 
         sleeper?.Set();
     }
 
-    private void Run()
+    private void StartThread()
+    {
+        try
+        {
+            new Thread(() => Run(IdleMilliseconds)) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
+        }
+        catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
+        {
+            // The process may have no more threads.
+            _ = ThreadPool.UnsafeQueueUserWorkItem(static fetchers => fetchers.Run(idleMilliseconds: 0), this, preferLocal: false);
+        }
+    }
+
+    private void Run(int idleMilliseconds)
     {
         var signal = new Signal();
         PageRequest? started = null;
@@ -95,7 +120,7 @@ internal sealed class PageFetchers
             {
                 Finish(request);
             }
-            else if (!Sleep(signal))
+            else if (!Sleep(signal, idleMilliseconds))
             {
                 return;
             }
@@ -114,6 +139,12 @@ internal sealed class PageFetchers
             }
 
             isNew = _new.TryDequeue(out var request);
+            if (!isNew && MayLend)
+            {
+                _lent++;
+                return _long.Dequeue();
+            }
+
             if (!isNew && !_started.TryDequeue(out request))
             {
                 _awake--;
@@ -127,13 +158,9 @@ internal sealed class PageFetchers
 
     private void Finish(PageRequest request)
     {
-        if (request.KeepsThread)
+        if (request.IsLong)
         {
-            StepAside();
-            t_isLent = true;
-            request.Complete();
-            t_isLent = false;
-            ChangeAwake(1);
+            Lend(request);
             return;
         }
 
@@ -145,6 +172,20 @@ internal sealed class PageFetchers
         }
 
         request.Complete();
+    }
+
+    private void Lend(PageRequest request)
+    {
+        StepAside();
+        request.Pages.Fetch();
+        t_isLent = true;
+        request.Complete();
+        t_isLent = false;
+        lock (_lock)
+        {
+            _lent--;
+            _awake++;
+        }
     }
 
     private void StepAside()
@@ -162,12 +203,12 @@ internal sealed class PageFetchers
     }
 
     /// <returns>False: nobody has needed the thread for long, and it ends.</returns>
-    private bool Sleep(Signal signal)
+    private bool Sleep(Signal signal, int idleMilliseconds)
     {
-        var endMs = Environment.TickCount64 + IdleMilliseconds;
+        var endMs = Environment.TickCount64 + idleMilliseconds;
         while (true)
         {
-            signal.Wait(IdleMilliseconds);
+            signal.Wait(idleMilliseconds);
             lock (_lock)
             {
                 if (!_sleepers.Contains(signal))
@@ -197,6 +238,9 @@ internal sealed class PageRequest(PageFetchers fetchers) : IValueTaskSource
 
     /// <summary>The session goes on for long, and waits for the disk by itself.</summary>
     public bool KeepsThread { get; init; }
+
+    /// <summary>Starting its reads, or verifying what they bring, would keep other requests waiting.</summary>
+    public bool IsLong => KeepsThread || Pages.Bytes > Limits.PromptBytesMax;
 
     /// <summary>The reads begin when the caller awaits the result. So it always goes on with one of the fetchers' threads.</summary>
     public ValueTask FetchAsync()

@@ -123,6 +123,7 @@ internal sealed partial class RespSession
         private Turn DispatchIfWarm(CommandArgs args, bool isSupervised)
         {
             var warmth = _session.IsLoggedIn && _services.Table.TryFindForClients(args, out var spec) && MayNeedPages(spec, args)
+                && (_session._user.IsUnrestricted || _session._user.Rights.Check(spec, args, out _) == Denial.None)
                 ? (_session._coldGate ??= new ColdGate(_services)).Look(spec, args, _session._received.FirstSpan, Estimates())
                 : Warmth.Warm;
             if (warmth == Warmth.Cold)

@@ -86,6 +86,30 @@ public sealed class ColdClientTests
     }
 
     [Theory]
+    [InlineData("KEYS *nothing", "*0\r\n")]
+    [InlineData("STRLEN huge", ":3000001\r\n")]
+    public async Task WalksAndLongValuesLeaveThreadsForShortReads(string command, string expected)
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        _ = client.Ask(Encode("SETRANGE huge 3000000 x"));
+        node.Store.Checkpoint();
+        var disk = new ColdDisk(node.Store);
+        _ = client.Ask(Encode("EXISTS huga"));
+        disk.Hold();
+        var others = Enumerable.Range(0, Limits.PageFetchersMax + 6).Select(_ => node.Connect()).ToList();
+        var replies = others.Select(other => other.Begin(Encode(command))).ToList();
+        var isWaiting = SpinWait.SpinUntil(() => disk.Waiters == Limits.PageFetchersMax / 2, Patience);
+        var reads = disk.Reads;
+        var reply = client.Begin(Encode("STRLEN k999"));
+        var isStarted = SpinWait.SpinUntil(() => disk.Waiters == (Limits.PageFetchersMax / 2) + 1 && disk.Reads > reads, Patience);
+        disk.Answer(staysHeld: false);
+        Assert.Equal((true, true, ":400\r\n"), (isWaiting, isStarted, await reply));
+        Assert.All(await Task.WhenAll(replies), other => Assert.Equal(expected, other));
+        others.ForEach(static other => other.Dispose());
+    }
+
+    [Theory]
     [InlineData("MGET ", " ")]
     [InlineData("GET ", "|GET ")]
     [InlineData("APPEND ", " x|APPEND ", " x")]

@@ -61,10 +61,10 @@ internal sealed class FlushPass
         {
             if (done % FlushWarmer.Keys == 0)
             {
-                progress(done);
                 _warmer.Warm(ahead);
             }
 
+            ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
             var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || _databases.Contains(keys.Table));
             if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
             {
@@ -122,6 +122,15 @@ internal sealed class FlushPass
 
         _writer.WriteDatabases(_databases, _counts);
         return isMore || budget <= 0;
+    }
+
+    private static void ReportIfDue(Action<int> progress, int done, int nextValueBytes)
+    {
+        const int LongBytes = 8 << 10;
+        if (done % FlushWarmer.Keys == 0 || nextValueBytes >= LongBytes)
+        {
+            progress(done);
+        }
     }
 
     private static byte[] RemovedKey(ulong id)
@@ -231,10 +240,10 @@ internal sealed class FlushPass
         {
             if (done % FlushWarmer.Keys == 0)
             {
-                progress(done);
                 _warmer.Warm(ahead, items);
             }
 
+            ReportIfDue(progress, done, items.Current.IsTombstone ? 0 : items.Current.Value.Length);
             if (!items.Current.IsTombstone)
             {
                 _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);

@@ -21,6 +21,9 @@ public sealed class ColdPages
     /// <summary>Reads that the disk has to make. Neighbors in the file share one.</summary>
     public int Count => _parts.Count;
 
+    /// <summary>The size of all parts; some may count twice.</summary>
+    public long Bytes { get; private set; }
+
     /// <summary>All parts are in memory by now.</summary>
     public unsafe bool HaveArrived
     {
@@ -59,6 +62,7 @@ public sealed class ColdPages
     public void Clear()
     {
         _parts.Clear();
+        Bytes = 0;
         _file = null;
     }
 
@@ -91,10 +95,11 @@ public sealed class ColdPages
     {
         if (!ReferenceEquals(file, _file))
         {
-            _parts.Clear();
+            Clear();
             _file = file;
         }
 
+        Bytes += bytes;
         if (_parts.Count > 0 && _parts[^1] is var last && offset <= last.Offset + last.Bytes && last.Offset <= offset + bytes)
         {
             var first = Math.Min(offset, last.Offset);

@@ -67,7 +67,12 @@ internal sealed unsafe class MappedFile : IDisposable
         var last = (ulong)(address + bytes - 1 - Start) >> PageShift;
         for (var page = (ulong)(address - Start) >> PageShift; page <= last; page++)
         {
-            if (!IsKnown(page) && !Ask(page, isAlone: last - page < 2))
+            if (page % GroupPages == 0 && SlotOf(page) == (TagOf(page) | uint.MaxValue))
+            {
+                // GETBIT must not take a step for each page of a long string.
+                page += GroupPages - 1;
+            }
+            else if (!IsKnown(page) && !Ask(page, isAlone: last - page < 2))
             {
                 return false;
             }
