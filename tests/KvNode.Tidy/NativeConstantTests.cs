@@ -99,8 +99,8 @@ public sealed partial class NativeConstantTests
     {
         static Type TypeOf(string name) => typeof(StoreStatus).Assembly.GetType("KvNode.Storage.Lmdb." + name, throwOnError: true)!;
 
-        // The header has no name for the database of free pages.
-        foreach (var field in TypeOf("LmdbNative").GetFields().Where(static field => field.FieldType.IsPrimitive && field.Name != "FreePagesDatabase"))
+        // The header has no name for the database of free pages and the main one.
+        foreach (var field in TypeOf("LmdbNative").GetFields().Where(static field => field.FieldType.IsPrimitive && field.Name is not ("FreePagesDatabase" or "MainDatabase")))
         {
             yield return (field.Name, Convert.ToInt64(field.GetValue(null)));
         }

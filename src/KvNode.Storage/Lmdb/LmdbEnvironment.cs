@@ -99,7 +99,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         {
             if ((ulong)(key - start) >= (ulong)MapBytes || *(uint*)(start + PageFile.HeaderBytes) != PageFile.Magic)
             {
-                throw new NativeLibraryMissingException(LmdbNative.Library, "liblmdb0", "the one that is there was built with other options");
+                throw NativeLibraries.Unfit("the one that is there was built with other options");
             }
         }
 

@@ -33,15 +33,16 @@ public static class NativeLibraries
         }
         catch (DllNotFoundException)
         {
-            throw new NativeLibraryMissingException(LmdbNative.Library, "liblmdb0", detail: null);
+            throw Unfit(detail: null);
         }
 
         if (version is not { Major: 0, Minor: 9, Build: >= 24 })
         {
-            throw new NativeLibraryMissingException(
-                LmdbNative.Library, "liblmdb0", $"version {version} is there, 0.9.24 or a later 0.9 is needed");
+            throw Unfit($"version {version} is there, 0.9.24 or a later 0.9 is needed");
         }
     }
+
+    internal static NativeLibraryMissingException Unfit(string? detail) => new(LmdbNative.Library, "liblmdb0", detail);
 
     private static unsafe Version AskVersion()
     {

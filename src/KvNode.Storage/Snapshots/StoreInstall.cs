@@ -159,7 +159,8 @@ public sealed class StoreInstall : IDisposable
 
         try
         {
-            LargeFile.DeleteDirectory(_directory);
+            // The node may be stopping, or its disk full. And a node that needs a snapshot syncs no log meanwhile.
+            LargeFile.DeleteDirectory(_directory, isUrgent: static () => true);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

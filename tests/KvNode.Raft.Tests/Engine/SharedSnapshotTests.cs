@@ -23,6 +23,7 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
     // The state's second half can be read when this is set.
     private readonly ManualResetEventSlim _rest = new();
     private int _opened;
+    private long _freeBytes = 1L << 40;
     private ulong _firstLogIndex = 8;
 
     public SharedSnapshotTests()
@@ -30,7 +31,7 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
         var machine = new FakeMachine { OnOpenSnapshot = Open };
         var links = new NoPeers { OnOffer = OfferAsync };
         _transfers = new SnapshotTransfers(
-            _directory.Path, machine, new CoreMailbox(new Mailbox(), new Lone().Core), null!, links, new DiskRoom(static () => (1L << 40, 1L << 40)),
+            _directory.Path, machine, new CoreMailbox(new Mailbox(), new Lone().Core), null!, links, new DiskRoom(() => (Volatile.Read(ref _freeBytes), 1L << 40)),
             (_, text) => _lines.Enqueue(text), static e => Assert.Fail(e.ToString()), _clock)
         {
             FirstLogIndex = () => _firstLogIndex,
@@ -73,6 +74,20 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
         _ = Assert.Single(Directory.GetFiles(_directory.Path));
         second.Verdict.SetResult(SnapshotVerdict.Installed);
         Assert.True(SpinWait.SpinUntil(() => Directory.GetFiles(_directory.Path).Length == 0, EngineHarness.Patience));
+    }
+
+    [Fact]
+    public async Task WhileOnePeerIsServedWithoutACopyNoOtherOneFillsTheDisk()
+    {
+        _rest.Set();
+        _freeBytes = MiB;
+        var first = await SendAsync(peer: 2);
+        await ExpectAsync(first, 0, MiB);
+        Volatile.Write(ref _freeBytes, 1L << 40);
+        var second = await SendAsync(peer: 3);
+        await ExpectAsync(second, 0, 4 * MiB);
+        Assert.Empty(Directory.GetFiles(_directory.Path));
+        await ExpectAsync(first, MiB, 3 * MiB);
     }
 
     [Theory]

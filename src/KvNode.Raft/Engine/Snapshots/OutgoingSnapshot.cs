@@ -26,7 +26,7 @@ internal sealed class OutgoingSnapshot
     /// <summary>The copy rests less than a backup: a member waits for it, and its view keeps pages of the store.</summary>
     private const double CopyUrgency = 0.75;
 
-    private readonly string _path;
+    private readonly string? _path;
     private readonly DiskRoom _room;
     private readonly SnapshotView _view;
     private readonly Task _copying;
@@ -45,8 +45,8 @@ internal sealed class OutgoingSnapshot
     private long _copiedBytes;
 
     /// <summary>Begins the copy. The caller is the first user.</summary>
-    /// <param name="path">File of the copy; deleted when the last user leaves.</param>
-    public OutgoingSnapshot(string path, ISnapshotReader reader, ulong term, DiskRoom room)
+    /// <param name="path">File of the copy; deleted when the last user leaves. Null: the disk is known to have no room for one.</param>
+    public OutgoingSnapshot(string? path, ISnapshotReader reader, ulong term, DiskRoom room)
     {
         _path = path;
         _room = room;
@@ -235,7 +235,7 @@ internal sealed class OutgoingSnapshot
     {
         try
         {
-            if (TryCreate() is { } writer && ReadAll(piece => TryAppend(writer, piece)) is { } whole)
+            if (_path is not null && TryCreate(_path) is { } writer && ReadAll(piece => TryAppend(writer, piece)) is { } whole)
             {
                 _view.Dispose();
                 Change(() => (_phase, _whole) = (Phase.Copied, whole));
@@ -285,11 +285,11 @@ internal sealed class OutgoingSnapshot
         return Offer with { IsStreamed = false, SizeBytes = size, Meta = EncodeMeta(_view.Meta, crc.GetCurrentHashAsUInt64()) };
     }
 
-    private BulkWriter? TryCreate()
+    private BulkWriter? TryCreate(string path)
     {
         try
         {
-            var copy = File.OpenHandle(_path, FileMode.Create, FileAccess.ReadWrite);
+            var copy = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite);
             Change(() => _copy = copy);
             return new BulkWriter(copy, CachedBytes) { Urgency = CopyUrgency };
         }
@@ -330,7 +330,7 @@ internal sealed class OutgoingSnapshot
 
         try
         {
-            File.Delete(_path);
+            File.Delete(_path!);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

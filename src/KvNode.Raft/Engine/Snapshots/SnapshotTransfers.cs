@@ -240,7 +240,9 @@ internal sealed partial class SnapshotTransfers(
             if (_shared is not { } shared || shared.Offer.Term != term || shared.Offer.Position.Index + 1 < FirstLogIndex()
                 || (mustNamePeer && !shared.Names(peer)) || !shared.TryShare())
             {
-                _shared = new OutgoingSnapshot(Path.Combine(directory, $"{OutgoingPrefix}{++_copies}"), machine.OpenSnapshotForPeer(), term, room);
+                // Another attempt at a copy would fill the disk, and so end the transfer that goes without one.
+                var path = IsSendingWithoutCopy() ? null : Path.Combine(directory, $"{OutgoingPrefix}{++_copies}");
+                _shared = new OutgoingSnapshot(path, machine.OpenSnapshotForPeer(), term, room);
                 how = "";
             }
 
@@ -260,6 +262,22 @@ internal sealed partial class SnapshotTransfers(
         }
 
         return delivery;
+    }
+
+    private bool IsSendingWithoutCopy()
+    {
+        lock (_gate)
+        {
+            foreach (var delivery in _deliveries.Values)
+            {
+                if (delivery.Snapshot.IsWithoutCopy)
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
     }
 
     private SnapshotDelivery? TakeDelivery(ulong peer)

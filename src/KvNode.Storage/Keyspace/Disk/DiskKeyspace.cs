@@ -29,7 +29,7 @@ internal sealed class DiskKeyspace : IDisposable
     // With the kernel's readahead, a lookup would read hundreds of pages. Walks read ahead by themselves.
     private const uint OpenFlags = LmdbNative.MDB_NOTLS | LmdbNative.MDB_NORDAHEAD;
 
-    // What the kernel has said about its cache is believed for so long.
+    // The kernel's answers about its cache count for so long.
     private const int CacheLookMilliseconds = 1000;
 
     private string _directory;
@@ -89,6 +89,9 @@ internal sealed class DiskKeyspace : IDisposable
 
     /// <summary>For tests.</summary>
     internal MappedFile Map => _map;
+
+    /// <summary>The data file is a symbolic link.</summary>
+    public bool IsLinked => new FileInfo(DataPath).LinkTarget is not null;
 
     private string DataPath => Path.Combine(_directory, DataFile);
 

@@ -25,7 +25,7 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
         Warm(_next, 0);
     }
 
-    /// <summary>Warms the items from a position on. Those of a new collection go behind all others, so they need no old page.</summary>
+    /// <summary>Warms the items from a position on. Items of a new collection go behind all others, so they need no old page.</summary>
     /// <param name="ahead">A cursor for this method's own use.</param>
     public void Warm(FlushItems ahead, FlushItems position)
     {

@@ -85,6 +85,7 @@ public sealed class StoreCompactor
         _isClosed ? CompactionRun.Stopping
         : _run is not null ? "a compaction is in progress already"
         : _store.IsInstalling ? CompactionRun.Installing
+        : _store.Disk.IsLinked ? "the store's file is a symbolic link, which the new file would replace: link its folder instead"
         : null;
 
     private void Run(CompactionRun run)

@@ -173,7 +173,7 @@ internal sealed unsafe class MappedFile : IDisposable
             PageCache.FindCached(Start + (first << PageShift), cached);
         }
 
-        // Two threads may overwrite each other's bits. Those pages are asked for again.
+        // Two threads may overwrite each other's bits. The next reader asks again.
         var tag = TagOf(page);
         var slot = SlotOf(page) is var old && (old & ~(ulong)uint.MaxValue) == tag ? old : tag;
         for (var i = 0; i < cached.Length; i++)
