@@ -36,14 +36,19 @@ declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNod
     [steady]="" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
 peer_p999='' # the best so far
 
-# Every run begins alike: nothing is dirty, and a store has been read into the page cache.
+# Every run begins alike: nothing is dirty, and the stores are locked in the page cache. Some hosts of virtual machines evict idle files.
 start_warm() {
-    local node
+    local node stores=()
     sync -f "$data"
     for node in $(nodes "$server"); do
         evict "$(directory "$node")"
-        if is_kvnode "$server"; then cat "$(directory "$node")/lmdb/data.mdb" >/dev/null; fi
+        if is_kvnode "$server"; then stores+=("$(directory "$node")/lmdb/data.mdb"); fi
     done
+    if is_kvnode "$server"; then
+        : >"$work/cache.log"
+        launch cache "$work/holdcache" "${stores[@]}"
+        await "the reading of the stores" grep -qs held "$work/cache.log"
+    fi
     start_server "$server"
     (paced "$WARM_SECONDS") >/dev/null
 }
@@ -92,6 +97,7 @@ run_jobs() {
         row join join_nodes "$server" 1
         remove_joiners "$server" 1
     fi
+    stop cache TERM # a compaction cannot free a file that another process maps
     has "$parts" compact || return 0
     if [ -n "$(info "$leader" persistence store_compact_in_progress)" ]; then row compact compact; else say "$server has no RAFT COMPACT"; fi
 }
@@ -109,7 +115,7 @@ plot() {
 
 check_words "$all_parts fill" "$parts"
 check_words "redis valkey kvnode cluster baseline" "$SERVERS"
-set_up keyload paced
+set_up keyload paced holdcache
 for server in $SERVERS; do fill "$server"; done
 [ "$parts" != fill ] || exit 0
 mkdir -p "$TIMELINES"

@@ -90,7 +90,7 @@ internal sealed partial class WriteAheadLog
         }
 #endif
 
-        DiskShare.NoteLogSync();
+        DiskShare.BeginLogSync();
         var started = Stopwatch.GetTimestamp();
         try
         {
@@ -100,6 +100,10 @@ internal sealed partial class WriteAheadLog
         {
             Volatile.Write(ref _failure, e);
             throw;
+        }
+        finally
+        {
+            DiskShare.EndLogSync();
         }
 
         var ticks = Stopwatch.GetTimestamp() - started;

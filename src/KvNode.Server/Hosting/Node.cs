@@ -70,6 +70,7 @@ internal sealed class Node : IAsyncDisposable
         _store = Store.Open(options.DataDirectory, new StoreOptions
         {
             WriteBufferBytes = options.WriteBufferBytes,
+            FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
             EnsureLogDurable = index => _engine!.EnsureLogDurable(index),
             Fatal = e =>
             {

@@ -8,12 +8,17 @@ namespace KvNode.Server.Sessions;
 /// <summary>Threads that wait for the disk in the place of the one that polls the sockets. A session goes on where its pages have come.</summary>
 /// <remarks>
 /// A thread gives the reads of all new requests to the disk, and only then turns to the oldest one. On a fast disk its pages are there by then, so
-/// one thread serves all clients without sleeping. A thread that has to wait wakes another one first. So no request waits for the pages of another.
+/// one thread serves all clients without sleeping. A thread that has to wait wakes another one first, so no request waits for the pages of another.
+/// With many reads in flight the next answer is near, and waking would cost more than it saves. Then a timer does it, if the wait lasts after all.
 /// A long request gets a thread to itself, and at most half of all threads are lent in this way.
 /// </remarks>
+#pragma warning disable CA1001 // the timer runs only while a thread waits
 internal sealed class PageFetchers
+#pragma warning restore CA1001
 {
     private const int IdleMilliseconds = 30_000;
+    private const int ManyRequests = 3;
+    private const int WatchMilliseconds = 4;
 
     // The thread serves a long request, and the others serve the queues meanwhile.
     [ThreadStatic]
@@ -25,13 +30,24 @@ internal sealed class PageFetchers
     private readonly Queue<PageRequest> _long = new();
     private readonly List<Signal> _sleepers = [];
     private readonly Action _wake;
+    private readonly Timer _watch;
     private int _threads;
     private int _lent;
 
     // Threads that neither sleep nor wait for the disk. Each of them looks at the queues again.
     private int _awake;
 
-    public PageFetchers() => _wake = WakeIfNeeded;
+    // The request for which a thread waits that still counts as awake. The number of such waits, now and at the timer's last look.
+    private PageRequest? _briefWaiter;
+    private long _briefWaits;
+    private long _briefWaitsSeen;
+    private bool _isWatching;
+
+    public PageFetchers()
+    {
+        _wake = WakeIfNeeded;
+        _watch = new Timer(_ => Watch());
+    }
 
     // Under the lock.
     private bool MayLend => _long.Count > 0 && _lent < Limits.PageFetchersMax / 2;
@@ -166,12 +182,58 @@ internal sealed class PageFetchers
 
         if (!request.Pages.HaveArrived)
         {
-            StepAside();
-            request.Pages.Wait();
-            ChangeAwake(1);
+            Wait(request);
         }
 
         request.Complete();
+    }
+
+    private void Wait(PageRequest request)
+    {
+        if (!TryStayAwake(request))
+        {
+            StepAside();
+        }
+
+        request.Pages.Wait();
+        lock (_lock)
+        {
+            _awake += _briefWaiter == request ? 0 : 1;
+            _briefWaiter = _briefWaiter == request ? null : _briefWaiter;
+        }
+    }
+
+    private bool TryStayAwake(PageRequest request)
+    {
+        lock (_lock)
+        {
+            if (_started.Count < ManyRequests || _briefWaiter is not null)
+            {
+                return false;
+            }
+
+            _briefWaiter = request;
+            _briefWaits++;
+            _isWatching = _isWatching || _watch.Change(WatchMilliseconds, Timeout.Infinite);
+            return true;
+        }
+    }
+
+    private void Watch()
+    {
+        lock (_lock)
+        {
+            _isWatching = _briefWaits != _briefWaitsSeen && _watch.Change(WatchMilliseconds, Timeout.Infinite);
+            _briefWaitsSeen = _briefWaits;
+            if (_isWatching || _briefWaiter is null)
+            {
+                return;
+            }
+
+            _briefWaiter = null;
+        }
+
+        StepAside();
     }
 
     private void Lend(PageRequest request)
@@ -190,16 +252,12 @@ internal sealed class PageFetchers
 
     private void StepAside()
     {
-        ChangeAwake(-1);
-        WakeIfNeeded();
-    }
-
-    private void ChangeAwake(int change)
-    {
         lock (_lock)
         {
-            _awake += change;
+            _awake--;
         }
+
+        WakeIfNeeded();
     }
 
     /// <returns>False: nobody has needed the thread for long, and it ends.</returns>

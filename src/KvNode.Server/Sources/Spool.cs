@@ -181,7 +181,7 @@ internal sealed class Spool(string directory) : IDisposable
             _stream = CreateFile(directory);
 
             // The writer does not rest, because the source would give up.
-            _writer = new BulkWriter(_stream.SafeFileHandle) { Urgency = 1 };
+            _writer = new BulkWriter(_stream.SafeFileHandle) { Urgency = DiskShare.UrgencyMax };
         }
 
         public bool IsFull => _writer.Length >= BytesMax;

@@ -13,9 +13,6 @@ internal sealed class SegmentPool : IDisposable
 {
     private const int ZeroChunkBytes = 512 << 10;
 
-    /// <summary>Zeros between two write-backs when the log is about to need them: small steps would not keep up with it.</summary>
-    private const int UrgentStepBytes = 4 << 20;
-
     /// <summary>The next segment is urgent when this share of the active one is used.</summary>
     private const double UrgentFill = 0.5;
 
@@ -104,7 +101,7 @@ internal sealed class SegmentPool : IDisposable
     /// <exception cref="DiskFullException">There is no room for one. Ask again later.</exception>
     public (IDiskFile File, long Bytes) Take(ulong id)
     {
-        Volatile.Write(ref _urgency, 1);
+        Volatile.Write(ref _urgency, DiskShare.UrgencyMax);
         Prepare(id);
         lock (_gate)
         {
@@ -170,7 +167,7 @@ internal sealed class SegmentPool : IDisposable
     }
 
     /// <summary>Overwrites a range with zeros and syncs it.</summary>
-    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, static () => 1);
+    public static void WriteZeros(IDiskFile file, long from, long to) => WriteZeros(file, from, to, static () => false, static () => DiskShare.UrgencyMax);
 
     private static bool WriteZeros(IDiskFile file, long from, long to, Func<bool> stopping, Func<double> urgency)
     {
@@ -186,7 +183,7 @@ internal sealed class SegmentPool : IDisposable
             file.Write(from, Zeros.AsSpan(0, count));
             from += count;
             dirty += count;
-            if (dirty >= Math.Max(WriteBack.StepBytes, urgency() < 1 ? 0 : UrgentStepBytes))
+            if (dirty >= WriteBack.StepBytesAt(urgency()))
             {
                 file.WriteBackStep(urgency());
                 dirty = 0;

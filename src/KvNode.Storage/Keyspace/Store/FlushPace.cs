@@ -39,10 +39,11 @@ internal sealed class FlushPace(long bufferBytes)
         Volatile.Write(ref _allowedBytes, BytesMax);
     }
 
-    /// <summary>See <see cref="WriteBack.Urgency"/>. The flush does not rest any more when writers are about to be slowed.</summary>
+    /// <summary>See <see cref="WriteBack.Urgency"/>. The flush does not rest any more when writers are about to be slowed, and
+    /// takes larger steps from then on.</summary>
     public double UrgencyAt(long activeBytes)
     {
         var fill = activeBytes / (bufferBytes * SlowedFrom);
-        return fill >= 1 ? 1 : Math.Max(0, fill - _progress);
+        return fill >= 1 ? Math.Min(fill, DiskShare.UrgencyMax) : Math.Max(0, fill - _progress);
     }
 }

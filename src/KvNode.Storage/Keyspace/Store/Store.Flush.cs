@@ -102,8 +102,8 @@ public sealed partial class Store
     }
 
     // The flush does not rest while somebody waits for its end.
-    private double FindUrgency() =>
-        Volatile.Read(ref _checkpoints) > 0 || Volatile.Read(ref _stopping) || Volatile.Read(ref _swapping) ? 1 : _pace.UrgencyAt(_layers.Active.Bytes);
+    private double FindUrgency() => _isBatchWaiting || Volatile.Read(ref _stopping) || Volatile.Read(ref _swapping) ? DiskShare.UrgencyMax
+        : Math.Max(Volatile.Read(ref _checkpoints) > 0 ? 1 : 0, _pace.UrgencyAt(_layers.Active.Bytes));
 
     private void RequestSeal()
     {

@@ -32,9 +32,12 @@ public sealed partial class Store : IDisposable
     // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
     private readonly object _gate = new();
 
-    // One view per thread is kept for the next reader on that thread.
+    // Views that are kept for the next readers on the thread. A pass over a client's commands may have two open.
     [ThreadStatic]
     private static StoreReadView? t_view;
+
+    [ThreadStatic]
+    private static StoreReadView? t_secondView;
 
     private readonly StoreNotes _notes = new();
     private readonly WriteView _writer;
@@ -204,7 +207,7 @@ public sealed partial class Store : IDisposable
         _writer.End();
         SetPublished(state);
         _publishedEngine.Set(engineState);
-        var full = _layers.Active.Bytes >= _options.WriteBufferBytes || _layers.Active.IsWornOut;
+        var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
         _isBatchOpen = false;
         _batchLock.Exit();
         if (full)
@@ -247,7 +250,7 @@ public sealed partial class Store : IDisposable
     private StoreReadView OpenState()
     {
         var view = t_view is { } cached && cached.BelongsTo(this) ? cached : new StoreReadView(this);
-        t_view = null;
+        (t_view, t_secondView) = (t_secondView, null);
         var spin = default(SpinWait);
         while (true)
         {
@@ -348,7 +351,7 @@ public sealed partial class Store : IDisposable
 
     internal KeyCounter Counter => _notes.Counter;
 
-    internal void ReturnView(StoreReadView view) => t_view = view;
+    internal void ReturnView(StoreReadView view) => (t_view, t_secondView) = (view, t_view);
 
     private Layers PinLayers()
     {

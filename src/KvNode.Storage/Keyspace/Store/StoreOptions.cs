@@ -9,6 +9,9 @@ public sealed record StoreOptions
     /// </summary>
     public long WriteBufferBytes { get; init; } = 128L * 1024 * 1024;
 
+    /// <summary>The first buffer is sealed at this part of that size. Nodes that choose it at random do not flush at the same moments.</summary>
+    public double FirstBufferPart { get; init; } = 1;
+
     /// <summary>
     /// A buffer that is not full is flushed after this long. Nothing is at stake but memory and the time to replay the
     /// log: durability is the log's. A small buffer flushed often costs far more, for each flush of scattered keys
