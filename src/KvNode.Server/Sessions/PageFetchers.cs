@@ -8,7 +8,7 @@ namespace KvNode.Server.Sessions;
 /// <summary>Threads that wait for the disk in the place of the one that polls the sockets. A session goes on where its pages have come.</summary>
 /// <remarks>
 /// A thread gives the reads of all new requests to the disk, and only then turns to the oldest one. On a fast disk its pages are there by then, so
-/// one thread serves all clients without sleeping. A thread that has to wait wakes another one first, so no request waits for the pages of another.
+/// few threads serve all clients without sleeping. A thread that has to wait wakes another one first, so no request waits for the pages of another.
 /// With many reads in flight the next answer is near, and waking would cost more than it saves. Then a timer does it, if the wait lasts after all.
 /// A long request gets a thread to itself, and at most half of all threads are lent in this way.
 /// </remarks>
@@ -19,6 +19,12 @@ internal sealed class PageFetchers
     private const int IdleMilliseconds = 30_000;
     private const int ManyRequests = 3;
     private const int WatchMilliseconds = 4;
+
+    // A further processor helps for each so many requests in the queues.
+    private const int RequestsOfThread = 12;
+
+    // While the disk has enough to do, new requests gather. Reads in a row and replies in a row wake the disk and the clients less often.
+    private const int StartedTogether = 8;
 
     // The thread serves a long request, and the others serve the queues meanwhile.
     [ThreadStatic]
@@ -48,6 +54,9 @@ internal sealed class PageFetchers
         _wake = WakeIfNeeded;
         _watch = new Timer(_ => Watch());
     }
+
+    // Under the lock.
+    private int AwakeWanted => Math.Min(Environment.ProcessorCount, 1 + ((_new.Count + _started.Count) / RequestsOfThread));
 
     // Under the lock.
     private bool MayLend => _long.Count > 0 && _lent < Limits.PageFetchersMax / 2;
@@ -82,7 +91,7 @@ internal sealed class PageFetchers
         Signal? sleeper = null;
         lock (_lock)
         {
-            if (_awake > 0 || (_new.Count + _started.Count == 0 && !MayLend) || (_sleepers.Count == 0 && _threads == Limits.PageFetchersMax))
+            if (_awake >= AwakeWanted || (_new.Count + _started.Count == 0 && !MayLend) || (_sleepers.Count == 0 && _threads == Limits.PageFetchersMax))
             {
                 return;
             }
@@ -154,7 +163,8 @@ internal sealed class PageFetchers
                 _started.Enqueue(started);
             }
 
-            isNew = _new.TryDequeue(out var request);
+            PageRequest? request = null;
+            isNew = (started is not null || _new.Count >= StartedTogether || _started.Count < 2 * StartedTogether) && _new.TryDequeue(out request);
             if (!isNew && MayLend)
             {
                 _lent++;
