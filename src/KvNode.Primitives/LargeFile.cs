@@ -9,7 +9,7 @@ namespace KvNode;
 /// <remarks>A file that has another name, or that somebody has open, is never cut: a user may be copying it. Any thread that may block.</remarks>
 public static class LargeFile
 {
-    private const long StepBytesBesideLog = 8 << 20;
+    private const long StepBytesBesideLog = 4 << 20;
     private const long StepBytesAlone = 128 << 20;
 
     /// <summary>As <see cref="File.Delete"/>.</summary>

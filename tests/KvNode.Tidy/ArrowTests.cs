@@ -47,7 +47,7 @@ public sealed partial class ArrowTests
         ["src/KvNode.Storage"] = new(StringComparer.Ordinal)
         {
             [""] = [],
-            ["Lmdb"] = [""],
+            ["Lmdb"] = ["", "Keyspace"],
             ["Keyspace"] = [],
             ["Keyspace/Disk"] = ["", "Lmdb", "Keyspace"],
             ["Keyspace/Buffer"] = ["Keyspace", "Keyspace/Disk"],

@@ -33,6 +33,10 @@ internal readonly unsafe struct Page(byte* start)
         for (var high = Count; low < high;)
         {
             var middle = (low + high) >> 1;
+
+            // Each node is a cache miss. Both candidates for the next step are fetched during this one.
+            this[(low + middle) >> 1].Prefetch();
+            this[Math.Min((middle + 1 + high) >> 1, high - 1)].Prefetch();
             var order = this[middle].Key.SequenceCompareTo(key);
             if (order == 0)
             {
@@ -66,6 +70,8 @@ internal readonly unsafe struct Node(byte* start)
 
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
     public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
+
+    public void Prefetch() => CacheLine.Prefetch(start);
 
     private int KeyBytes => *(ushort*)(start + PageFile.NodeBytes - sizeof(ushort));
 
