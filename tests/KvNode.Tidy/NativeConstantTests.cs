@@ -107,7 +107,7 @@ public sealed partial class NativeConstantTests
 
         foreach (var move in Enum.GetValues(TypeOf("LmdbCursorOperation")))
         {
-            var name = move.ToString()!.Replace("Previous", "Prev", StringComparison.Ordinal);
+            var name = move.ToString()!;
             yield return ("MDB" + string.Concat(name.Select(static letter => char.IsUpper(letter) ? $"_{letter}" : $"{letter}")).ToUpperInvariant(), Convert.ToInt64(move));
         }
 

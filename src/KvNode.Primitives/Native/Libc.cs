@@ -187,19 +187,8 @@ public static unsafe class Libc
 
     private static void Sync(delegate* unmanaged<int, int> call, SafeFileHandle file, string path, string name)
     {
-        var added = false;
-        try
-        {
-            file.DangerousAddRef(ref added);
-            Sync(call, (int)file.DangerousGetHandle(), path, name);
-        }
-        finally
-        {
-            if (added)
-            {
-                file.DangerousRelease();
-            }
-        }
+        using var descriptor = new Descriptor(file);
+        Sync(call, descriptor.Number, path, name);
     }
 
     private static void Sync(delegate* unmanaged<int, int> call, int fd, string path, string name)

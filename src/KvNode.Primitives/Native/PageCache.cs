@@ -53,22 +53,4 @@ public static unsafe class PageCache
         using var descriptor = new Descriptor(file);
         _ = FadvisePointer(descriptor.Number, offset, bytes, advice);
     }
-
-    /// <summary>Keeps a handle open during a call.</summary>
-    /// <exception cref="ObjectDisposedException">The handle is closed.</exception>
-    private readonly ref struct Descriptor
-    {
-        private readonly SafeFileHandle _file;
-
-        public Descriptor(SafeFileHandle file)
-        {
-            var isAdded = false;
-            file.DangerousAddRef(ref isAdded);
-            _file = file;
-        }
-
-        public int Number => (int)_file.DangerousGetHandle();
-
-        public void Dispose() => _file.DangerousRelease();
-    }
 }

@@ -42,7 +42,6 @@ internal enum LmdbCursorOperation
     First = 0,
     Last = 6,
     Next = 8,
-    Previous = 12,
     Set = 15,
     SetRange = 17,
 }

@@ -120,16 +120,13 @@ internal sealed class KeyCounter
 
     private static void Warm(DiskReader disk, byte table, ReadOnlySpan<nint> keys)
     {
-        var cold = disk.Cold = new ColdPages();
-        for (var round = 0; cold.BeginRound(round); round++)
+        var next = new KeyList();
+        foreach (var key in keys)
         {
-            foreach (var key in keys)
-            {
-                _ = disk.Find(table, WriteBuffer.KeyAt(key), out _);
-            }
+            next.Add(table, WriteBuffer.KeyAt(key));
         }
 
-        disk.Cold = null;
+        next.Warm(0, disk, new ColdPages());
     }
 
     private static KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs) =>
