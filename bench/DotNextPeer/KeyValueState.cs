@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Text;
 using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
-using KvNode.Server.Resp;
 
 namespace KvNode.Bench.DotNextPeer;
 

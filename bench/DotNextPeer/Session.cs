@@ -4,7 +4,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using DotNext.Net.Cluster.Consensus.Raft;
-using KvNode.Server.Resp;
 
 namespace KvNode.Bench.DotNextPeer;
 

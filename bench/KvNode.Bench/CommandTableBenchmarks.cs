@@ -1,5 +1,4 @@
 using BenchmarkDotNet.Attributes;
-using KvNode.Server.Commands;
 
 namespace KvNode.Bench;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using BenchmarkDotNet.Attributes;
-using KvNode.Server.Resp;
 
 namespace KvNode.Bench;
 

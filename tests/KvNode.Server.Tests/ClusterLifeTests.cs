@@ -1,7 +1,5 @@
 using KvNode.Raft;
 using KvNode.Raft.Engine;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Server.Hosting.ExitCodes;

@@ -3,8 +3,6 @@ using System.Net.Sockets;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
 using KvNode.Storage;
 using KvNode.Testing;
 

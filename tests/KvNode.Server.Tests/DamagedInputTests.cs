@@ -1,11 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Http;
-using KvNode.Server.Rdb;
-using KvNode.Server.Resp;
-using KvNode.Server.Sources;
 using KvNode.Testing;
 using Xunit;
 
@@ -53,7 +47,7 @@ public sealed class DamagedInputTests
             $"\n+FULLRESYNC id 7\r\n\n$17\r\n{Keys}{writes}", $"+FULLRESYNC id 0\r\n$EOF:mark\r\n{Keys}mark{writes}");
         Fuzz.Feed(random, samples, Inputs, bytes =>
         {
-            using var line = new SourceLine(AddressOf(listener), directory.Path);
+            using var line = new PsyncConnection(AddressOf(listener), directory.Path);
             using var source = Answer(listener, bytes);
             try
             {
@@ -186,7 +180,7 @@ public sealed class DamagedInputTests
         return socket;
     }
 
-    private static void Follow(SourceLine line)
+    private static void Follow(PsyncConnection line)
     {
         var (isCopy, _, offset) = line.Follow("id", 0);
         if (isCopy)

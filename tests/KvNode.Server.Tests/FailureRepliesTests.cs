@@ -1,7 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,6 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Resp;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,6 +1,4 @@
 using System.IO.Pipelines;
-using KvNode.Server.Http;
-using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text;
-using KvNode.Server.Messages;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,9 +1,5 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;

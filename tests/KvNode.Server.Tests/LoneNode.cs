@@ -1,10 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -40,7 +36,7 @@ internal sealed class LoneNode : IDisposable
             new Proposer(_engine, new FailureReplies(CommandTable.Default, moved: false)),
             executor, new FakeNode { Channels = executor.Channels, Users = executor.State.Users, Store = Store }, stats, new RespLimits(),
             new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero),
-            new LongAnswers(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
+            new ChunkedReplies(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
     }
 
     public Store Store { get; }

@@ -1,7 +1,5 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tests;

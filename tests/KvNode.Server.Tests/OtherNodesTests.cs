@@ -1,5 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Messages;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -33,12 +32,12 @@ public sealed class OtherNodesTests
             Assert.True(two.Client.TryAdd(TopicKind.Channel, System.Text.Encoding.ASCII.GetBytes($"channel number {i}")));
         }
 
-        two.Client.Tell();
+        two.Client.Notify();
         Assert.Equal(5_000, one.Channels.Count(TopicKind.Channel));
         Disconnect(one, two);
         Until(() => one.Channels.Count(TopicKind.Channel) == 0);
         two.Client.Remove(TopicKind.Channel, "channel number 7"u8);
-        two.Client.Tell();
+        two.Client.Notify();
         Connect(one, two);
         Until(() => one.Channels.Count(TopicKind.Channel) == 4_999);
         Assert.Equal((0, 1), (one.Count("channel number 7"), one.Count("channel number 8")));
@@ -51,7 +50,7 @@ public sealed class OtherNodesTests
         two.Subscribe(TopicKind.Channel, "a");
         var old = two.Sent.ToArray();
         two.Client.Remove(TopicKind.Channel, "a"u8);
-        two.Client.Tell();
+        two.Client.Notify();
         foreach (var note in old)
         {
             one.Others.OnNote(2, note);
@@ -68,7 +67,7 @@ public sealed class OtherNodesTests
         two.Subscribe(TopicKind.Channel, "a");
         Assert.Equal(0, one.Count("a"));
         two.IsFull = false;
-        two.Others.Tell();
+        two.Others.Notify();
         Assert.Equal(1, one.Count("a"));
     }
 
@@ -131,7 +130,7 @@ public sealed class OtherNodesTests
         public void Subscribe(TopicKind kind, string name)
         {
             Assert.True(Client.TryAdd(kind, System.Text.Encoding.ASCII.GetBytes(name)));
-            Client.Tell();
+            Client.Notify();
         }
 
         public bool Send(ulong node, ReadOnlySpan<byte> note)

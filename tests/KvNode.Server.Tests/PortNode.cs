@@ -1,11 +1,6 @@
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging;
@@ -70,7 +65,7 @@ internal sealed class PortNode : IAsyncDisposable
             _stats,
             new RespLimits(),
             new SessionSettings(64 << 20, ReadLevel.Linearizable, clientsMax, TimeSpan.FromSeconds(300)),
-            new LongAnswers(_store, 1 << 20, _stats, log, TimeProvider.System));
+            new ChunkedReplies(_store, 1 << 20, _stats, log, TimeProvider.System));
     }
 
     public async ValueTask DisposeAsync()

@@ -1,7 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Messages;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

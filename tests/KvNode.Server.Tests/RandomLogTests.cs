@@ -1,8 +1,5 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
@@ -151,7 +148,7 @@ public sealed class RandomLogTests : IDisposable
             string[] steps =
             [
                 "SLOTS.INDEX", "SLOTS.INDEX", "SLOTS.BEGIN 300 1 KEYS a b {a} x{a}", "SLOTS.BEGIN 300 0 SLOTS 0 1023 3",
-                "REPLICAS", "REPLICAS", "EXPIRED a", $"SLOTS.HOLD {_batch} 300", $"SLOTS.END {_batch} {random.Next(2)}", $"SLOTS.DEL {SlotPlace.Of("b"u8).Slot}",
+                "REPLICAS", "REPLICAS", "EXPIRED a", $"SLOTS.HOLD {_batch} 300", $"SLOTS.END {_batch} {random.Next(2)}", $"SLOTS.DEL {SlotSortKey.Of("b"u8).Slot}",
                 .. NextOfMirrors(),
             ];
             byte[][] words = [.. steps[random.Next(steps.Length)].Split(' ').Select(static word => Wire.Bytes(word.Replace('\t', ' ')))];

@@ -1,9 +1,6 @@
 using System.IO.Pipelines;
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
@@ -118,8 +115,8 @@ public sealed class ReplicaStreamTests : IDisposable
         Apply(node, 1, 1000, "REPLICAS", "RAFT FOLLOW other 1");
         var before = node.State.Replicas.Backlog!;
         using var cursor = before.Open(before.End);
-        var place = node.State.Source.Current! with { Phase = Server.Commands.SourcePhase.Copy };
-        Apply(node, 2, 1000, [.. new[] { place, place with { Phase = Server.Commands.SourcePhase.Follow } }.Select(static one => $"SOURCE {Encoding.UTF8.GetString(one.Text)}")]);
+        var place = node.State.Source.Current! with { Phase = SourcePhase.Copy };
+        Apply(node, 2, 1000, [.. new[] { place, place with { Phase = SourcePhase.Follow } }.Select(static one => $"SOURCE {Encoding.UTF8.GetString(one.Text)}")]);
         Assert.Equal(before.History + 1, node.State.Replicas.Backlog!.History);
         Assert.Equal(-1, before.Read(cursor!, new byte[1]));
     }

@@ -1,8 +1,6 @@
 using System.Buffers.Binary;
 using System.Text.Json.Nodes;
 using KvNode.Scripts;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using Xunit;
 

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using KvNode.Server.Commands;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using KvNode.Server.Hosting;
 using Xunit;
 using ExitCodes = KvNode.Server.Hosting.ExitCodes;
 

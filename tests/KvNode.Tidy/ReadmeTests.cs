@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Server.Hosting.ExitCodes;

@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Replication;
 using KvNode.Storage;
 using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;

@@ -1,5 +1,4 @@
 using KvNode.Native;
-using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 

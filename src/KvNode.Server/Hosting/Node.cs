@@ -4,16 +4,6 @@ using System.Text;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
-using KvNode.Server.Commands;
-using KvNode.Server.Http;
-using KvNode.Server.Messages;
-using KvNode.Server.Mirrors;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
-using KvNode.Server.Sources;
-using KvNode.Server.Sync;
-using KvNode.Server.Upgrade;
 using KvNode.Sockets;
 using KvNode.Storage;
 
@@ -38,7 +28,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly SnapshotFolder _snapshots;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
-    private readonly LongAnswers _answers;
+    private readonly ChunkedReplies _answers;
     private readonly CertificateWatch? _certificates;
     private readonly Timer _watch;
     private readonly MemoryWatch _memory;
@@ -47,7 +37,7 @@ internal sealed class Node : IAsyncDisposable
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
     private SourceLink? _source;
-    private ReplicaKeeper? _replicas;
+    private ReplicaHeartbeat? _replicas;
     private Listener? _listener;
     private WebListener? _web;
     private WebListener? _syncWeb;
@@ -63,7 +53,7 @@ internal sealed class Node : IAsyncDisposable
         _log = log;
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, log) : null;
-        _certificates?.Look(DateTimeOffset.UtcNow);
+        _certificates?.Poll(DateTimeOffset.UtcNow);
         _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.Memory.ClientBytes };
         var fatal = new FatalExit();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
@@ -80,7 +70,7 @@ internal sealed class Node : IAsyncDisposable
             },
         });
         _store.Compactor.Changed = new CompactionLog(log).Note;
-        _answers = new LongAnswers(
+        _answers = new ChunkedReplies(
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
@@ -204,7 +194,7 @@ internal sealed class Node : IAsyncDisposable
     }
 
     /// <summary>Looks at once whether there are new certificates. Any thread.</summary>
-    public void ReadCertificates() => _certificates?.Look(DateTimeOffset.UtcNow, isAsked: true);
+    public void ReadCertificates() => _certificates?.Poll(DateTimeOffset.UtcNow, isAsked: true);
 
     public async ValueTask DisposeAsync()
     {
@@ -412,18 +402,18 @@ internal sealed class Node : IAsyncDisposable
         MeasureLog();
         TakeSettings();
         _sizeLimit?.Check();
-        _replicas?.Look();
+        _replicas?.Poll();
         _clients.Sweep();
         _answers.Sweep();
-        _certificates?.Look(DateTimeOffset.UtcNow);
+        _certificates?.Poll(DateTimeOffset.UtcNow);
         var status = _engine.Status;
         _users.Compare(status);
         _settings.Compare(status);
-        _sentinel.Look(status);
-        _executor.Channels.Others?.Tell();
+        _sentinel.Poll(status);
+        _executor.Channels.Others?.Notify();
         WatchConnections();
         WatchRefusals(status.WriteRefusal);
-        _outages.Look(status);
+        _outages.Poll(status);
     }
 
     private void WatchConnections()

@@ -1,10 +1,6 @@
 using System.Diagnostics;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Replication;
-using KvNode.Server.Sessions;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

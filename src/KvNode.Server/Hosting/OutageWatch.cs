@@ -1,6 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Messages;
-using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
@@ -13,7 +11,7 @@ internal sealed class OutageWatch(ClientList clients, Channels channels, int lea
     private long _secondsWithoutLeader;
 
     /// <summary>Once a second.</summary>
-    public void Look(NodeStatus status)
+    public void Poll(NodeStatus status)
     {
         // The first look comes at any time within the first second.
         _secondsWithoutLeader = status is { LeaderAddress: null, Members.Count: not 1 } ? _secondsWithoutLeader + 1 : 0;

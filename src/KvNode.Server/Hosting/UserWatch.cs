@@ -1,9 +1,5 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -48,7 +48,7 @@ internal sealed class AccessRules(IReadOnlyList<AccessRule> rules)
 
 /// <param name="Network">Addresses of clients; null: all.</param>
 /// <param name="Login">Their Authorization header; null: any, or none.</param>
-internal sealed record AccessRule(IPNetwork? Network, string? Login, CommandNames Enabled, CommandNames Disabled)
+internal sealed record AccessRule(IPNetwork? Network, string? Login, NamedCommands Enabled, NamedCommands Disabled)
 {
     public bool IsFor(IPAddress? address, string? login) =>
         (Login is null || Login == login)
@@ -56,7 +56,7 @@ internal sealed record AccessRule(IPNetwork? Network, string? Login, CommandName
 }
 
 /// <summary>Names of commands; <c>*</c> is every command.</summary>
-internal sealed class CommandNames(IEnumerable<string> names)
+internal sealed class NamedCommands(IEnumerable<string> names)
 {
     private readonly HashSet<string> _names = new(names, StringComparer.OrdinalIgnoreCase);
 

@@ -1,5 +1,3 @@
-using KvNode.Server.Resp;
-
 namespace KvNode.Server.Http;
 
 /// <summary>Sends the body of an answer.</summary>

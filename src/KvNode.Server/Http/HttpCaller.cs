@@ -1,8 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Http;

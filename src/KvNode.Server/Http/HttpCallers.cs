@@ -1,4 +1,3 @@
-using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
@@ -57,7 +56,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
     {
         Interlocked.Increment(ref services.Stats.ConnectionsRejected);
         using var time = new CancellationTokenSource(Limits.PeerHelloMilliseconds);
-        using var stay = connection.Features.Get<Newcomers>()?.Enter(time);
+        using var stay = connection.Features.Get<PendingConnections>()?.Enter(time);
         await using var end = time.Token.UnsafeRegister(
             static connection => ((ConnectionContext)connection!).Abort(new ConnectionAbortedException("too many clients")), connection);
         await next(connection);

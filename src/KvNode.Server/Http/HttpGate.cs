@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Server.Resp;
 
 namespace KvNode.Server.Http;
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
-using KvNode.Server.Commands;
 using KvNode.Storage;
 
 namespace KvNode.Server.Http;
@@ -163,7 +162,7 @@ internal sealed class HttpSettingsFile
     private static IPNetwork Network(string text) =>
         text.Contains('/') ? IPNetwork.Parse(text) : new IPNetwork(IPAddress.Parse(text), text.Contains(':') ? 128 : 32);
 
-    private static CommandNames Names(Dictionary<string, JsonElement> rule, string list) =>
+    private static NamedCommands Names(Dictionary<string, JsonElement> rule, string list) =>
         new(rule.TryGetValue(list, out var names) ? Texts(names).Select(Command) : []);
 
     /// <summary>A rule names a whole command. One that only Redis has is no mistake.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using KvNode.Server.Resp;
 
 namespace KvNode.Server.Http;
 

@@ -2,8 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
 using KvNode.Storage;
 
 namespace KvNode.Server.Http;

@@ -1,5 +1,3 @@
-using KvNode.Server.Resp;
-
 namespace KvNode.Server.Http;
 
 /// <summary>Writes only the text of a reply, as a web page, a picture or a file.</summary>

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using KvNode.Server.Resp;
 
 namespace KvNode.Server.Http;
 

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Net.WebSockets;
-using KvNode.Server.Resp;
 using Microsoft.AspNetCore.WebSockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;

@@ -1,8 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace KvNode.Server.Http;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using KvNode.Server.Commands;
 
 namespace KvNode.Server.Sessions;
 

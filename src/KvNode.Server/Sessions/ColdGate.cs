@@ -1,5 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -37,7 +35,7 @@ internal sealed class ColdGate(SessionServices services)
     /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the gate holds a copy of the command.</summary>
     /// <param name="behind">The bytes that the client has sent after it. The pages of these commands are read at the same time.</param>
     /// <param name="view">With the client's database. It may have another one afterwards.</param>
-    public Warmth Look(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
+    public Warmth Poll(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
     {
         var pages = view.Cold = _request.Pages;
         var warmth = Find(spec, args, view);

@@ -1,6 +1,3 @@
-using KvNode.Server.Messages;
-using KvNode.Server.Resp;
-
 namespace KvNode.Server.Sessions;
 
 /// <summary>

@@ -2,8 +2,6 @@ using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Raft.Transport;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -112,7 +110,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     private static async ValueTask<bool> SpeaksAsPeerAsync(ConnectionContext connection)
     {
         using var time = new CancellationTokenSource(Limits.PeerHelloMilliseconds);
-        using var stay = connection.Features.Get<Newcomers>()?.Enter(time);
+        using var stay = connection.Features.Get<PendingConnections>()?.Enter(time);
         try
         {
             return await PeerSniffer.IsPeerAsync(connection.Transport.Input, time.Token);

@@ -1,9 +1,6 @@
 using System.Diagnostics;
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -213,7 +210,7 @@ internal sealed partial class RespSession
             }
             else
             {
-                await StreamAsync((StreamCommand)spec, raw, reply);
+                await StreamAsync((ChunkedCommand)spec, raw, reply);
             }
 
             _replies.Deliver(reply.Written, 1);

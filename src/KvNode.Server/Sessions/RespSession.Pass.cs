@@ -1,6 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -124,7 +122,7 @@ internal sealed partial class RespSession
         {
             var warmth = _session.IsLoggedIn && _services.Table.TryFindForClients(args, out var spec) && MayNeedPages(spec, args)
                 && (_session._user.IsUnrestricted || _session._user.Rights.Check(spec, args, out _) == Denial.None)
-                ? (_session._coldGate ??= new ColdGate(_services)).Look(spec, args, _session._received.FirstSpan, Estimates())
+                ? (_session._coldGate ??= new ColdGate(_services)).Poll(spec, args, _session._received.FirstSpan, Estimates())
                 : Warmth.Warm;
             if (warmth == Warmth.Cold)
             {

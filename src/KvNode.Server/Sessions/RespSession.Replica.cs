@@ -1,6 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 
 namespace KvNode.Server.Sessions;
 

@@ -1,8 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 
 namespace KvNode.Server.Sessions;
 

@@ -1,20 +1,18 @@
 using System.Diagnostics;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
-// Replies of any length. The client takes one piece after the other, so they need little memory: see LongAnswers.
+// Replies of any length. The client takes one piece after the other, so they need little memory: see ChunkedReplies.
 internal sealed partial class RespSession
 {
     // Between two pauses of a walk that finds nothing to write.
     private const int StepsMax = 4096;
 
-    private ValueTask StreamAsync(StreamCommand command, byte[] raw, RespWriter reply) =>
+    private ValueTask StreamAsync(ChunkedCommand command, byte[] raw, RespWriter reply) =>
         StreamAsync(command, raw, reply, (view, answer) =>
-            command.Run(new StreamContext(CommandReader.Parse(raw).CopyFrom(0), view, reply, () => DrainAsync(reply, answer), () => answer.Gone)
+            command.Run(new ChunkedContext(CommandReader.Parse(raw).CopyFrom(0), view, reply, () => DrainAsync(reply, answer), () => answer.Gone)
             {
                 Pause = PauseWalkAsync,
             }));
@@ -70,10 +68,10 @@ internal sealed partial class RespSession
     }
 
     private async ValueTask StreamAsync(
-        CommandSpec command, byte[] raw, RespWriter reply, Func<StoreReadView, LongAnswer, ValueTask> run)
+        CommandSpec command, byte[] raw, RespWriter reply, Func<StoreReadView, ChunkedReply, ValueTask> run)
     {
         // A reader that takes old answers moves no clock with each page of KEYS.
-        var showsTime = command is StreamCommand && ReadLevel == ReadLevel.Local;
+        var showsTime = command is ChunkedCommand && ReadLevel == ReadLevel.Local;
         if (!showsTime && NeedsClock(command, raw) && await MoveClockAsync() is { } failure)
         {
             reply.Raw(failure);
@@ -141,7 +139,7 @@ internal sealed partial class RespSession
         }
     }
 
-    private async ValueTask DrainAsync(RespWriter reply, LongAnswer answer)
+    private async ValueTask DrainAsync(RespWriter reply, ChunkedReply answer)
     {
         answer.Sent(reply.Length);
         _replies.Stream(reply.Written);

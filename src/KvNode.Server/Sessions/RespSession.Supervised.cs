@@ -1,6 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
-
 namespace KvNode.Server.Sessions;
 
 // Commands that a monitor sees, that a pause holds up, that the store has no room for, whose replies the client does not want or caches.

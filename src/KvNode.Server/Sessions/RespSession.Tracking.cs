@@ -1,6 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-
 namespace KvNode.Server.Sessions;
 
 // A client that caches what it reads. Other clients do not pay for it: a pass asks once whether this one does.

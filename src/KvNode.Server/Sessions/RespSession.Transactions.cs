@@ -1,7 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;

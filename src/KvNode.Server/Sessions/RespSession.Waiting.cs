@@ -1,6 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -71,11 +69,11 @@ internal sealed partial class RespSession
     {
         using var reply = NewReply();
         var words = waiter.Args;
-        await ReadPresentAsync(Look, reply, isPart: true, isLong: false);
+        await ReadPresentAsync(Poll, reply, isPart: true, isLong: false);
         waiter.IsBlocked = WaitingClients.IsNothing(reply.Written);
         return waiter.IsBlocked ? null : reply.Written.ToArray();
 
-        void Look(StoreReadView view)
+        void Poll(StoreReadView view)
         {
             Read(read, raw, view, reply);
             waiter.Args = waiter.Rule.Fix?.Invoke(words, view) ?? words;

@@ -2,10 +2,6 @@ using System.Buffers;
 using System.Diagnostics;
 using System.IO.Pipelines;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
@@ -394,7 +390,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
         return await wait(patience.Token);
     }
 
-    private ValueTask<T> RunAsideAsync<T>(Func<T> command) => WithPatienceAsync(gone => _services.LongCommands.RunAsync(command, gone));
+    private ValueTask<T> RunAsideAsync<T>(Func<T> command) => WithPatienceAsync(gone => _services.SlowCommandPool.RunAsync(command, gone));
 
     /// <summary>Completes when nothing is outstanding and the client has taken every reply.</summary>
     private async ValueTask WhenDrainedAsync()

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using KvNode.Server.Commands;
 
 namespace KvNode.Server.Sessions;
 

@@ -1,7 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -17,20 +14,20 @@ internal sealed record SessionServices(
     ServerStats Stats,
     RespLimits RespLimits,
     SessionSettings Options,
-    LongAnswers Answers)
+    ChunkedReplies Answers)
 {
     /// <summary>Lives as long as the node.</summary>
-    public LongCommands LongCommands { get; } = new();
+    public SlowCommandPool SlowCommandPool { get; } = new();
 
-    /// <inheritdoc cref="LongCommands"/>
+    /// <inheritdoc cref="SlowCommandPool"/>
     public PageFetchers Fetchers { get; } = new();
 
-    /// <inheritdoc cref="LongCommands"/>
+    /// <inheritdoc cref="SlowCommandPool"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
 
     /// <summary>Serves plain Redis replicas.</summary>
     public ReplicaFeeds Replicas { get; } = new(
-        Store, Engine, new ReplicaKeeper(Engine, Proposer, Executor.State.Replicas), Executor.State.Replicas, Answers, Stats);
+        Store, Engine, new ReplicaHeartbeat(Engine, Proposer, Executor.State.Replicas), Executor.State.Replicas, Answers, Stats);
 }
 
 /// <param name="OutputBufferBytesMax">A client that is behind by more is cut off.</param>

@@ -1,6 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-
 namespace KvNode.Server.Sessions;
 
 /// <summary>A client that waits for its keys: see <see cref="WaitingClients"/>, whose lock guards it.</summary>

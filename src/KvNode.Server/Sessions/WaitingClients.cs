@@ -1,7 +1,4 @@
 using System.Runtime.InteropServices;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -74,13 +71,13 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
         }
 
-        Look(waiter, isFresh: false);
+        Poll(waiter, isFresh: false);
     }
 
     /// <summary>Looks at the keys of a client after a read barrier.</summary>
-    public void LookAgain(Waiter waiter) => Look(waiter, isFresh: true);
+    public void LookAgain(Waiter waiter) => Poll(waiter, isFresh: true);
 
-    private void Look(Waiter waiter, bool isFresh)
+    private void Poll(Waiter waiter, bool isFresh)
     {
         lock (_lock)
         {

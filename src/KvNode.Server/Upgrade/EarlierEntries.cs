@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using KvNode.Raft;
-using KvNode.Server.Replication;
 
 namespace KvNode.Server.Upgrade;
 

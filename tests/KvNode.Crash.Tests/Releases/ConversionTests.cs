@@ -1,5 +1,3 @@
-using KvNode.Server.Hosting;
-using KvNode.Server.Upgrade;
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;
 using ExitCodes = KvNode.Testing.ExitCodes;

@@ -1,4 +1,3 @@
-using KvNode.Server.Commands;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,5 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

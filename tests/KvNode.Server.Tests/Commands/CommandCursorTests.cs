@@ -1,5 +1,4 @@
 using System.Globalization;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,7 +1,5 @@
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tests;

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
 
 namespace KvNode.Server.Tests;
 

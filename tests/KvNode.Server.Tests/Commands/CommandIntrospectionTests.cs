@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

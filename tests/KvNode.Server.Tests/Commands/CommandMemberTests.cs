@@ -1,6 +1,5 @@
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

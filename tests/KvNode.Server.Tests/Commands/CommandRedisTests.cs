@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using Xunit;
 
@@ -169,10 +166,10 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
                     Connection = Client,
                 }).AsTask().GetAwaiter().GetResult();
                 break;
-            case StreamCommand command:
+            case ChunkedCommand command:
                 using (var view = Store.Store.OpenView())
                 {
-                    var stream = new StreamContext(words, view, reply, () => Drain(reply, sent));
+                    var stream = new ChunkedContext(words, view, reply, () => Drain(reply, sent));
                     command.Run(stream).AsTask().GetAwaiter().GetResult();
                     KeysWalked = view.KeysWalked;
                 }

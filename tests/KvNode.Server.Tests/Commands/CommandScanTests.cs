@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using Xunit;
 
@@ -236,7 +234,7 @@ public class CommandScanTests
         SynchronizationContext.SetSynchronizationContext(stretches);
         try
         {
-            var work = ((StreamCommand)spec).Run(new StreamContext(words, view, reply, () => Drained(reply)));
+            var work = ((ChunkedCommand)spec).Run(new ChunkedContext(words, view, reply, () => Drained(reply)));
             var visited = 0L;
             var count = 0;
             do
@@ -266,9 +264,9 @@ public class CommandScanTests
 
         using var reply = new RespWriter();
         Assert.True(CommandTable.Default.TryFind("KEYS"u8, out var spec));
-        var context = new StreamContext(
+        var context = new ChunkedContext(
             [Wire.Bytes("KEYS"), Wire.Bytes("k*")], view, reply, () => throw new OperationCanceledException());
-        await Assert.ThrowsAsync<OperationCanceledException>(async () => await ((StreamCommand)spec).Run(context));
+        await Assert.ThrowsAsync<OperationCanceledException>(async () => await ((ChunkedCommand)spec).Run(context));
 
         // It refuses while a cursor is open.
         view.Dispose();

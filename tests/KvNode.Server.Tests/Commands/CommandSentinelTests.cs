@@ -1,5 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -72,7 +71,7 @@ public sealed class CommandSentinelTests : IDisposable
         // Others may have a leader, and only they know it.
         for (var second = 0; second < 5; second++)
         {
-            _runner.Node.Sentinel.Look(_runner.Node.Status);
+            _runner.Node.Sentinel.Poll(_runner.Node.Status);
         }
 
         Assert.Equal("*-1\r\n", _runner.Run("SENTINEL get-master-addr-by-name mymaster"));
@@ -87,12 +86,12 @@ public sealed class CommandSentinelTests : IDisposable
         var news = new SentinelNews((channel, message) => heard.AddRange(channel[0] == '_' ? [] : [$"{channel} {message}"]));
         var status = _runner.Node.Status;
         news.OnLeader(1, "a:1");
-        news.Look(status with { Term = 1 });
+        news.Poll(status with { Term = 1 });
         news.OnLeader(2, address: null);
         news.OnLeader(1, "a:1");
         news.OnLeader(2, "b:2");
         RaftMember[] members = [Members[0] with { Role = null }, Members[1], Members[2] with { Role = RaftRole.Follower }];
-        news.Look(status with { Term = 2, LeaderAddress = "b:2", NodeId = 2, Members = members });
+        news.Poll(status with { Term = 2, LeaderAddress = "b:2", NodeId = 2, Members = members });
         Assert.Equal(
             [
                 "+sdown master mymaster a 1",
@@ -118,7 +117,7 @@ public sealed class CommandSentinelTests : IDisposable
             Assert.Equal([leader], heard);
             for (var second = 0; second < 60; second++)
             {
-                news.Look(status with { Term = 2, LeaderAddress = leader });
+                news.Poll(status with { Term = 2, LeaderAddress = leader });
             }
 
             Assert.Equal([leader, leader, leader, leader], heard);

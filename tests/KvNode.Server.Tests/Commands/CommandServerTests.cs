@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvNode.Raft;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,5 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using Xunit;
 

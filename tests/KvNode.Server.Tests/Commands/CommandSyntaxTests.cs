@@ -1,4 +1,3 @@
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,7 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

@@ -1,5 +1,3 @@
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,8 +1,5 @@
 using System.Buffers.Binary;
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
-using KvNode.Server.Rdb;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

@@ -1,8 +1,4 @@
 using System.Net;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

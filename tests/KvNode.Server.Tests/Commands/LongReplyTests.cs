@@ -1,8 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
-using KvNode.Server.Messages;
-using KvNode.Server.Resp;
 using KvNode.Testing;
 using Xunit;
 

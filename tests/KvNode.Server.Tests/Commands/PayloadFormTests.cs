@@ -1,6 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Server.Rdb;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

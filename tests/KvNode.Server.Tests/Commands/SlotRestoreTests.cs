@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using KvNode.Server.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -73,10 +72,10 @@ public sealed class SlotRestoreTests
     [InlineData("a", "b", false)]
     public void KeysOfOneTagAreNeighbours(string one, string other, bool areTogether)
     {
-        var (first, second) = (SlotPlace.Of(Wire.Bytes(one)), SlotPlace.Of(Wire.Bytes(other)));
+        var (first, second) = (SlotSortKey.Of(Wire.Bytes(one)), SlotSortKey.Of(Wire.Bytes(other)));
         Assert.Equal(areTogether, first == second);
-        var place = new byte[SlotPlace.Bytes];
+        var place = new byte[SlotSortKey.Bytes];
         first.Write(place);
-        Assert.Equal(first, SlotPlace.Read(place));
+        Assert.Equal(first, SlotSortKey.Read(place));
     }
 }

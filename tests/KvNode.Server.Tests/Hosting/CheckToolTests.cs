@@ -1,9 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Replication;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

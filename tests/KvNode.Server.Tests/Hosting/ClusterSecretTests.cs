@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Raft.Transport;
-using KvNode.Server.Hosting;
 using Xunit;
 
 namespace KvNode.Server.Tests;

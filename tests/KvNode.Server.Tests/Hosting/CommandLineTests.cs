@@ -1,6 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Server.Hosting;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -2,7 +2,6 @@ using KvNode.Native;
 using System.Net.Sockets;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using Xunit;

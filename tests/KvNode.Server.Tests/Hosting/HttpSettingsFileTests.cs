@@ -1,6 +1,4 @@
 using System.Net;
-using KvNode.Server.Hosting;
-using KvNode.Server.Http;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,8 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using KvNode.Server.Hosting;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

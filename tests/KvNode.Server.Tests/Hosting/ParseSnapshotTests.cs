@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
-using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;

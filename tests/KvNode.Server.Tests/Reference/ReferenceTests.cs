@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using System.Text;
-using KvNode.Server.Commands;
 using KvNode.Testing;
 using Xunit;
 

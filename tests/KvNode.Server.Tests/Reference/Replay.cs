@@ -4,11 +4,6 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Messages;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
 using KvNode.Storage.Snapshots;
 using Xunit;
 
@@ -59,14 +54,14 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     {
         foreach (var delivery in deliveries)
         {
-            if (delivery.Posting.Body.IndexOf(EndOfMessages) >= 0)
+            if (delivery.PublishedMessage.Body.IndexOf(EndOfMessages) >= 0)
             {
                 _delivered.Enqueue(Show(_messages.Written.ToArray()));
                 _messages.Reset();
             }
             else
             {
-                _messages.Raw(delivery.Posting.Body);
+                _messages.Raw(delivery.PublishedMessage.Body);
             }
         }
     }

@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

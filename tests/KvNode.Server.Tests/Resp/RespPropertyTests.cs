@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using FsCheck;
 using FsCheck.Fluent;
-using KvNode.Server.Resp;
 using KvNode.Testing;
 using Xunit;
 

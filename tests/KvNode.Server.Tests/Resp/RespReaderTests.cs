@@ -1,4 +1,3 @@
-using KvNode.Server.Resp;
 using KvNode.Testing;
 using Xunit;
 

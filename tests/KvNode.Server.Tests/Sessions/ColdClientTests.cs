@@ -1,6 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
 using KvNode.Storage.Tests;
 using Xunit;
 

@@ -1,7 +1,5 @@
 using System.IO.Pipelines;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,7 +1,5 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
-using KvNode.Server.Commands;
-using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,10 +1,6 @@
 using System.IO.Pipelines;
 using System.Text;
 using KvNode.Raft;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Resp;
-using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
@@ -179,7 +175,7 @@ public sealed class SessionPassTests : IDisposable
         // It needs none of the threads for long commands.
         using (var isOver = new ManualResetEventSlim())
         {
-            var running = Enumerable.Range(0, Limits.LongCommandsMax).Select(_ => node.Services.LongCommands.RunAsync(
+            var running = Enumerable.Range(0, Limits.LongCommandsMax).Select(_ => node.Services.SlowCommandPool.RunAsync(
                 () => isOver.Wait(Patience), CancellationToken.None).AsTask()).ToArray();
             Assert.Equal("$-1\r\n$1\r\n2\r\n", client.Ask(Ask("GET a\r\n"), Ask("GET b\r\n")));
             Assert.DoesNotContain(running, static command => command.IsCompleted);

@@ -1,9 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Commands;
-using KvNode.Server.Hosting;
-using KvNode.Server.Replication;
-using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
@@ -26,7 +22,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
     {
         _node = new PortNode(new CommandTable(
             StringCommands.Table,
-            SetCommands.Table,
+            StringSetCommands.Table,
             KeyCommands.Table,
             ConnectionCommands.Table,
             BlockingListCommands.Table,
@@ -44,8 +40,8 @@ public sealed class WaitingCommandTests : IAsyncLifetime
                     cx.Gone.ThrowIfCancellationRequested();
                     return default;
                 })),
-                new StreamCommand("SEARCH", 1, KeySpec.None, CommandFlags.None, "generic", "Finds nothing.", cx => WalkAsync(_searchEnded, cx.PauseAsync)),
-                new StreamCommand("FEED", 1, KeySpec.None, CommandFlags.None, "generic", "Sends a part, and the rest when the others are over.", FeedAsync),
+                new ChunkedCommand("SEARCH", 1, KeySpec.None, CommandFlags.None, "generic", "Finds nothing.", cx => WalkAsync(_searchEnded, cx.PauseAsync)),
+                new ChunkedCommand("FEED", 1, KeySpec.None, CommandFlags.None, "generic", "Sends a part, and the rest when the others are over.", FeedAsync),
                 new WriteCommand("GIVE", 3, KeySpec.At(1), CommandFlags.None, "list", "Adds an element, and takes long after that.", Give)
                 {
                     Syntax = "key element",
@@ -285,7 +281,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
         }
     }
 
-    private async ValueTask FeedAsync(StreamContext cx)
+    private async ValueTask FeedAsync(ChunkedContext cx)
     {
         cx.Reply.ArrayHeader(2);
         cx.Reply.Integer(1);

@@ -1,5 +1,4 @@
 using KvNode.Raft;
-using KvNode.Server.Replication;
 using KvNode.Testing;
 using Xunit;
 

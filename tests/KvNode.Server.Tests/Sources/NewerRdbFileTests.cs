@@ -1,5 +1,3 @@
-using KvNode.Server.Rdb;
-using KvNode.Server.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

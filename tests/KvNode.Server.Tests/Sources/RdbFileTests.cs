@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using KvNode.Server.Rdb;
-using KvNode.Server.Resp;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,9 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Sources;
-using KvNode.Server.Sync;
 using KvNode.Testing;
 using Xunit;
 

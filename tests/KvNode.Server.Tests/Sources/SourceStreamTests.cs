@@ -1,10 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
-using KvNode.Server.Sources;
-using KvNode.Server.Sync;
 using KvNode.Testing;
 using Xunit;
 
@@ -53,7 +49,7 @@ public sealed class SourceStreamTests
             using var listener = new TcpListener(IPAddress.Loopback, 0);
             listener.Start();
             using var directory = new TempDirectory("stream");
-            using var line = new SourceLine(new ServerAddress("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port), directory.Path);
+            using var line = new PsyncConnection(new ServerAddress("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port), directory.Path);
             using var source = listener.AcceptSocket();
             var sending = new Thread(() =>
             {
@@ -78,10 +74,10 @@ public sealed class SourceStreamTests
     [Fact]
     public void APlaceIsReadAsItWasWritten()
     {
-        var place = new SyncPlace("c0ffee", "189fcbe9a0d17320c924a194b441ed8895f8ef80", 123456789012, 7);
-        Assert.Equal(place, SyncPlace.Parse(place.ToString()));
-        Assert.Equal(SyncPlace.Start(0) with { Copy = "a" }, SyncPlace.Read("a - 0 0"));
-        Assert.All(["", "a - 5 0", "a b c d", "a b 1"], static text => Assert.Null(SyncPlace.Parse(text)));
+        var place = new SyncCheckpoint("c0ffee", "189fcbe9a0d17320c924a194b441ed8895f8ef80", 123456789012, 7);
+        Assert.Equal(place, SyncCheckpoint.Parse(place.ToString()));
+        Assert.Equal(SyncCheckpoint.Start(0) with { Copy = "a" }, SyncCheckpoint.Read("a - 0 0"));
+        Assert.All(["", "a - 5 0", "a b c d", "a b 1"], static text => Assert.Null(SyncCheckpoint.Parse(text)));
     }
 
     [Fact]

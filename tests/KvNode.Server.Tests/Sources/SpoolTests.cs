@@ -1,4 +1,3 @@
-using KvNode.Server.Sources;
 using KvNode.Testing;
 using Xunit;
 

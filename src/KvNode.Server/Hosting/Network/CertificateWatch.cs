@@ -16,7 +16,7 @@ internal sealed class CertificateWatch(TlsMaterial tls, ILogger log)
     private DateTimeOffset _nextWarning = DateTimeOffset.MinValue;
 
     /// <summary>Looks at the files if it is time for that, or if somebody asks. Any thread.</summary>
-    public void Look(DateTimeOffset now, bool isAsked = false)
+    public void Poll(DateTimeOffset now, bool isAsked = false)
     {
         lock (_gate)
         {

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
@@ -17,7 +16,7 @@ internal sealed class Listener : IAsyncDisposable
     private readonly KestrelServer _server;
     private readonly ClientList _clients;
 
-    private Listener(KestrelServer server, ClientList clients, ConnectionRoom room)
+    private Listener(KestrelServer server, ClientList clients, ConnectionLimiter room)
     {
         _server = server;
         _clients = clients;
@@ -25,7 +24,7 @@ internal sealed class Listener : IAsyncDisposable
     }
 
     /// <summary>Its connections take their places here; so do those of further listeners.</summary>
-    public ConnectionRoom Room { get; }
+    public ConnectionLimiter Room { get; }
 
     /// <summary>The first address on which it listens; the port is the real one when 0 was asked for.</summary>
     public string Address => Addresses[0];
@@ -121,7 +120,7 @@ internal sealed class Listener : IAsyncDisposable
     private static async Task<Listener> ListenAsync(
         EndPoint[] endPoints, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls, UnixFileMode socketMode)
     {
-        var room = new ConnectionRoom(clientsMax + Limits.ConnectionsBesideClients);
+        var room = new ConnectionLimiter(clientsMax + Limits.ConnectionsBesideClients);
         var options = new KestrelServerOptions();
         foreach (var endPoint in endPoints)
         {

@@ -21,7 +21,7 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         pauseWriterThreshold: Limits.SocketOutputBytesMax, resumeWriterThreshold: Limits.SocketOutputBytesMax / 2,
         minimumSegmentSize: Limits.SocketSendBytes);
 
-    private readonly ConnectionRoom _room;
+    private readonly ConnectionLimiter _room;
     private readonly PolledSocket _socket;
     private readonly Pipe _input = new(InputOptions);
     private readonly Pipe _output = new(OutputOptions);
@@ -31,7 +31,7 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
     private ConnectionAbortedException? _abortReason;
 
     /// <exception cref="IOException">The socket cannot be polled; it is closed.</exception>
-    public SocketConnection(Socket socket, ConnectionRoom room)
+    public SocketConnection(Socket socket, ConnectionLimiter room)
     {
         _room = room;
         Socket = socket;
@@ -42,7 +42,7 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         _socket = new PolledSocket(socket);
         Features.Set<IConnectionSocketFeature>(this);
         Features.Set(_socket);
-        Features.Set(room.Newcomers);
+        Features.Set(room.PendingConnections);
         _receiving = ReceiveAsync();
         _sending = SendAsync();
     }

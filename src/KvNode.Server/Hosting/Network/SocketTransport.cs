@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Accepts connections for Kestrel and gives it <see cref="SocketConnection"/>s.</summary>
-internal sealed class SocketTransport(ConnectionRoom room, UnixFileMode socketMode = SocketTransport.OwnerAndGroup) : IConnectionListenerFactory
+internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socketMode = SocketTransport.OwnerAndGroup) : IConnectionListenerFactory
 {
     /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
     public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
@@ -32,7 +32,7 @@ internal sealed class SocketTransport(ConnectionRoom room, UnixFileMode socketMo
         }
     }
 
-    private sealed class SocketListener(Socket listener, ConnectionRoom room) : IConnectionListener
+    private sealed class SocketListener(Socket listener, ConnectionLimiter room) : IConnectionListener
     {
         private readonly CancellationTokenSource _unbound = new();
 

@@ -3,7 +3,6 @@ using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
 using KvNode.Raft.Transport;
-using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 
 namespace KvNode.Server.Hosting;
@@ -58,7 +57,7 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
     private async ValueTask<bool> TryAuthenticateAsync(SslStream stream, ConnectionContext connection)
     {
         using var time = new CancellationTokenSource(Limits.TlsHandshakeMilliseconds);
-        using var stay = connection.Features.Get<Newcomers>()?.Enter(time);
+        using var stay = connection.Features.Get<PendingConnections>()?.Enter(time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, connection.ConnectionClosed);
         try
         {

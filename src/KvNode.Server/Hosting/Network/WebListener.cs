@@ -1,6 +1,4 @@
 using System.Net;
-using KvNode.Server.Http;
-using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
@@ -22,7 +20,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
     private readonly ILogger _log;
     private readonly LogRateLimiter _defects = new(TimeSpan.FromSeconds(10), TimeProvider.System);
 
-    private WebListener(IPEndPoint endPoint, HttpCallers callers, RequestDelegate answer, ConnectionRoom room, TlsConnections? tls, ILogger log)
+    private WebListener(IPEndPoint endPoint, HttpCallers callers, RequestDelegate answer, ConnectionLimiter room, TlsConnections? tls, ILogger log)
     {
         _answer = answer;
         _log = log;
@@ -43,7 +41,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
     /// <param name="tls">Null: the port serves plain HTTP. Else HTTPS only.</param>
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
     public static async Task<WebListener> StartAsync(
-        ListenAddress address, HttpCallers callers, RequestDelegate answer, ConnectionRoom room, ILogger log, TlsConnections? tls = null)
+        ListenAddress address, HttpCallers callers, RequestDelegate answer, ConnectionLimiter room, ILogger log, TlsConnections? tls = null)
     {
         WebListener? listener = null;
         await Listener.OrSayWhereAsync(address, async endPoint =>

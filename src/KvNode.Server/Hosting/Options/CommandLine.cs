@@ -2,9 +2,6 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
-using KvNode.Server.Commands;
-using KvNode.Server.Http;
-using KvNode.Server.Sync;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,6 +1,5 @@
 using KvNode.Raft;
 using KvNode.Raft.Engine;
-using KvNode.Server.Http;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

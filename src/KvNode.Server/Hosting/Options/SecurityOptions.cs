@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Raft.Transport;
-using KvNode.Server.Commands;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using KvNode.Server.Commands;
-using KvNode.Server.Sync;
 
 namespace KvNode.Server.Hosting;
 

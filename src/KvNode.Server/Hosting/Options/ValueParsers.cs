@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvNode.Raft;
-using KvNode.Server.Commands;
 
 namespace KvNode.Server.Hosting;
 

@@ -2,7 +2,6 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Snapshots;
-using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,3 @@
-using KvNode.Server.Commands;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 

@@ -1,7 +1,5 @@
 using System.Buffers.Text;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Resp;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 

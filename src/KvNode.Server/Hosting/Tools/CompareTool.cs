@@ -1,9 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
-using KvNode.Server.Commands;
-using KvNode.Server.Sources;
-using KvNode.Server.Sync;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -148,9 +145,9 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     }
 
     private static bool IsStream(ServerReply dump) =>
-        dump.IsError ? dump.ToString().StartsWith(ValueDump.AmbiguousStream, StringComparison.Ordinal) : ValuePrint.IsStream(dump.Text);
+        dump.IsError ? dump.ToString().StartsWith(ValueDump.AmbiguousStream, StringComparison.Ordinal) : ValueDigest.IsStream(dump.Text);
 
-    private static ValuePrint? PrintOf(ServerReply dump) => dump is { IsError: false, Text: { } payload } ? ValuePrint.Of(payload) : null;
+    private static ValueDigest? PrintOf(ServerReply dump) => dump is { IsError: false, Text: { } payload } ? ValueDigest.Of(payload) : null;
 
     private bool IsSameTime(ServerReply one, ServerReply other) =>
         long.TryParse(one.ToString(), CultureInfo.InvariantCulture, out var time) && long.TryParse(other.ToString(), CultureInfo.InvariantCulture, out var otherTime)

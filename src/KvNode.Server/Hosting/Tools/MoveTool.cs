@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvNode.Server.Commands;
-using KvNode.Server.Sources;
 
 namespace KvNode.Server.Hosting;
 

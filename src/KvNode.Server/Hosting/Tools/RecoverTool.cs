@@ -1,9 +1,6 @@
 using KvNode.Native;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
-using KvNode.Server.Commands;
-using KvNode.Server.Replication;
-using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

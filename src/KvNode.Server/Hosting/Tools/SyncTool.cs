@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using KvNode.Server.Rdb;
-using KvNode.Server.Sync;
 
 namespace KvNode.Server.Hosting;
 

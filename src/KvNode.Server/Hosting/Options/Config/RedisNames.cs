@@ -1,5 +1,3 @@
-using KvNode.Server.Commands;
-
 namespace KvNode.Server.Hosting;
 
 /// <summary>The names of settings that Redis or Valkey has and a node does not use. The list tells them from mistyped names.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Server.Commands;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,0 +1,25 @@
+namespace KvNode.Commands;
+
+/// <summary>
+/// The cluster level of this program. Raise it by one in the build that adds a write command or changes what one does, and
+/// write the new level into that command's row.
+/// </summary>
+/// <remarks>A cluster is at the lowest level of its members' programs. So members can be upgraded one by one: no node writes
+/// into the log what another one does not understand.</remarks>
+internal static class ClusterLevel
+{
+#if NEXT_CLUSTER_LEVEL
+    /// <summary>A build for tests: one level higher, and with one command more.</summary>
+    public const int OfThisProgram = Newest + 1;
+#else
+    public const int OfThisProgram = Newest;
+#endif
+
+    /// <summary>PERSISTED. The level of release 1.0.0.</summary>
+    public const int First = 1;
+
+    /// <summary>PERSISTED. docs/guarantees.md lists the writes whose meaning differs from <see cref="First"/>.</summary>
+    public const int Second = 2;
+
+    private const int Newest = Second;
+}

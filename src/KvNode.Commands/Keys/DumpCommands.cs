@@ -1,0 +1,107 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>Values as bytes that every Redis can read, and back.</summary>
+internal static class DumpCommands
+{
+    // The cost of an element beside its bytes.
+    private const int ElementBytes = 128;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ReadCommand("DUMP", 2, KeySpec.At(1), CommandFlags.None, "generic",
+            "Returns a key's value in Redis's own format, for RESTORE.", Dump)
+        {
+            Syntax = "key",
+            Complexity = "O(N) where N is the number of bytes of the value.",
+            Since = "2.6.0",
+            Tips = ["nondeterministic_output"],
+        },
+        new WriteCommand("RESTORE", -4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "generic",
+            "Makes a key from what DUMP returned, here or at a Redis.", Restore)
+        {
+            Syntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+            Complexity = "O(N) where N is the number of bytes of the value.",
+            Since = "2.6.0",
+            Acl = AclCategories.Keyspace | AclCategories.Dangerous,
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            CopiesValue = true,
+            Work = static (args, _) => EstimateWork(args[3]),
+        },
+    ];
+
+    private static void Dump(ref ReadContext cx)
+    {
+        var isFound = cx.Db.TryGet(cx.Args[1], out var text, out var kind);
+        cx.CountLookup(isFound);
+        if (!isFound)
+        {
+            cx.Reply.Null();
+            return;
+        }
+
+        using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
+        ValueDump.Write(payload, cx.Db, cx.Args[1], text, kind);
+        if (kind == ValueKind.Stream && cx.Level >= ClusterLevel.Second && ValueDump.RefusalOf(cx.Db, cx.Args[1]) is { } refusal)
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes(refusal));
+            return;
+        }
+
+        RdbPayload.Close(payload);
+        cx.Reply.Bulk(payload.Written);
+    }
+
+    private static void Restore(ref WriteContext cx)
+    {
+        var key = cx.Args[1];
+        if (!RestoreOptions.TryRead(cx.Args, cx.Reply, out var options))
+        {
+            return;
+        }
+
+        if (!options.Replaces && cx.Db.Exists(key))
+        {
+            cx.Reply.Error("BUSYKEY Target key name already exists."u8);
+            return;
+        }
+
+        if (!options.TryReadExpiry(cx.Args[2], cx.NowMs, cx.Reply, out var expireAtMs))
+        {
+            return;
+        }
+
+        if (!RdbPayload.TryOpen(cx.Args[3], out var value, cx.Level))
+        {
+            cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
+            return;
+        }
+
+        // A payload that turns out to be wrong at its end must not have changed anything.
+        var mark = cx.Db.Mark();
+        _ = cx.Db.Remove(key);
+        var isPast = expireAtMs != 0 && expireAtMs <= cx.NowMs;
+        if (!value.IsEmpty && ValueDump.TryStore(cx.Db, key, value, isPast ? 0 : expireAtMs, cx.Level))
+        {
+            if (isPast)
+            {
+                _ = cx.Db.Remove(key);
+            }
+
+            cx.Reply.Ok();
+            return;
+        }
+
+        cx.Db.UndoTo(mark);
+        cx.Reply.Error("ERR Bad data format"u8);
+    }
+
+    /// <summary>A short payload can stand for a long text, or for many fields.</summary>
+    public static long EstimateWork(ReadOnlySpan<byte> payload)
+    {
+        var (textBytes, elements) = RdbValue.Measure(payload);
+        return textBytes + (Math.Max(elements - 1, 0) * ElementBytes);
+    }
+}

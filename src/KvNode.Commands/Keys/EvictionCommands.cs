@@ -1,0 +1,20 @@
+namespace KvNode.Commands.Keys;
+
+/// <summary>Deletions that make room. The leader gives them to the log, and no client can.</summary>
+internal static class EvictionCommands
+{
+    public static CommandSpec[] OfNodes { get; } =
+    [
+        new WriteCommand("EVICT", 3, KeySpec.At(1), CommandFlags.Fast | CommandFlags.NoScript, "server",
+            "Deletes a key unless it has changed since it had this revision.", Evict)
+        {
+            Syntax = "key revision",
+        },
+    ];
+
+    private static void Evict(ref WriteContext cx)
+    {
+        var isSame = CommandNumbers.TryParse(cx.Args[2], out var revision) && cx.Db.TryGetInfo(cx.Args[1], out var info) && info.Revision == revision;
+        cx.Reply.Integer(isSame && cx.Db.Remove(cx.Args[1]) ? 1 : 0);
+    }
+}

@@ -1,0 +1,176 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>Keys by name, whatever they hold, and the keyspace as a whole.</summary>
+internal static class KeyCommands
+{
+    private const int SearchedAgainBytesMax = 256;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        DeleteRow("DEL", "1.0.0", CommandFlags.None, "Deletes keys."),
+        DeleteRow("UNLINK", "4.0.0", CommandFlags.Fast, "Deletes keys, as DEL does: the flush removes their values later."),
+        new WriteCommand("DELIF", -3, KeySpec.From(2), CommandFlags.None, "generic",
+            "Deletes those of the keys whose string value contains the needle; an empty needle is in every value.",
+            DeleteIf)
+        {
+            Syntax = "needle key [key ...]",
+            Complexity = "O(N) where N is the number of bytes in the values looked through.",
+            KeyAccess = KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
+            Check = NeedleFits,
+        },
+        ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
+        ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, as EXISTS does."),
+        new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, any one.", Random)
+        {
+            HiddenFlags = CommandFlags.NoScript,
+            Tips = ["request_policy:all_shards", "nondeterministic_output"],
+        },
+        new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
+            "Returns the type of a key's value.", Type)
+        {
+            Syntax = "key",
+            KeyAccess = KeyAccess.ReadOnly,
+        },
+        new ReadCommand("DBSIZE", 1, KeySpec.None, CommandFlags.Fast | CommandFlags.Slow, "server",
+            "Returns the number of keys in this connection's database.", Count)
+        {
+            Acl = AclCategories.Keyspace,
+            Tips = ["request_policy:all_shards", "response_policy:agg_sum"],
+        },
+        FlushRow("FLUSHDB", "Deletes every key of this connection's database.", Flush),
+        FlushRow("FLUSHALL", "Deletes every key of all databases.", FlushAll),
+    ];
+
+    private static WriteCommand DeleteRow(string name, string since, CommandFlags flags, string summary) =>
+        new(name, -2, KeySpec.From(1), flags, "generic", summary, Delete)
+        {
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = since,
+            KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
+            Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
+        };
+
+    private static ReadCommand ExistsRow(string name, string since, string summary) =>
+        new(name, -2, KeySpec.From(1), CommandFlags.Fast, "generic", summary, Exists)
+        {
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = since,
+            KeyAccess = KeyAccess.ReadOnly,
+            Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
+        };
+
+    private static WriteCommand FlushRow(string name, string summary, WriteHandler run) =>
+        new(name, -1, KeySpec.None, CommandFlags.AnyKey, "server", summary, run)
+        {
+            Syntax = "[ASYNC | SYNC]",
+            Acl = AclCategories.Keyspace | AclCategories.Dangerous,
+            Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
+            Check = FlushOptionsFit,
+        };
+
+    private static void Delete(ref WriteContext cx)
+    {
+        var deleted = 0;
+        for (var i = 1; i < cx.Args.Count; i++)
+        {
+            deleted += cx.Db.Remove(cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(deleted);
+    }
+
+    private static bool NeedleFits(CommandArgs args, RespWriter reply) =>
+        args[1].Length <= Limits.NeedleBytesMax
+            || reply.Refuse(RespError.Compose("ERR needle is longer than "u8, Limits.NeedleBytesMax, " bytes"u8));
+
+    private static void DeleteIf(ref WriteContext cx)
+    {
+        var needle = cx.Args[1];
+        KeySet? kept = null;
+        var deleted = 0;
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            var key = cx.Args[i];
+            if (!cx.Db.TryGet(key, out var value, out var kind) || kind != ValueKind.String)
+            {
+                continue;
+            }
+
+            // A key may be named thousands of times: a long value is searched once.
+            var isLong = value.Length > SearchedAgainBytesMax;
+            if (isLong && kept?.Contains(key) == true)
+            {
+                continue;
+            }
+
+            if (ValueSearch.Contains(value, needle))
+            {
+                deleted += cx.Db.Remove(key) ? 1 : 0;
+            }
+            else if (isLong)
+            {
+                (kept ??= new KeySet()).Add(key);
+            }
+        }
+
+        cx.Reply.Integer(deleted);
+    }
+
+    private static void Exists(ref ReadContext cx)
+    {
+        var existing = 0;
+        for (var i = 1; i < cx.Args.Count; i++)
+        {
+            existing += cx.Db.Exists(cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Hits += existing;
+        cx.Misses += cx.Args.Count - 1 - existing;
+        cx.Reply.Integer(existing);
+    }
+
+    private static void Type(ref ReadContext cx)
+    {
+        var exists = cx.Db.TryGetInfo(cx.Args[1], out var info);
+        cx.CountLookup(exists);
+        cx.Reply.SimpleString(exists ? NameOf(info.Kind) : "none"u8);
+    }
+
+    /// <summary>Redis's name for a type of value.</summary>
+    public static ReadOnlySpan<byte> NameOf(ValueKind kind) => kind switch
+    {
+        ValueKind.Hash => "hash"u8,
+        ValueKind.List => "list"u8,
+        ValueKind.Set => "set"u8,
+        ValueKind.SortedSet => "zset"u8,
+        ValueKind.Stream => "stream"u8,
+        _ => "string"u8,
+    };
+
+    private static void Random(ref ReadContext cx) =>
+        cx.Reply.BulkOrNull(RandomKey.TryFind(cx.Db, out var key), key);
+
+    private static void Count(ref ReadContext cx) => cx.Reply.Integer(cx.Db.Count);
+
+    private static void Flush(ref WriteContext cx)
+    {
+        // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size.
+        cx.Db.Clear();
+        cx.Reply.Ok();
+    }
+
+    private static void FlushAll(ref WriteContext cx)
+    {
+        cx.Db.ClearAll();
+        cx.Reply.Ok();
+    }
+
+    private static bool FlushOptionsFit(CommandArgs args, RespWriter reply) =>
+        args.Count == 1 || (args.Count == 2 && (Ascii.EqualsIgnoreCase(args[1], "ASYNC"u8) || Ascii.EqualsIgnoreCase(args[1], "SYNC"u8)))
+            || reply.Refuse(RespError.Syntax);
+}

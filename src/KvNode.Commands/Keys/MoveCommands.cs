@@ -1,0 +1,167 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>Values that go to another key or another database. Items of a collection stay where they are, but for COPY.</summary>
+internal static class MoveCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        RenameRow("RENAME", CommandFlags.None, KeyAccess.Update, "Gives a key another name, replacing the key of that name.", Rename),
+        RenameRow("RENAMENX", CommandFlags.Fast, KeyAccess.Insert, "Gives a key another name, unless there is a key of that name.", RenameIfFree),
+        new WriteCommand("COPY", -3, new KeySpec(1, 2, 1), CommandFlags.DenyOutOfSpace, "generic",
+            "Copies a key's value, and its time of expiry, to another key.", Copy)
+        {
+            Syntax = "source destination [DB destination-db] [REPLACE]",
+            Complexity = "O(N) where N is the number of items of a collection.",
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            FurtherAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            CopiesValue = true,
+            LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8),
+        },
+        new WriteCommand("MOVE", 3, KeySpec.At(1), CommandFlags.Fast, "generic",
+            "Moves a key to another database, unless that has a key of this name.", Move)
+        {
+            Syntax = "key db",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            CopiesValue = true,
+            LeavesItems = true,
+            LeavesDatabase = static _ => true,
+        },
+        new WriteCommand("SWAPDB", 3, KeySpec.None, CommandFlags.Fast | CommandFlags.AnyKey, "server",
+            "Gives each of two databases the keys of the other.", SwapDatabases)
+        {
+            Syntax = "index1 index2",
+            Since = "4.0.0",
+            Acl = AclCategories.Keyspace | AclCategories.Dangerous,
+            LeavesDatabase = static _ => true,
+        },
+    ];
+
+    private static WriteCommand RenameRow(string name, CommandFlags flags, KeyAccess access, string summary, WriteHandler run) =>
+        new(name, 3, new KeySpec(1, 2, 1), flags, "generic", summary, run)
+        {
+            Syntax = "key newkey",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            FurtherAccess = KeyAccess.Overwrite | access,
+            CopiesValue = true,
+            LeavesItems = true,
+        };
+
+    private static void Rename(ref WriteContext cx)
+    {
+        if (!cx.Db.Exists(cx.Args[1]))
+        {
+            cx.Reply.Error(RespError.NoSuchKey);
+            return;
+        }
+
+        if (!cx.Args[1].SequenceEqual(cx.Args[2]))
+        {
+            _ = cx.Db.Move(cx.Args[1], cx.Db.Database, cx.Args[2]);
+        }
+
+        cx.Reply.Ok();
+    }
+
+    private static void RenameIfFree(ref WriteContext cx)
+    {
+        if (!cx.Db.Exists(cx.Args[1]))
+        {
+            cx.Reply.Error(RespError.NoSuchKey);
+            return;
+        }
+
+        cx.Reply.Integer(!cx.Db.Exists(cx.Args[2]) && cx.Db.Move(cx.Args[1], cx.Db.Database, cx.Args[2]) ? 1 : 0);
+    }
+
+    private static void Copy(ref WriteContext cx)
+    {
+        var database = cx.Db.Database;
+        var replaces = false;
+        for (var i = 3; i < cx.Args.Count; i++)
+        {
+            if (Ascii.EqualsIgnoreCase(cx.Args[i], "REPLACE"u8))
+            {
+                replaces = true;
+            }
+            else if (!Ascii.EqualsIgnoreCase(cx.Args[i], "DB"u8) || ++i == cx.Args.Count)
+            {
+                cx.Reply.Error(RespError.Syntax);
+                return;
+            }
+            else if (!TryReadDatabase(cx.Args[i], cx.Reply, out database))
+            {
+                return;
+            }
+        }
+
+        var source = cx.Args[1];
+        var target = cx.Args[2];
+        if (database == cx.Db.Database && source.SequenceEqual(target))
+        {
+            cx.Reply.Error(RespError.SameObject);
+            return;
+        }
+
+        cx.Reply.Integer((replaces || !Exists(cx.Db, database, target)) && cx.Db.Copy(source, database, target) ? 1 : 0);
+    }
+
+    private static void Move(ref WriteContext cx)
+    {
+        if (!TryReadDatabase(cx.Args[2], cx.Reply, out var database))
+        {
+            return;
+        }
+
+        if (database == cx.Db.Database)
+        {
+            cx.Reply.Error(RespError.SameObject);
+            return;
+        }
+
+        var key = cx.Args[1];
+        cx.Reply.Integer(!Exists(cx.Db, database, key) && cx.Db.Move(key, database, key) ? 1 : 0);
+    }
+
+    private static void SwapDatabases(ref WriteContext cx)
+    {
+        if (!CommandNumbers.TryParseInt(cx.Args[1], out var first))
+        {
+            cx.Reply.Error("ERR invalid first DB index"u8);
+        }
+        else if (!CommandNumbers.TryParseInt(cx.Args[2], out var second))
+        {
+            cx.Reply.Error("ERR invalid second DB index"u8);
+        }
+        else if (!IsDatabase(first) || !IsDatabase(second))
+        {
+            cx.Reply.Error(RespError.DbIndexOutOfRange);
+        }
+        else
+        {
+            cx.Db.SwapDatabases(first, second);
+            cx.Reply.Ok();
+        }
+    }
+
+    /// <summary>False after the error has been written.</summary>
+    private static bool TryReadDatabase(ReadOnlySpan<byte> text, RespWriter reply, out int database)
+    {
+        var isInt = CommandNumbers.TryParseInt(text, out database);
+        return (isInt && IsDatabase(database)) || reply.Refuse(
+            isInt ? RespError.DbIndexOutOfRange
+            : CommandNumbers.TryParse(text, out _) ? "ERR value is out of range, value must between -2147483648 and 2147483647"u8
+            : RespError.NotInteger);
+    }
+
+    private static bool IsDatabase(int number) => number is >= 0 and < StoreLimits.Databases;
+
+    private static bool Exists(WriteView db, int database, ReadOnlySpan<byte> key)
+    {
+        using var selected = new SelectedDatabase(db, database);
+        return db.Exists(key);
+    }
+}

@@ -1,0 +1,169 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>OBJECT and MEMORY. The answers follow from a value's size, not from its history.</summary>
+internal static class ObjectCommands
+{
+    private const int NumberBytesMax = 20;
+    private const int EmbeddedBytesMax = 44;
+    private const int SharedNumbers = 10_000;
+
+    // LMDB and the store put so much around a key or an item.
+    private const int RecordBytes = 32;
+    private const int SamplesDefault = 5;
+    private const int SamplesMax = 1000;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ContainerCommand("OBJECT", "generic", "Answers what Redis's tools ask of a value.")
+        {
+            Since = "2.2.3",
+            Subcommands =
+            [
+                About("ENCODING", "Returns how a Redis would hold the value.", Encoding),
+                About("FREQ", "Returns Redis's error: nobody counts how often a key is used.", Frequency),
+                About("IDLETIME", "Returns 0: nobody notes when a key was used last.", IdleTime),
+                About("REFCOUNT", "Returns how many references a Redis would have to the value.", References),
+                CommandHelp.Row("OBJECT", "generic", "6.2.0"),
+            ],
+        },
+        new ContainerCommand("MEMORY", "server", "Tells how much space a key takes.")
+        {
+            Since = "4.0.0",
+            Subcommands =
+            [
+                new ReadCommand("MEMORY|USAGE", -3, KeySpec.At(2), CommandFlags.None, "server",
+                    "Estimates the bytes that a key and its value take on disk.", Usage)
+                {
+                    Syntax = "key [SAMPLES count]",
+                    Complexity = "O(N) where N is the number of samples.",
+                    KeyAccess = KeyAccess.ReadOnly,
+                    PlainArgumentsMax = 0,
+                    Work = WorkOfItems,
+                },
+                .. MemoryCommands.Subcommands,
+                CommandHelp.Row("MEMORY", "server", "4.0.0"),
+            ],
+        },
+    ];
+
+    private static ReadCommand About(string name, string summary, ReadHandler run) =>
+        new($"OBJECT|{name}", 3, KeySpec.At(2), CommandFlags.None, "generic", summary, run)
+        {
+            Syntax = "key",
+            Since = name == "FREQ" ? "4.0.0" : "2.2.3",
+            KeyAccess = KeyAccess.ReadOnly,
+            PlainArgumentsMax = 0,
+            Work = WorkOfItems,
+            Tips = ["nondeterministic_output"],
+        };
+
+    /// <summary>The answer may look at so many items.</summary>
+    private static long WorkOfItems(CommandArgs args, KeyspaceView view) => Math.Min(SamplesMax, view.ItemsOf(args[2]).Count) * RecordBytes;
+
+    /// <summary>False after the reply for a key that is not there.</summary>
+    private static bool TryFind(ref ReadContext cx, out ReadOnlySpan<byte> text, out ValueKind kind)
+    {
+        var isFound = cx.Db.TryGet(cx.Args[2], out text, out kind);
+        cx.CountLookup(isFound);
+        if (!isFound)
+        {
+            cx.Reply.Null();
+        }
+
+        return isFound;
+    }
+
+    private static void Encoding(ref ReadContext cx)
+    {
+        if (!TryFind(ref cx, out var text, out var kind))
+        {
+            return;
+        }
+
+        cx.Reply.Bulk(
+            kind != ValueKind.String ? CollectionEncoding.Of(kind, cx.Db.ItemsOf(cx.Args[2]))
+            : IsNumber(text, out _) ? "int"u8
+            : text.Length <= EmbeddedBytesMax ? "embstr"u8
+            : "raw"u8);
+    }
+
+    private static bool IsNumber(ReadOnlySpan<byte> text, out long number)
+    {
+        number = 0;
+        return text.Length <= NumberBytesMax && CommandNumbers.TryParse(text, out number);
+    }
+
+    private static void Frequency(ref ReadContext cx)
+    {
+        if (TryFind(ref cx, out _, out _))
+        {
+            cx.Reply.Error("ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when "u8
+                + "switching between policies at runtime LRU and LFU data will take some time to adjust."u8);
+        }
+    }
+
+    private static void IdleTime(ref ReadContext cx)
+    {
+        if (TryFind(ref cx, out _, out _))
+        {
+            cx.Reply.Integer(0);
+        }
+    }
+
+    private static void References(ref ReadContext cx)
+    {
+        if (TryFind(ref cx, out var text, out var kind))
+        {
+            var isShared = kind == ValueKind.String && IsNumber(text, out var number) && number is >= 0 and < SharedNumbers;
+            cx.Reply.Integer(isShared ? int.MaxValue : 1);
+        }
+    }
+
+    private static void Usage(ref ReadContext cx)
+    {
+        long samples = SamplesDefault;
+        for (var i = 3; i < cx.Args.Count; i += 2)
+        {
+            if (!System.Text.Ascii.EqualsIgnoreCase(cx.Args[i], "SAMPLES"u8) || i + 1 == cx.Args.Count)
+            {
+                cx.Reply.Error(RespError.Syntax);
+                return;
+            }
+
+            if (!CommandNumbers.TryParse(cx.Args[i + 1], out samples))
+            {
+                cx.Reply.Error(RespError.NotInteger);
+                return;
+            }
+
+            if (samples < 0)
+            {
+                cx.Reply.Error(RespError.Syntax);
+                return;
+            }
+        }
+
+        if (TryFind(ref cx, out var text, out var kind))
+        {
+            var items = kind == ValueKind.String ? text.Length : BytesOfItems(cx.Db.ItemsOf(cx.Args[2]), samples);
+            cx.Reply.Integer(RecordBytes + cx.Args[2].Length + items);
+        }
+    }
+
+    /// <summary>The average of the first items, times their number. 0 samples ask for all of them, as far as that is quick.</summary>
+    private static long BytesOfItems(ItemsOfKey collection, long samples)
+    {
+        using var items = collection.Scan();
+        var (taken, bytes) = (0L, 0L);
+        var most = samples == 0 ? SamplesMax : Math.Min(samples, SamplesMax);
+        while (taken < most && items.MoveNext())
+        {
+            taken++;
+            bytes += RecordBytes + items.Name.Length + items.Value.Length;
+        }
+
+        return (long)((double)bytes / Math.Max(taken, 1) * collection.Count);
+    }
+}

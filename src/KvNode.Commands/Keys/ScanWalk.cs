@@ -1,0 +1,151 @@
+using System.Buffers.Text;
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>One call of SCAN or HSCAN: where it begins, how far it goes, and what it has found.</summary>
+/// <remarks>A call looks at COUNT keys or fields, as in Redis, but never at more than <see cref="KeyScan.StretchBytes"/> allow: it runs on the
+/// thread that serves all clients. One thread at a time.</remarks>
+internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int protocol) : IDisposable
+{
+    private const int DefaultCount = 10;
+
+    private readonly RespWriter _found = new(protocol);
+    private ulong _cursor;
+    private byte[] _start = [];
+    private byte[]? _end;
+    private KeyMatcher? _matcher;
+    private byte[]? _type;
+    private long _count = DefaultCount;
+    private long _visited;
+    private int _visitedBytes;
+    private int _elements;
+    private ulong _next;
+
+    /// <summary>The names that this call and the following ones may find.</summary>
+    public KeyRange Range => new() { Start = _start, End = _end, HasEnd = _end is not null };
+
+    /// <summary>Reads a cursor as Redis does, with strtoul. False after the error has been written.</summary>
+    public static bool TryParseCursor(ReadOnlySpan<byte> text, RespWriter reply, out ulong cursor)
+    {
+        cursor = 0;
+        var isNegative = text.StartsWith("-"u8);
+        var digits = isNegative || text.StartsWith("+"u8) ? text[1..] : text;
+        if (text.IsEmpty || (!digits.IsEmpty && char.IsAsciiDigit((char)digits[0])
+            && Utf8Parser.TryParse(digits, out cursor, out var consumed) && consumed == digits.Length))
+        {
+            cursor = isNegative ? 0 - cursor : cursor;
+            return true;
+        }
+
+        return reply.Refuse("ERR invalid cursor"u8);
+    }
+
+    /// <summary>Reads the options and finds the walk's place. False after the error has been written.</summary>
+    /// <param name="optionsAt">Position of the first option among the arguments.</param>
+    public bool TryBegin(CommandArgs args, int optionsAt, bool hasTypes, ulong cursor, RespWriter reply)
+    {
+        _found.BytesMax = reply.BytesMax;
+        for (var i = optionsAt; i < args.Count; i += 2)
+        {
+            var error = i + 1 < args.Count ? ReadOption(args[i], args[i + 1], hasTypes) : RespError.Syntax;
+            if (!error.IsEmpty)
+            {
+                return reply.Refuse(error);
+            }
+        }
+
+        _cursor = cursor;
+        if (cursors.TryFind(cursor, out var next) || ScriptCursors.TryAdopt(view, cursor, cursors, out next))
+        {
+            _start = next.AsSpan().SequenceCompareTo(_start) > 0 ? next : _start;
+        }
+        else if (!ScanCursors.MayBeginAnew(cursor))
+        {
+            return reply.Refuse("ERR the cursor was lost too often, begin again with 0"u8);
+        }
+
+        return true;
+    }
+
+    /// <summary>The call looks at so many keys or fields, if it may.</summary>
+    public void CountAtLeast(long count) => _count = Math.Max(_count, count);
+
+    /// <summary>True if this call still looks at a key or field. If not, the next call begins with it.</summary>
+    public bool TryVisit(ReadOnlySpan<byte> name)
+    {
+        if (_visited >= _count || _visitedBytes >= KeyScan.StretchBytes || _found.Length >= KeyScan.DrainBytes)
+        {
+            _next = cursors.Remember(_cursor, name.ToArray());
+            return false;
+        }
+
+        _visitedBytes += KeyScan.VisitBytes + name.Length;
+        return true;
+    }
+
+    /// <summary>True if a key or field that exists is wanted.</summary>
+    public bool Matches(ReadOnlySpan<byte> name)
+    {
+        _visited++;
+        return _matcher is null || _matcher.Matches(name);
+    }
+
+    public bool IsWanted(ValueKind kind) => _type is null || Ascii.EqualsIgnoreCase(_type, KeyCommands.NameOf(kind));
+
+    public void Add(ReadOnlySpan<byte> element)
+    {
+        _found.Bulk(element);
+        _elements++;
+    }
+
+    /// <summary>Writes the cursor of the next call, 0 when there is none, and what was found.</summary>
+    public void Answer(RespWriter reply)
+    {
+        Span<byte> digits = stackalloc byte[20];
+        _ = Utf8Formatter.TryFormat(_next, digits, out var length);
+        reply.ArrayHeader(2);
+        reply.Bulk(digits[..length]);
+        reply.ArrayHeader(_elements);
+        reply.Raw(_found.Written);
+    }
+
+    public void Dispose() => _found.Dispose();
+
+    /// <summary>Returns the error, or nothing.</summary>
+    private ReadOnlySpan<byte> ReadOption(ReadOnlySpan<byte> word, ReadOnlySpan<byte> operand, bool hasTypes)
+    {
+        if (Ascii.EqualsIgnoreCase(word, "COUNT"u8))
+        {
+            return !CommandNumbers.TryParse(operand, out _count) ? RespError.NotInteger : _count < 1 ? RespError.Syntax : default;
+        }
+
+        if (Ascii.EqualsIgnoreCase(word, "MATCH"u8))
+        {
+            return ReadPattern(operand);
+        }
+
+        if (!hasTypes || !Ascii.EqualsIgnoreCase(word, "TYPE"u8))
+        {
+            return RespError.Syntax;
+        }
+
+        _type = operand.ToArray();
+        return default;
+    }
+
+    private ReadOnlySpan<byte> ReadPattern(ReadOnlySpan<byte> pattern)
+    {
+        if (pattern.Length > Limits.PatternBytesMax)
+        {
+            return CommandGlob.TooLong;
+        }
+
+        var range = KeyPattern.RangeOf(pattern, new byte[KeyPattern.RangeBytes(pattern)]);
+        _start = range.Start.ToArray();
+        _end = range.HasEnd ? range.End.ToArray() : null;
+        _matcher = KeyPattern.MatchesAll(pattern) ? null : new KeyMatcher(pattern);
+        return default;
+    }
+}

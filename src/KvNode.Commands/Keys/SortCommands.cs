@@ -1,0 +1,157 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>SORT and SORT_RO: the elements of a list, set or sorted set in another order, or what other keys hold for them.</summary>
+internal static class SortCommands
+{
+    private const string Options = "key [BY pattern] [LIMIT offset count] [<GET pattern> [<GET pattern> ...]] [ASC | DESC] [ALPHA]";
+    private const AclCategories Categories = AclCategories.Set | AclCategories.SortedSet | AclCategories.List | AclCategories.Dangerous;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("SORT", -2, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.MovableKeys, "generic",
+            "Returns the elements of a list, set or sorted set in order, or stores them as a list.", SortAndStore)
+        {
+            Syntax = Options + " [STORE destination]",
+            Complexity = "O(N+M*log(M)) where N is the number of elements and M that of elements returned.",
+            Acl = Categories,
+            KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            LeavesItems = true,
+            PlainArgumentsMax = 0,
+            Work = Estimate,
+            TargetWordFrom = 2,
+            NeedsAllKeys = ReadsOtherKeys,
+        },
+        new ReadCommand("SORT_RO", -2, KeySpec.At(1), CommandFlags.MovableKeys, "generic",
+            "Returns the elements of a list, set or sorted set in order.", Sort)
+        {
+            Syntax = Options,
+            Complexity = "O(N+M*log(M)) where N is the number of elements and M that of elements returned.",
+            Since = "7.0.0",
+            Acl = Categories,
+            LeavesItems = true,
+            Work = Estimate,
+            NeedsAllKeys = ReadsOtherKeys,
+        },
+    ];
+
+    /// <summary>The elements decide which keys a pattern stands for.</summary>
+    private static bool ReadsOtherKeys(CommandArgs args)
+    {
+        using var nobody = new RespWriter();
+        return SortOptions.TryRead(args, nobody, mayStore: true, out var options)
+            && (options.Gets.Count > 0 || (options.ByAt > 0 && !options.KeepsOrder));
+    }
+
+    /// <summary>Each element is copied and compared, and each pattern finds a key for it.</summary>
+    private static long Estimate(CommandArgs args, KeyspaceView db)
+    {
+        const int ElementCost = 128;
+        const int LookupCost = 256;
+        using var nobody = new RespWriter();
+        return SortOptions.TryRead(args, nobody, mayStore: true, out var options)
+            ? db.ItemsOf(args[1]).Count * (ElementCost + (LookupCost * (options.Gets.Count + (options.ByAt > 0 && !options.KeepsOrder ? 1L : 0))))
+            : 0;
+    }
+
+    private static IEnumerator<Pause>? Sort(ref ReadContext cx)
+    {
+        if (!SortOptions.TryRead(cx.Args, cx.Reply, mayStore: false, out var options))
+        {
+            return null;
+        }
+
+        if (Estimate(cx.Args, cx.Db) > Limits.WriteCostMax)
+        {
+            cx.Reply.Error("ERR there are too many elements to sort"u8);
+            return null;
+        }
+
+        return SortedElements.Read(cx.Db, cx.Args, options, cx.Reply) is not { } elements ? null
+            : Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Reply);
+    }
+
+    private static void SortAndStore(ref WriteContext cx)
+    {
+        if (!SortOptions.TryRead(cx.Args, cx.Reply, mayStore: true, out var options))
+        {
+            return;
+        }
+
+        var values = new MemberList(Limits.ReplyBytesMax);
+        try
+        {
+            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Reply) is not { } elements)
+            {
+                return;
+            }
+
+            if (options.StoreAt == 0)
+            {
+                Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Reply).WriteAll();
+                return;
+            }
+
+            // The patterns may name the key that is about to be replaced.
+            Gather(cx.Db, PatternsOf(cx.Args, options), elements, values);
+        }
+        catch (ReplyTooLargeException)
+        {
+            cx.Reply.Error("ERR the elements are too long together"u8);
+            return;
+        }
+
+        _ = cx.Db.Remove(cx.Args[options.StoreAt]);
+        using var target = cx.Db.List(cx.Args[options.StoreAt]);
+        for (var i = 0; i < values.Count; i++)
+        {
+            target.Push(values[i], isFront: false);
+        }
+
+        cx.Reply.Integer(values.Count);
+    }
+
+    /// <summary>The patterns of the reply: by default the element itself.</summary>
+    private static byte[][] PatternsOf(CommandArgs args, in SortOptions options)
+    {
+        if (options.Gets.Count == 0)
+        {
+            return [[(byte)'#']];
+        }
+
+        var patterns = new byte[options.Gets.Count][];
+        for (var i = 0; i < patterns.Length; i++)
+        {
+            patterns[i] = args[options.Gets[i]].ToArray();
+        }
+
+        return patterns;
+    }
+
+    private static void Gather(KeyspaceView db, byte[][] patterns, SortedElements elements, MemberList values)
+    {
+        for (var i = 0; i < elements.Count; i++)
+        {
+            foreach (var pattern in patterns)
+            {
+                _ = SortPattern.TryFind(db, pattern, elements[i], out var found);
+                values.Add(found);
+            }
+        }
+    }
+
+    private static IEnumerator<Pause> Answer(KeyspaceView db, byte[][] patterns, SortedElements elements, RespWriter reply)
+    {
+        reply.ArrayHeader((long)elements.Count * patterns.Length);
+        for (var i = 0; i < elements.Count; i++)
+        {
+            foreach (var pattern in patterns)
+            {
+                reply.BulkOrNull(SortPattern.TryFind(db, pattern, elements[i], out var found), found);
+            }
+
+            yield return default;
+        }
+    }
+}

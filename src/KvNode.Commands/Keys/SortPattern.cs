@@ -1,0 +1,44 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>The patterns of BY and GET: <c>*</c> stands for the element, <c>-></c> names a field of a hash, and <c>#</c> is the element
+/// itself.</summary>
+internal static class SortPattern
+{
+    /// <returns>False when there is no such key or field.</returns>
+    public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, out ReadOnlySpan<byte> value)
+    {
+        value = element;
+        if (pattern is [(byte)'#'])
+        {
+            return true;
+        }
+
+        value = default;
+        var star = pattern.IndexOf((byte)'*');
+        if (star < 0)
+        {
+            return false;
+        }
+
+        var after = pattern[(star + 1)..];
+        var arrow = after.IndexOf("->"u8);
+        var hasField = arrow >= 0 && arrow + 2 < after.Length;
+        var field = hasField ? after[(arrow + 2)..] : default;
+        after = hasField ? after[..arrow] : after;
+        if (pattern.Length + element.Length > Limits.KeyBytesMax || field.Length > Limits.KeyBytesMax)
+        {
+            return false;
+        }
+
+        byte[] key = [.. pattern[..star], .. element, .. after];
+        if (!hasField)
+        {
+            return db.TryGet(key, out value, out var kind) && kind == ValueKind.String;
+        }
+
+        using var hash = db.Hash(key);
+        return !hash.IsWrongType && hash.TryGet(field, out value);
+    }
+}

@@ -1,0 +1,101 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Keys;
+
+/// <summary>The elements that SORT returns, in their order. It is the same on every node.</summary>
+internal sealed class SortedElements
+{
+    private readonly MemberList _elements;
+
+    // With ALPHA and a pattern: the texts to compare. They have the order of the elements.
+    private readonly MemberList? _texts;
+
+    // The places of the reply's elements among all.
+    private readonly int[] _places;
+
+    private SortedElements(MemberList elements, MemberList? texts, ValueKind kind, in SortOptions options)
+    {
+        (_elements, _texts) = (elements, texts);
+        var places = new int[elements.Count];
+        for (var i = 0; i < places.Length; i++)
+        {
+            places[i] = i;
+        }
+
+        if (!options.KeepsOrder || kind == ValueKind.SortedSet)
+        {
+            var (isAlpha, sign) = (options.IsAlpha && !options.KeepsOrder, options.IsDescending ? -1 : 1);
+            places.AsSpan().Sort((left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0
+                ? order : left - right);
+        }
+        else if (options.IsDescending && (kind == ValueKind.List || options.StoreAt > 0))
+        {
+            // A set has no order, unless it becomes a list.
+            places.AsSpan().Reverse();
+        }
+
+        var (first, count) = options.Within(places.Length);
+        _places = places[first..(first + count)];
+    }
+
+    public int Count => _places.Length;
+
+    public ReadOnlySpan<byte> this[int index] => _elements[_places[index]];
+
+    /// <returns>Null after the error.</returns>
+    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, RespWriter reply)
+    {
+        var isThere = db.TryGetInfo(args[1], out var info);
+        if (isThere && info.Kind is not (ValueKind.List or ValueKind.Set or ValueKind.SortedSet))
+        {
+            reply.Error(RespError.WrongType);
+            return null;
+        }
+
+        var by = options.ByAt > 0 && !options.KeepsOrder ? args[options.ByAt] : default;
+        var elements = new MemberList(reply.BytesMax);
+        var texts = options.IsAlpha && !by.IsEmpty ? new MemberList(reply.BytesMax) : null;
+        using var items = info.Kind == ValueKind.List ? OpenList(db, args[1]) : db.ItemsOf(args[1]).Members();
+        while (items.MoveNext())
+        {
+            var element = info.Kind == ValueKind.List ? items.Value : items.Name;
+            var text = element;
+            var hasText = by.IsEmpty || SortPattern.TryFind(db, by, element, out text);
+            texts?.Add(text, hasText ? 1 : 0);
+            var score = options.KeepsOrder && info.Kind == ValueKind.SortedSet ? SortedSetValue.ReadScore(items.Value) : 0;
+            if (!options.IsAlpha && !options.KeepsOrder && hasText && !TryReadScore(text, out score))
+            {
+                reply.Error("ERR One or more scores can't be converted into double"u8);
+                return null;
+            }
+
+            elements.Add(element, score);
+        }
+
+        return new SortedElements(elements, texts, info.Kind, options);
+    }
+
+    private static ItemCursor OpenList(KeyspaceView db, ReadOnlySpan<byte> key)
+    {
+        using var list = db.List(key);
+        return list.Scan(0, list.Count);
+    }
+
+    /// <summary>As C reads a number: blanks may stand before it, and no text is 0.</summary>
+    private static bool TryReadScore(ReadOnlySpan<byte> text, out double score)
+    {
+        text = text.TrimStart(" \t\n\v\f\r"u8);
+        score = 0;
+        return text.IsEmpty || RespDouble.TryParse(text, out score);
+    }
+
+    private int CompareScores(int left, int right) =>
+        _elements.ScoreOf(left).CompareTo(_elements.ScoreOf(right)) is not 0 and var order ? order
+        : _elements[left].SequenceCompareTo(_elements[right]);
+
+    /// <summary>An element without a text comes first.</summary>
+    private int CompareTexts(int left, int right) =>
+        _texts is null ? _elements[left].SequenceCompareTo(_elements[right])
+        : _texts.ScoreOf(left).CompareTo(_texts.ScoreOf(right)) is not 0 and var order ? order
+        : _texts[left].SequenceCompareTo(_texts[right]);
+}

@@ -1,0 +1,295 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.PubSub;
+
+/// <summary>
+/// The subscribers of each channel, and the way of a message from the log to them.
+/// </summary>
+/// <remarks>
+/// <para>PUBLISH is a command in the log. Each node applies it, and so hands the message to its own clients: everywhere in the same
+/// order, and after every write before it.</para>
+/// <para><see cref="Publish"/> and <see cref="Release"/> are the apply thread's. Everything else: any thread.</para>
+/// </remarks>
+internal sealed class Channels
+{
+    private readonly Lock _lock = new();
+    private readonly MessageDispatcher _courier;
+
+    // By kind.
+    private readonly Dictionary<byte[], Topic>[] _topics =
+        [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+
+    // The apply thread's: published by entries that clients cannot see yet.
+    private readonly List<PublishedMessage> _applied = [];
+
+    private volatile int _count;
+    private long _published;
+    private int _patternCost;
+
+    /// <param name="indexes">Hear of keys too.</param>
+    public Channels(params IKeyIndex[] indexes)
+    {
+        _courier = new MessageDispatcher(this);
+        Events = new KeyEvents(this, Tracking, indexes);
+    }
+
+    /// <summary>Client-side caching.</summary>
+    public KeyTracking Tracking { get; } = new();
+
+    /// <summary>Keyspace notifications.</summary>
+    public KeyEvents Events { get; }
+
+    /// <summary>Somebody listens to something, at any node.</summary>
+    public bool HasSubscribers => _count > 0;
+
+    /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
+    public OtherNodes? Others { get; set; }
+
+    /// <summary>This node gets no messages, but the other nodes do.</summary>
+    public bool IsCutOff { get; set; }
+
+    /// <summary>So much waits for this node's subscribers that further messages should wait too.</summary>
+    public bool IsBehind => _courier.WaitingBytes > Limits.MessagesWaitingBytesMax / 4;
+
+    /// <summary>Takes a message for everybody who listens now.</summary>
+    /// <param name="kind">Of a channel.</param>
+    /// <returns>How often it will be delivered, at all nodes.</returns>
+    public long Publish(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
+    {
+        if (_count == 0)
+        {
+            return 0;
+        }
+
+        lock (_lock)
+        {
+            var posting = Post(kind, channel, message, out var receivers);
+            if (posting is not null)
+            {
+                _applied.Add(posting);
+            }
+
+            return receivers;
+        }
+    }
+
+    /// <summary>Tells the clients of this node that listen to the channel what concerns this node only. It is in no log. Any
+    /// thread.</summary>
+    public void Announce(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
+    {
+        if (_count == 0)
+        {
+            return;
+        }
+
+        PublishedMessage? posting;
+        lock (_lock)
+        {
+            posting = Post(TopicKind.Channel, channel, message, out _);
+        }
+
+        if (posting is not null)
+        {
+            _courier.Take([posting]);
+        }
+    }
+
+    /// <summary>The place of the next message, for <see cref="UndoTo"/>. Apply thread.</summary>
+    public int Mark() => _applied.Count;
+
+    /// <summary>Takes back what was published since. Apply thread.</summary>
+    public void UndoTo(int mark)
+    {
+        foreach (var posting in _applied[mark..])
+        {
+            posting.Dispose();
+        }
+
+        _applied.RemoveRange(mark, _applied.Count - mark);
+    }
+
+    /// <summary>Called when a snapshot has taken the place of entries that may have held messages. Must not block.</summary>
+    public Action? Skipped { get; set; }
+
+    /// <summary>Clients can see what was applied: the messages may reach them.</summary>
+    public void Release()
+    {
+        if (_applied.Count > 0)
+        {
+            _courier.Take(_applied);
+            _applied.Clear();
+        }
+    }
+
+    /// <summary>From now on the client gets the messages of a topic.</summary>
+    /// <returns>Null: patterns take too much time already.</returns>
+    public Subscription? Add(Subscriptions owner, TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        lock (_lock)
+        {
+            var topic = Find(kind, name);
+            if (topic is null && kind == TopicKind.Pattern && _patternCost + CostOf(name) > Limits.ChannelPatternCostMax)
+            {
+                return null;
+            }
+
+            topic ??= AddTopic(kind, name);
+            var subscription = new Subscription(owner, topic, _published);
+            topic.Add(subscription);
+            return subscription;
+        }
+    }
+
+    public void Remove(Subscription subscription)
+    {
+        var topic = subscription.Topic;
+        lock (_lock)
+        {
+            topic.Remove(subscription);
+            RemoveIfUnused(topic);
+        }
+    }
+
+    /// <summary>Clients of another node have subscribed, or stopped.</summary>
+    /// <param name="key">The topic's <see cref="Topic.Key"/>.</param>
+    public void AddElsewhere(ReadOnlySpan<byte> key, int subscribers)
+    {
+        lock (_lock)
+        {
+            var topic = Find((TopicKind)key[0], key[1..]) ?? AddTopic((TopicKind)key[0], key[1..]);
+            topic.Elsewhere += subscribers;
+            RemoveIfUnused(topic);
+        }
+    }
+
+    /// <summary>Keys of all topics that clients of this node listen to.</summary>
+    public List<byte[]> OwnTopics()
+    {
+        var keys = new List<byte[]>();
+        lock (_lock)
+        {
+            foreach (var topics in _topics)
+            {
+                foreach (var (_, topic) in topics)
+                {
+                    if (topic.Subscriptions.Count > 0)
+                    {
+                        keys.Add(topic.Key);
+                    }
+                }
+            }
+        }
+
+        return keys;
+    }
+
+    /// <summary>Clients of this node.</summary>
+    /// <inheritdoc cref="AddElsewhere"/>
+    public int OwnSubscribersOf(ReadOnlySpan<byte> key)
+    {
+        lock (_lock)
+        {
+            return Find((TopicKind)key[0], key[1..])?.Subscriptions.Count ?? 0;
+        }
+    }
+
+    /// <summary>How many channels or patterns have subscribers.</summary>
+    public int Count(TopicKind kind)
+    {
+        lock (_lock)
+        {
+            return _topics[(int)kind].Count;
+        }
+    }
+
+    public int SubscribersOf(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        lock (_lock)
+        {
+            return Find(kind, name)?.Subscribers ?? 0;
+        }
+    }
+
+    /// <summary>The channels or patterns that have subscribers, in no order.</summary>
+    public byte[][] NamesOf(TopicKind kind)
+    {
+        lock (_lock)
+        {
+            return [.. _topics[(int)kind].Keys];
+        }
+    }
+
+    /// <summary>Copies who listens to a topic, and when each began to.</summary>
+    public void CopySubscriptions(Topic topic, List<Subscription> target)
+    {
+        lock (_lock)
+        {
+            target.AddRange(topic.Subscriptions);
+        }
+    }
+
+    // Under the lock.
+    private PublishedMessage? Post(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, out long receivers)
+    {
+        _published++;
+        PublishedMessage? posting = null;
+        receivers = 0;
+        if (Find(kind, channel) is { } topic)
+        {
+            receivers += Address(ref posting, topic);
+        }
+
+        if (kind == TopicKind.Channel)
+        {
+            foreach (var (_, pattern) in _topics[(int)TopicKind.Pattern])
+            {
+                if (pattern.Matcher!.Matches(channel))
+                {
+                    receivers += Address(ref posting, pattern);
+                }
+            }
+        }
+
+        posting?.Write(channel, message);
+        return posting;
+    }
+
+    // Under the lock. Only clients of this node need the message itself.
+    private int Address(ref PublishedMessage? posting, Topic topic)
+    {
+        if (topic.Subscriptions.Count > 0)
+        {
+            (posting ??= new PublishedMessage(_published)).Add(topic);
+        }
+
+        return topic.Subscribers;
+    }
+
+    // Under the lock.
+    private Topic AddTopic(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        var topic = new Topic(kind, name.ToArray());
+        _topics[(int)kind].Add(topic.Name, topic);
+        _patternCost += kind == TopicKind.Pattern ? CostOf(name) : 0;
+        _count++;
+        return topic;
+    }
+
+    // Under the lock.
+    private void RemoveIfUnused(Topic topic)
+    {
+        if (topic.Subscribers == 0)
+        {
+            _ = _topics[(int)topic.Kind].Remove(topic.Name);
+            _patternCost -= topic.Kind == TopicKind.Pattern ? CostOf(topic.Name) : 0;
+            _count--;
+        }
+    }
+
+    // Under the lock.
+    private Topic? Find(TopicKind kind, ReadOnlySpan<byte> name) =>
+        _topics[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name, out var topic) ? topic : null;
+
+    // Its matcher takes as much memory, and as many steps for each byte of a channel's name.
+    private static int CostOf(ReadOnlySpan<byte> pattern) => 1 + (pattern.Length / 64);
+}

@@ -1,0 +1,181 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.PubSub.Events;
+
+/// <summary>A key that the present command has written.</summary>
+/// <param name="Existed">Before the command.</param>
+/// <param name="ExpiresAt">Before the command; 0: never.</param>
+/// <param name="Length">The length of a stream before the command.</param>
+/// <param name="Names">How many groups and consumers a stream ever had before it.</param>
+internal readonly record struct ChangedKey(int Database, byte[] Key, bool Existed, long ExpiresAt, long Length, long Names);
+
+/// <summary>Keyspace notifications: tells this node's subscribers what each entry does to keys, in the order of the log.</summary>
+/// <remarks>The store says which keys a command writes. The table of commands says what Redis calls it. The apply thread's, but for
+/// <see cref="Miss"/>.</remarks>
+internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyIndex[] indexes) : IKeyWatcher
+{
+    private static readonly byte[][] KeyPrefixes = Prefixes("__keyspace@");
+    private static readonly byte[][] EventPrefixes = Prefixes("__keyevent@");
+
+    private readonly List<ChangedKey> _changed = [];
+    private readonly List<ExpiredKey> _expired = [];
+    private volatile KeyEventKinds _kinds;
+    private WriteView? _view;
+
+    /// <summary>The classes of events that the cluster wants; none without a kind of channel.</summary>
+    public KeyEventKinds Kinds
+    {
+        get => _kinds;
+        set => _kinds = (value & (KeyEventKinds.ByKey | KeyEventKinds.ByEvent)) == KeyEventKinds.None ? KeyEventKinds.None : value;
+    }
+
+    /// <summary>The store's writer asks this first: without events nothing here runs.</summary>
+    public bool IsOn => _kinds != KeyEventKinds.None;
+
+    /// <summary>There are events, or a client caches.</summary>
+    public bool IsWanted => IsOn || tracking.IsOn;
+
+    /// <summary>They hear of keys too.</summary>
+    public KeyIndexes Indexes => field ??= new KeyIndexes(this, indexes);
+
+    /// <summary>For the store's writer; null while nobody wants to know.</summary>
+    public IKeyWatcher? Watcher => Indexes.IsOn ? Indexes : IsWanted ? this : null;
+
+    /// <summary>A key that expires is an event too.</summary>
+    public bool WantsExpired => _kinds.HasFlag(KeyEventKinds.Expired);
+
+    /// <summary>So is a read that finds no key.</summary>
+    public bool WantsMissed => _kinds.HasFlag(KeyEventKinds.Missed);
+
+    /// <summary>The keys that the present command has written, in order.</summary>
+    public IReadOnlyList<ChangedKey> Changed => _changed;
+
+    /// <summary>A command is about to run.</summary>
+    public void BeginCommand(WriteView view)
+    {
+        _changed.Clear();
+        _view = view;
+        Indexes.BeginCommand(view);
+    }
+
+    /// <summary>The present command has no event of its own for what it has written until now.</summary>
+    public void EndWithoutEvent()
+    {
+        foreach (var key in _changed)
+        {
+            if (!key.Existed)
+            {
+                Publish(KeyEventKinds.New, "new"u8, key.Database, key.Key);
+            }
+        }
+
+        _changed.Clear();
+    }
+
+    /// <summary>The state's clock has moved: publishes which keys have expired.</summary>
+    /// <returns>These keys, until the next call.</returns>
+    public IReadOnlyList<ExpiredKey> TakeExpired(WriteView view)
+    {
+        _expired.Clear();
+        view.TakeExpired(_expired, Limits.ExpiredKeysMax);
+        foreach (var (database, key) in _expired)
+        {
+            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
+            tracking.Change(key);
+        }
+
+        return _expired;
+    }
+
+    // There is no event for it.
+    public void Clearing(int database) => tracking.ChangeAll();
+
+    public void Replacing(int database) => tracking.ChangeAll();
+
+    public void Swapping(int first, int second) => tracking.ChangeAll();
+
+    public void Changing(int database, ReadOnlySpan<byte> key)
+    {
+        if (database < StoreLimits.Databases)
+        {
+            tracking.Change(key);
+        }
+
+        if (!IsOn || _view is not { } view || database >= StoreLimits.Databases || Knows(database, key))
+        {
+            return;
+        }
+
+        var selected = view.Database;
+        view.Database = database;
+        var exists = view.TryGetInfo(key, out var info);
+        if (!exists && view.IsExpiryPending(key))
+        {
+            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
+        }
+
+        var (length, names) = exists && info.Kind == ValueKind.Stream ? LengthOf(view, key) : default;
+        _changed.Add(new ChangedKey(database, key.ToArray(), exists, info.ExpireAtMs, length, names));
+        view.Database = selected;
+    }
+
+    /// <summary>Publishes an event, if the cluster wants it.</summary>
+    public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
+    {
+        var kinds = _kinds;
+        if ((kinds & kind) == KeyEventKinds.None || !channels.HasSubscribers)
+        {
+            return;
+        }
+
+        if (kinds.HasFlag(KeyEventKinds.ByKey))
+        {
+            _ = channels.Publish(TopicKind.Channel, [.. KeyPrefixes[database], .. key], name);
+        }
+
+        if (kinds.HasFlag(KeyEventKinds.ByEvent))
+        {
+            _ = channels.Publish(TopicKind.Channel, [.. EventPrefixes[database], .. name], key);
+        }
+    }
+
+    /// <summary>A read has found no key. Any thread.</summary>
+    public void Miss(int database, ReadOnlySpan<byte> key)
+    {
+        if (_kinds.HasFlag(KeyEventKinds.ByKey))
+        {
+            channels.Announce([.. KeyPrefixes[database], .. key], "keymiss"u8);
+        }
+
+        if (_kinds.HasFlag(KeyEventKinds.ByEvent))
+        {
+            channels.Announce([.. EventPrefixes[database], .. "keymiss"u8], key);
+        }
+    }
+
+    /// <summary>The length of a stream, and how many groups and consumers it ever had.</summary>
+    public static (long Length, long Names) LengthOf(KeyspaceView view, ReadOnlySpan<byte> key)
+    {
+        // In a view for writing, to dispose it writes nothing that has not changed.
+        using var stream = view.Stream(key);
+        return (stream.Length, stream.NamesGiven);
+    }
+
+    // A command that writes thousands of keys names each once, or twice in a row.
+    private bool Knows(int database, ReadOnlySpan<byte> key)
+    {
+        for (var i = _changed.Count - 1; i >= Math.Max(0, _changed.Count - 2); i--)
+        {
+            if (_changed[i].Database == database && key.SequenceEqual(_changed[i].Key))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static byte[][] Prefixes(string start) =>
+        [.. Enumerable.Range(0, StoreLimits.Databases).Select(database => Encoding.ASCII.GetBytes($"{start}{database}__:"))];
+}

@@ -1,0 +1,97 @@
+using System.Runtime.InteropServices;
+
+namespace KvNode.Commands.PubSub;
+
+/// <summary>
+/// Brings messages to the subscribers of this node, in the order of the log. It runs on the thread pool while there are any: the
+/// apply thread has other things to do than to write to ten thousand sockets.
+/// </summary>
+internal sealed class MessageDispatcher(Channels channels) : MessageQueue<PublishedMessage>
+{
+    /// <summary>Deliveries that are gathered before the clients get them.</summary>
+    private const int GatheredMax = 64 * 1024;
+
+    // The running courier's.
+    private readonly List<Subscription> _subscriptions = [];
+    private readonly List<Subscriptions> _clients = [];
+    private int _gathered;
+
+    /// <summary>Takes messages over. Any thread, in the order of the log.</summary>
+    public void Take(List<PublishedMessage> postings) => Add(CollectionsMarshal.AsSpan(postings));
+
+    /// <summary>A message that is too much is lost, and its subscribers with it.</summary>
+    protected override bool IsWanted(PublishedMessage message)
+    {
+        if (WaitingBytes + message.Body.Length > Limits.MessagesWaitingBytesMax)
+        {
+            message.Lose();
+        }
+
+        return true;
+    }
+
+    protected override int SizeOf(PublishedMessage message) => message.Body.Length + Limits.SubscriptionBytes;
+
+    protected override void Deliver(List<PublishedMessage> messages)
+    {
+        foreach (var posting in messages)
+        {
+            Gather(posting);
+        }
+
+        Deliver();
+    }
+
+    protected override void End(PublishedMessage message) => message.Dispose();
+
+    private void Gather(PublishedMessage posting)
+    {
+        foreach (var topic in posting.Topics)
+        {
+            channels.CopySubscriptions(topic, _subscriptions);
+            foreach (var subscription in _subscriptions)
+            {
+                if (subscription.Since < posting.Number)
+                {
+                    Gather(new Delivery(subscription, posting));
+                }
+            }
+
+            _subscriptions.Clear();
+        }
+    }
+
+    private void Gather(Delivery delivery)
+    {
+        var client = delivery.Subscription.Owner;
+        if (delivery.PublishedMessage.IsLost)
+        {
+            client.Subscriber.CutOff("too many messages wait for the subscribers of this node");
+            return;
+        }
+
+        if (client.Inbox.Count == 0)
+        {
+            _clients.Add(client);
+        }
+
+        client.Inbox.Add(delivery);
+        if (++_gathered == GatheredMax)
+        {
+            Deliver();
+        }
+    }
+
+    /// <summary>Each client gets all that was gathered for it at once.</summary>
+    private void Deliver()
+    {
+        foreach (var client in _clients)
+        {
+            client.Subscriber.Push(CollectionsMarshal.AsSpan(client.Inbox));
+            client.Inbox.Clear();
+        }
+
+        _clients.Clear();
+        _gathered = 0;
+    }
+}

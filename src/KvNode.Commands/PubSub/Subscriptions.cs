@@ -1,0 +1,96 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.PubSub;
+
+/// <summary>The connection of a client that subscribes.</summary>
+internal interface ISubscriber
+{
+    /// <summary>Sends messages, in their order. The courier's thread; must not block.</summary>
+    void Push(ReadOnlySpan<Delivery> deliveries);
+
+    /// <summary>Ends the connection at once. Any thread.</summary>
+    void CutOff(string reason);
+}
+
+/// <summary>All that one client has subscribed to.</summary>
+/// <remarks>The session's, but for <see cref="Inbox"/>.</remarks>
+internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
+{
+    private readonly Dictionary<byte[], Subscription>[] _byKind =
+        [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+
+    /// <summary>The memory that they take. Any thread; about.</summary>
+    public long Bytes { get; private set; }
+
+    public ISubscriber Subscriber { get; } = subscriber;
+
+    /// <summary>The messages that the client gets next. The courier's.</summary>
+    public List<Delivery> Inbox { get; } = [];
+
+    /// <summary>Channels, patterns and shard channels.</summary>
+    public int Total => _byKind[0].Count + _byKind[1].Count + _byKind[2].Count;
+
+    public int Count(TopicKind kind) => _byKind[(int)kind].Count;
+
+    /// <returns>False when the client, or all clients, have subscribed to too much.</returns>
+    public bool TryAdd(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        var own = _byKind[(int)kind];
+        if (own.GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(name))
+        {
+            return true;
+        }
+
+        var bytes = name.Length + Limits.SubscriptionBytes;
+        if (Bytes + bytes > Limits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= Limits.PatternsOfClientMax) || channels.Add(this, kind, name) is not { } subscription)
+        {
+            return false;
+        }
+
+        Bytes += bytes;
+        own.Add(subscription.Topic.Name, subscription);
+        channels.Others?.Add(subscription.Topic);
+        return true;
+    }
+
+    /// <summary>Ends a subscription, if there is one. No message of it reaches the client after the next reply.</summary>
+    public void Remove(TopicKind kind, ReadOnlySpan<byte> name)
+    {
+        if (_byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().Remove(name, out _, out var subscription))
+        {
+            Bytes -= name.Length + Limits.SubscriptionBytes;
+            End(subscription);
+        }
+    }
+
+    /// <summary>The names of one kind, in no order.</summary>
+    public byte[][] Names(TopicKind kind) => [.. _byKind[(int)kind].Keys];
+
+    /// <summary>Ends all of them.</summary>
+    public void Clear()
+    {
+        foreach (var own in _byKind)
+        {
+            foreach (var (_, subscription) in own)
+            {
+                End(subscription);
+            }
+
+            own.Clear();
+        }
+
+        Bytes = 0;
+        Notify();
+    }
+
+    /// <summary>Lets the other nodes know what has changed. Before the client does: what it publishes next, at any node, is counted
+    /// right.</summary>
+    public void Notify() => channels.Others?.Notify();
+
+    private void End(Subscription subscription)
+    {
+        subscription.IsOver = true;
+        channels.Remove(subscription);
+        channels.Others?.Add(subscription.Topic);
+    }
+}

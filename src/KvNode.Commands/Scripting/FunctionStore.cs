@@ -1,0 +1,193 @@
+using System.Buffers.Binary;
+using System.Text;
+using KvNode.Scripts;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>The libraries of functions, the same ones on every node.</summary>
+/// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>, big-endian:
+/// <code>
+/// 'f' library                -> source
+/// 'm' library                -> of each function: flags 1, length 4, name, length 4 (-1: none), description
+/// 'n' function, lower case   -> SHA-1 of the source 20, library
+/// 'g'                        -> libraries 4, functions 4, bytes 8
+/// </code></remarks>
+internal static class FunctionStore
+{
+    // A library, and a function, cost so much beside their texts.
+    private const int RecordBytes = 256;
+
+    private static ReadOnlySpan<byte> TotalsKey => "g"u8;
+
+    /// <summary>Whether a key of the system's database is that of a library's source.</summary>
+    public static bool IsLibrary(ReadOnlySpan<byte> key) => key is [(byte)'f', ..];
+
+    /// <summary>Finds the library of a function, whose name may be in any letter case.</summary>
+    /// <param name="sha1">The name of its source.</param>
+    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library)
+    {
+        (sha1, library) = ("", "");
+        if (function.Length > Limits.FunctionNameBytesMax)
+        {
+            return false;
+        }
+
+        using var system = new SystemDatabase(view);
+        if (!view.TryGet(KeyOfFunction(Encoding.Latin1.GetString(function)), out var stored, out _))
+        {
+            return false;
+        }
+
+        sha1 = Convert.ToHexStringLower(stored[..ScriptStore.NameBytes]);
+        library = Encoding.Latin1.GetString(stored[ScriptStore.NameBytes..]);
+        return true;
+    }
+
+    /// <summary>The source of a library that is there. Valid until the next change.</summary>
+    public static ReadOnlySpan<byte> SourceOf(KeyspaceView view, string library)
+    {
+        using var system = new SystemDatabase(view);
+        var found = view.TryGet(KeyOf('f', library), out var source, out _);
+        Invariant.Check(found, "a library that has functions has a source");
+        return source;
+    }
+
+    public static bool Exists(KeyspaceView view, string library)
+    {
+        using var system = new SystemDatabase(view);
+        return library.Length <= Limits.FunctionNameBytesMax && view.Exists(KeyOf('f', library));
+    }
+
+    /// <summary>The names of all libraries, in order.</summary>
+    public static List<string> Names(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        using var keys = view.Scan(new KeyRange { Start = "f"u8, End = "g"u8, HasEnd = true });
+        var names = new List<string>();
+        while (keys.MoveNext())
+        {
+            names.Add(Encoding.Latin1.GetString(keys.Key[1..]));
+        }
+
+        return names;
+    }
+
+    public static (int Libraries, int Functions, long Bytes) Totals(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        return !view.TryGet(TotalsKey, out var stored, out _) ? default
+            : (BinaryPrimitives.ReadInt32BigEndian(stored), BinaryPrimitives.ReadInt32BigEndian(stored[4..]), BinaryPrimitives.ReadInt64BigEndian(stored[8..]));
+    }
+
+    /// <summary>The functions of a library that is there, in the order in which it registered them.</summary>
+    public static List<LibraryFunction> FunctionsOf(KeyspaceView view, string library)
+    {
+        using var system = new SystemDatabase(view);
+        var functions = new List<LibraryFunction>();
+        var found = view.TryGet(KeyOf('m', library), out var rest, out _);
+        Invariant.Check(found, "a library has functions");
+        while (!rest.IsEmpty)
+        {
+            var flags = (ScriptFlags)rest[0];
+            rest = rest[1..];
+            var name = ReadText(ref rest);
+            functions.Add(new LibraryFunction(Encoding.Latin1.GetString(name!), ReadText(ref rest), flags));
+        }
+
+        return functions;
+    }
+
+    /// <summary>Adds a library whose name is free.</summary>
+    /// <returns>Null, or the error; the caller takes back what was written.</returns>
+    public static byte[]? Add(WriteView view, FunctionLibrary library, ReadOnlySpan<byte> source)
+    {
+        if (library.Name.Length > Limits.FunctionNameBytesMax || library.Functions.Any(static function => function.Name.Length > Limits.FunctionNameBytesMax))
+        {
+            return RespError.Compose("ERR the name of a library or a function has at most "u8, Limits.FunctionNameBytesMax, " bytes"u8);
+        }
+
+        using var system = new SystemDatabase(view);
+        if (library.Functions.FirstOrDefault(function => view.Exists(KeyOfFunction(function.Name))) is { } taken)
+        {
+            return Encoding.Latin1.GetBytes($"ERR Function {taken.Name} already exists");
+        }
+
+        var record = new List<byte>();
+        byte[] owner = [.. Convert.FromHexString(Script.NameOf(source)), .. Encoding.Latin1.GetBytes(library.Name)];
+        foreach (var function in library.Functions)
+        {
+            record.Add((byte)function.Flags);
+            AddText(record, Encoding.Latin1.GetBytes(function.Name));
+            AddText(record, function.Description);
+            view.SetString(KeyOfFunction(function.Name), owner);
+        }
+
+        view.SetString(KeyOf('f', library.Name), source);
+        view.SetString(KeyOf('m', library.Name), record.ToArray());
+        var bytes = AddToTotals(view, 1, library.Functions.Count, CostOf(source.Length, record.Count, library.Functions.Count));
+        return bytes <= Limits.FunctionsBytesMax ? null : TooLong;
+    }
+
+    public static byte[] TooLong => RespError.Compose("ERR all libraries of functions together have at most "u8, Limits.FunctionsBytesMax, " bytes"u8);
+
+    public static void Remove(WriteView view, string library)
+    {
+        var functions = FunctionsOf(view, library);
+        using var system = new SystemDatabase(view);
+        _ = view.TryGet(KeyOf('f', library), out var source, out _);
+        var sourceBytes = source.Length;
+        _ = view.TryGet(KeyOf('m', library), out var record, out _);
+        _ = AddToTotals(view, -1, -functions.Count, -CostOf(sourceBytes, record.Length, functions.Count));
+        foreach (var function in functions)
+        {
+            _ = view.Remove(KeyOfFunction(function.Name));
+        }
+
+        _ = view.Remove(KeyOf('f', library));
+        _ = view.Remove(KeyOf('m', library));
+    }
+
+    public static void Clear(WriteView view) => SystemDatabase.RemoveAll(view, "fmng"u8);
+
+    private static long CostOf(int sourceBytes, int recordBytes, int functions) =>
+        sourceBytes + recordBytes + ((1L + functions) * RecordBytes);
+
+    /// <returns>All bytes.</returns>
+    private static long AddToTotals(WriteView view, int libraries, int functions, long bytes)
+    {
+        var totals = Totals(view);
+        Span<byte> stored = stackalloc byte[16];
+        BinaryPrimitives.WriteInt32BigEndian(stored, totals.Libraries + libraries);
+        BinaryPrimitives.WriteInt32BigEndian(stored[4..], totals.Functions + functions);
+        BinaryPrimitives.WriteInt64BigEndian(stored[8..], totals.Bytes + bytes);
+        view.SetString(TotalsKey, stored);
+        return totals.Bytes + bytes;
+    }
+
+    private static byte[] KeyOf(char kind, string name) => [(byte)kind, .. Encoding.Latin1.GetBytes(name)];
+
+    private static byte[] KeyOfFunction(string name) => KeyOf('n', name.ToLowerInvariant());
+
+    private static void AddText(List<byte> record, byte[]? text)
+    {
+        Span<byte> length = stackalloc byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32BigEndian(length, text?.Length ?? -1);
+        record.AddRange(length);
+        record.AddRange(text ?? []);
+    }
+
+    private static byte[]? ReadText(ref ReadOnlySpan<byte> rest)
+    {
+        var length = BinaryPrimitives.ReadInt32BigEndian(rest);
+        rest = rest[sizeof(int)..];
+        if (length < 0)
+        {
+            return null;
+        }
+
+        var text = rest[..length].ToArray();
+        rest = rest[length..];
+        return text;
+    }
+}

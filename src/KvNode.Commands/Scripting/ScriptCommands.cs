@@ -1,0 +1,263 @@
+using System.Buffers;
+using System.Text;
+using KvNode.Scripts;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>Scripts in Lua, and the sources that all nodes keep.</summary>
+internal static class ScriptCommands
+{
+    private const int KeyCountAt = 2;
+
+    private const CommandFlags OfRuns = CommandFlags.NoScript | CommandFlags.Stale | CommandFlags.SkipMonitor
+        | CommandFlags.NoMandatoryKeys | CommandFlags.MovableKeys | CommandFlags.AnyKey;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        RunRow("EVAL", "script", "2.6.0", "Runs a script in Lua, in one atomic step.", static (ref cx) => Run(ref cx, isNamed: false), SourceFits),
+        RunRow("EVALSHA", "sha1", "2.6.0", "Runs a script that all nodes know, by the SHA-1 of its source.",
+            static (ref cx) => Run(ref cx, isNamed: true), KeysFit),
+        ReadRow("EVAL_RO", "script", "Runs a script that only reads.", static (ref cx) => Run(ref cx, isNamed: false), SourceFits),
+        ReadRow("EVALSHA_RO", "sha1", "Runs a script that only reads, by the SHA-1 of its source.", static (ref cx) => Run(ref cx, isNamed: true), KeysFit),
+        new ContainerCommand("SCRIPT", "scripting", "Sources that all nodes know.")
+        {
+            Since = "2.6.0",
+            Subcommands = Subcommands(),
+        },
+    ];
+
+    /// <summary>The cost of a script that reads, so that it runs on a thread of its own.</summary>
+    private const long LongRead = Limits.PromptCostMax + 1;
+
+    public static ReadOnlySpan<byte> NothingRuns => "NOTBUSY No scripts in execution right now."u8;
+
+    public static ReadOnlySpan<byte> MayWrite => "ERR Can not execute a script with write flag using *_ro command."u8;
+
+    public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, Limits.ScriptBytesMax, " bytes"u8);
+
+    /// <summary>The same call as a read, if this node knows that the script only reads, and that all nodes keep its source.</summary>
+    /// <returns>The raw command, or null.</returns>
+    public static byte[]? AsRead(CommandSpec spec, CommandArgs args, ScriptRunner scripts, KeyspaceView view)
+    {
+        byte[] name;
+        switch (spec.Name)
+        {
+            case "EVAL" when args[1].StartsWith("#!"u8):
+                name = Convert.FromHexString(Script.NameOf(args[1]));
+                break;
+            case "EVALSHA" when TryParseName(args[1], out name):
+                break;
+            default:
+                return null;
+        }
+
+        var script = scripts.FindScript(Convert.ToHexStringLower(name));
+        if (script?.Flags.HasFlag(ScriptFlags.NoWrites) != true || !ScriptStore.TryFind(view, name, out _))
+        {
+            return null;
+        }
+
+        return ReadForm.Rename(spec, args);
+    }
+
+    /// <summary>The row of a command that runs a script or a function, which may write.</summary>
+    /// <param name="named">The word for its first argument.</param>
+    public static WriteCommand RunRow(string name, string named, string since, string summary, WriteHandler run, ArgumentCheck? check = null) =>
+        new(name, -3, KeySpec.None, OfRuns, "scripting", summary, run)
+        {
+            Syntax = SyntaxOf(named),
+            Complexity = ComplexityOf(named),
+            Since = since,
+            HiddenFlags = CommandFlags.Write,
+            AppliesSlowly = true,
+            Work = ScriptCosts.Work,
+            LogForm = RunAsCommands.LogForm,
+            KeyCountAt = KeyCountAt,
+            KeyNotes = NotesOf(named, "RW and UPDATE"),
+            Check = check,
+        };
+
+    /// <summary>The same for one that only reads.</summary>
+    /// <inheritdoc cref="RunRow"/>
+    public static ReadCommand ReadRow(string name, string named, string summary, ReadHandler run, ArgumentCheck? check = null) =>
+        new(name, -3, KeySpec.None, OfRuns, "scripting", summary, run)
+        {
+            Syntax = SyntaxOf(named),
+            Complexity = ComplexityOf(named),
+            Since = "7.0.0",
+            Work = static (_, _) => LongRead,
+            LogForm = RunAsCommands.ReadForm,
+            KeyCountAt = KeyCountAt,
+            KeyNotes = NotesOf(named, "RO and ACCESS"),
+            Check = check,
+        };
+
+    private static string SyntaxOf(string named) => $"{named} numkeys [key [key ...]] [arg [arg ...]]";
+
+    private static string ComplexityOf(string named) => $"Depends on the {(named == "function" ? named : "script")} that is executed.";
+
+    private static string NotesOf(string named, string access) =>
+        named == "sha1" ? "" : $"We cannot tell how the keys will be used so we assume the worst, {access}";
+
+    private static CommandSpec[] Subcommands() =>
+    [
+        new WriteCommand("SCRIPT|LOAD", 3, KeySpec.None, CommandFlags.NoScript | CommandFlags.Stale | CommandFlags.AnyKey, "scripting",
+            "Keeps a script for EVALSHA until SCRIPT FLUSH, and returns the SHA-1 of its source.", Load)
+        {
+            Syntax = "script",
+            Complexity = "O(N) with N being the length in bytes of the script body.",
+            HiddenFlags = CommandFlags.Write,
+            AppliesSlowly = true,
+            Work = ScriptCosts.Work,
+            Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
+            Check = static (args, reply) => IsShort(args[2], reply),
+        },
+        new ReadCommand("SCRIPT|EXISTS", -3, KeySpec.None, CommandFlags.NoScript, "scripting", "Says of each SHA-1 whether EVALSHA would find it.", Exist)
+        {
+            Syntax = "sha1 [sha1 ...]",
+            Complexity = "O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).",
+            HiddenFlags = CommandFlags.ReadOnly,
+            Tips = ["request_policy:all_shards", "response_policy:agg_logical_and"],
+        },
+        new WriteCommand("SCRIPT|FLUSH", -2, KeySpec.None, CommandFlags.NoScript | CommandFlags.AnyKey | CommandFlags.Slow, "scripting",
+            "Forgets all scripts.", Flush)
+        {
+            Syntax = "[ASYNC | SYNC]",
+            Complexity = "O(N) with N being the number of scripts in cache",
+            HiddenFlags = CommandFlags.Write,
+            Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
+            Check = FlushOptionsFit,
+        },
+        new LocalCommand("SCRIPT|KILL", 2, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",
+            "Answers that no script is running: a script that takes too long ends by itself.",
+            static (ref cx) => cx.Reply.Error(NothingRuns))
+        {
+            Tips = ["request_policy:all_shards", "response_policy:one_succeeded"],
+        },
+        CommandHelp.Row("SCRIPT", "scripting", "5.0.0"),
+    ];
+
+    private static void Run(ref WriteContext cx, bool isNamed)
+    {
+        if (TryFind(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Writes, cx.Reply, isNamed, out var name, out var source, out var script))
+        {
+            if (!isNamed)
+            {
+                ScriptStore.Add(cx.Db, name, source, isLoaded: false);
+            }
+
+            cx.State.Scripts.Run(script!, cx);
+        }
+    }
+
+    private static void Run(ref ReadContext cx, bool isNamed)
+    {
+        if (TryFind(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Reads, cx.Reply, isNamed, out _, out _, out var script))
+        {
+            if (script!.HasHeader && !script.Flags.HasFlag(ScriptFlags.NoWrites))
+            {
+                cx.Reply.Error(MayWrite);
+                return;
+            }
+
+            cx.State.Scripts.Run(script, cx);
+        }
+    }
+
+    /// <summary>False after the error has been written.</summary>
+    private static bool TryFind(
+        CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply, bool isNamed,
+        out byte[] name, out ReadOnlySpan<byte> source, out Script? script)
+    {
+        name = [];
+        source = args[1];
+        script = null;
+        if (!(isNamed ? KeysFit(args, reply) : SourceFits(args, reply)))
+        {
+            return false;
+        }
+
+        if (isNamed && (!TryParseName(args[1], out name) || !ScriptStore.TryFind(view, name, out source)))
+        {
+            return reply.Refuse("NOSCRIPT No matching script. Please use EVAL."u8);
+        }
+
+        return TryCompile(args, scripts, view, used, source, reply, ref name, out script);
+    }
+
+    private static bool TryCompile(
+        CommandArgs args, ScriptRunner scripts, KeyspaceView view, ScriptUse? used, ReadOnlySpan<byte> source, RespWriter reply,
+        ref byte[] name, out Script? script)
+    {
+        var digits = name.Length > 0 ? Convert.ToHexStringLower(name) : Script.NameOf(source);
+        name = name.Length > 0 ? name : Convert.FromHexString(digits);
+        var error = used?.AddSource(view, digits, source.Length);
+        script = error is null ? scripts.Compile(args, digits, source, out error) : null;
+        return script is not null || reply.Refuse(error);
+    }
+
+    private static bool TryParseName(ReadOnlySpan<byte> digits, out byte[] name)
+    {
+        name = new byte[ScriptStore.NameBytes];
+        return digits.Length == 2 * ScriptStore.NameBytes
+            && Convert.FromHexString(digits, name, out _, out _) == OperationStatus.Done;
+    }
+
+    /// <summary>The values of KEYS and ARGV. <see cref="KeysFit"/> has checked their number.</summary>
+    public static (byte[][] Keys, byte[][] Arguments) ArgumentsOf(CommandArgs args)
+    {
+        _ = CommandNumbers.TryParseInt(args[KeyCountAt], out var count);
+        var words = args.CopyFrom(KeyCountAt + 1);
+        return (words[..count], words[count..]);
+    }
+
+    private static bool SourceFits(CommandArgs args, RespWriter reply) => IsShort(args[1], reply) && KeysFit(args, reply);
+
+    /// <summary>False after the error has been written.</summary>
+    public static bool IsShort(ReadOnlySpan<byte> source, RespWriter reply) =>
+        source.Length <= Limits.ScriptBytesMax || reply.Refuse(TooLong);
+
+    /// <inheritdoc cref="IsShort"/>
+    public static bool KeysFit(CommandArgs args, RespWriter reply) =>
+        !CommandNumbers.TryParse(args[KeyCountAt], out var count) ? reply.Refuse(RespError.NotInteger)
+        : count > args.Count - KeyCountAt - 1 ? reply.Refuse("ERR Number of keys can't be greater than number of args"u8)
+        : count >= 0 || reply.Refuse("ERR Number of keys can't be negative"u8);
+
+    private static void Load(ref WriteContext cx)
+    {
+        var source = cx.Args[2];
+        byte[] name = [];
+        if (IsShort(source, cx.Reply) && TryCompile(cx.Args, cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, source, cx.Reply, ref name, out _))
+        {
+            ScriptStore.Add(cx.Db, name, source, isLoaded: true);
+            cx.Reply.Bulk(Encoding.ASCII.GetBytes(Convert.ToHexStringLower(name)));
+        }
+    }
+
+    private static void Exist(ref ReadContext cx)
+    {
+        cx.Reply.ArrayHeader(cx.Args.Count - 2);
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            cx.Reply.Integer(TryParseName(cx.Args[i], out var name) && ScriptStore.TryFind(cx.Db, name, out _) ? 1 : 0);
+        }
+    }
+
+    private static void Flush(ref WriteContext cx)
+    {
+        if (FlushOptionsFit(cx.Args, cx.Reply))
+        {
+            ScriptStore.Clear(cx.Db);
+            cx.Reply.Ok();
+        }
+    }
+
+    /// <summary>The command has no option, or one that says when the memory is freed.</summary>
+    public static bool NamesFlushMode(CommandArgs args) =>
+        args.Count == 2
+        || (args.Count == 3 && (Ascii.EqualsIgnoreCase(args[2], "ASYNC"u8) || Ascii.EqualsIgnoreCase(args[2], "SYNC"u8)));
+
+    private static bool FlushOptionsFit(CommandArgs args, RespWriter reply) =>
+        NamesFlushMode(args) || reply.Refuse("ERR SCRIPT FLUSH only support SYNC|ASYNC option"u8);
+}

@@ -1,0 +1,65 @@
+using System.Text;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>The work of the scripts that this process has run lately. Nothing else says before a run how long it will take.</summary>
+/// <remarks>A new script counts as a long one, and a new library too. So at most one new or long script of a node's clients is in flight, and
+/// others' writes enter the log between two of them. The table is small and forgets: that costs a script the wait of a new one. Any
+/// thread.</remarks>
+internal static class ScriptCosts
+{
+    private const int Slots = 1 << 14;
+    private const long Long = Limits.CostInFlightMax + 1;
+
+    /// <summary>A step takes as long as two bytes of a stored value, the unit of <see cref="CommandCost"/>.</summary>
+    private const int StepCost = 2;
+
+    /// <summary>The cost of compiling a byte of source, at worst.</summary>
+    public const int CompileCost = 64;
+
+    /// <summary>After a long run, this share of the cost is forgotten with each short one.</summary>
+    private const int ForgottenShare = 16;
+
+    // The upper half of each slot is the script's hash, the lower half the cost.
+    private static readonly long[] s_known = new long[Slots];
+
+    /// <summary>For the rows of the commands that run scripts which may write.</summary>
+    public static CommandWork Work { get; } = static (args, _) => Estimate(args);
+
+    public static long Estimate(CommandArgs args)
+    {
+        if (Ascii.EqualsIgnoreCase(args[0], "SCRIPT"u8))
+        {
+            // SCRIPT LOAD compiles the source, and does not run it.
+            return Math.Min(Long, (long)args.Raw.Length * CompileCost);
+        }
+
+        var hash = HashOf(args);
+        var known = Volatile.Read(ref s_known[hash % Slots]);
+        return known >> 32 == hash ? (uint)known : Long;
+    }
+
+    /// <param name="args">The command that ran the script.</param>
+    /// <param name="steps">Steps of the interpreter.</param>
+    /// <param name="walked">Bytes of stored values that the script's commands went through, or the price of compiling it.</param>
+    public static void Note(CommandArgs args, long steps, long walked)
+    {
+        var hash = HashOf(args);
+        ref var slot = ref s_known[hash % Slots];
+        var known = Volatile.Read(ref slot);
+        var before = known >> 32 == hash ? (uint)known : 0L;
+        var cost = Math.Min(Long, Math.Max((steps * StepCost) + walked, before - (before / ForgottenShare)));
+        Volatile.Write(ref slot, ((long)hash << 32) | cost);
+    }
+
+    /// <summary>Of the command's name and the source, the SHA-1 or the function's name. Never negative.</summary>
+    private static int HashOf(CommandArgs args)
+    {
+        const int ArgumentsOfAs = 2;
+        var command = args[0].SequenceEqual("AS"u8) ? ArgumentsOfAs : 0;
+        var hash = new HashCode();
+        hash.AddBytes(args[command]);
+        hash.AddBytes(args[command + 1]);
+        return hash.ToHashCode() & int.MaxValue;
+    }
+}

@@ -1,0 +1,263 @@
+using System.Text;
+using KvNode.Scripts;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>Runs the commands of a script on the view on which the script runs. One thread at a time.</summary>
+/// <remarks>Every node must come to the same replies: nothing here may depend on a clock, a setting of the node or its client.</remarks>
+internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScriptHost, IDisposable
+{
+    private readonly RespWriter _reply = new();
+    private ArgRange[] _ranges = new ArgRange[16];
+    private KeyspaceView _view = null!;
+    private WriteView? _writes;
+    private int _level;
+    private Channels? _channels;
+    private UserRights? _restricted;
+
+    private ScanCursors? _cursors;
+    private SeededRandom _random;
+
+    /// <inheritdoc cref="WriteContext.HasNoSpace"/>
+    public bool HasNoSpace { get; set; }
+
+    /// <summary>A script whose command has a longer reply ends.</summary>
+    /// <remarks>Never less than the buffer that the writer keeps from an earlier script: only one that must grow looks at its limit.</remarks>
+    public long ReplyBytesMax
+    {
+        set => _reply.BytesMax = (int)Math.Max(RespWriter.KeepBytesMax, value);
+    }
+
+    /// <summary>The script has run a command that reads.</summary>
+    public bool HasRead { get; private set; }
+
+    /// <param name="writes">The same view, if the script may write.</param>
+    /// <param name="level">See <see cref="WriteContext.Level"/>.</param>
+    /// <param name="channels">See <see cref="WriteContext.Channels"/>.</param>
+    /// <param name="cursors">This node's, for a script that no other node runs.</param>
+    /// <param name="rights">The rights of the user, at this place of the log.</param>
+    /// <param name="walked">The part of <see cref="Walked"/> that other scripts have used.</param>
+    /// <param name="seed">Decides what SRANDMEMBER and its like draw.</param>
+    public void Begin(
+        KeyspaceView view, WriteView? writes, int level, Channels? channels, ScanCursors? cursors, UserRights rights, long walked, ulong seed)
+    {
+        _random = new SeededRandom(seed);
+        HasRead = false;
+        _restricted = rights.IsUnrestricted ? null : rights;
+        _channels = channels;
+        _view = view;
+        _writes = writes;
+        _level = level;
+        Walked = walked;
+        _cursors = cursors;
+    }
+
+    /// <summary>The script is over, and the log has it: its cursors can be used at every node.</summary>
+    public void KeepCursors(WriteView writes)
+    {
+        if (_cursors is not null)
+        {
+            ScriptCursors.Keep(writes, _cursors);
+        }
+    }
+
+    /// <summary>Bytes of stored values that the commands have gone through.</summary>
+    public long Walked { get; private set; }
+
+    public long LastCallSteps { get; private set; }
+
+    public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
+    {
+        _reply.Reset();
+        _reply.Protocol = protocol;
+        var args = ArgumentsOf(command);
+        if (Refusal(args, out var spec) is { IsEmpty: false } refusal)
+        {
+            _reply.Error(refusal);
+        }
+        else if (CommandTable.Fits(spec!, args, _reply, (int)Limits.ValueBytes.Default) && IsWithinCost(spec!, args))
+        {
+            Run(spec!, args);
+        }
+
+        return _reply.Written;
+    }
+
+    public bool? IsPermitted(ScriptCommand command)
+    {
+        var args = ArgumentsOf(command);
+        return !table.TryFindForClients(args, out var spec) ? null
+            : _restricted is null || (spec.ArityFits(args.Count) ? _restricted.Check(spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
+    }
+
+    public void Dispose() => _reply.Dispose();
+
+    public void Log(ScriptLogLevel level, ReadOnlySpan<byte> message)
+    {
+        // The same line would come from every node, and again at every start.
+    }
+
+    private CommandArgs ArgumentsOf(ScriptCommand command)
+    {
+        if (_ranges.Length < command.Count)
+        {
+            _ranges = new ArgRange[Math.Max(command.Count, 2 * _ranges.Length)];
+        }
+
+        for (var i = 0; i < command.Count; i++)
+        {
+            _ranges[i] = new ArgRange(command.Ranges[i].Offset, command.Ranges[i].Length);
+        }
+
+        LastCallSteps = (long)command.Count * (_restricted?.StepsPerKey ?? 0);
+        return new CommandArgs(command.Raw, _ranges.AsSpan(0, command.Count));
+    }
+
+    /// <summary>Why a script may not run this command; empty when it may.</summary>
+    private ReadOnlySpan<byte> Refusal(CommandArgs args, out CommandSpec? spec)
+    {
+        if (!table.TryFindForClients(args, out spec))
+        {
+            return "ERR Unknown Redis command called from script"u8;
+        }
+
+        if (!spec.ArityFits(args.Count))
+        {
+            return "ERR Wrong number of args calling Redis command from script"u8;
+        }
+
+        if (spec.Flags.HasFlag(CommandFlags.NoScript)
+            || (spec is not (ReadCommand or WriteCommand or ChunkedCommand) && spec.Name is not ("PING" or "ECHO" or "SELECT" or "INFO")))
+        {
+            return "ERR This Redis command is not allowed from script"u8;
+        }
+
+        if (_restricted?.Check(spec, args, out _) is { } denial and not Denial.None)
+        {
+            return Refusals.InScript(denial);
+        }
+
+        if (spec.Wait?.TryReadTime(args, out _) == true && spec.KeyWordFrom > 0)
+        {
+            return (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8];
+        }
+
+        if (state.Source.Refuses(spec))
+        {
+            return RespError.ReadOnlyReplica;
+        }
+
+        if (HasNoSpace && spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace))
+        {
+            return RespError.OutOfMemory;
+        }
+
+        return spec is WriteCommand && _writes is null ? "ERR Write commands are not allowed from read-only scripts."u8 : default;
+    }
+
+    /// <summary>The interpreter counts a command's bytes. Here counts what the command goes through beside them.</summary>
+    private bool IsWithinCost(CommandSpec spec, CommandArgs args)
+    {
+        // The entry's writes stay in memory until it is applied.
+        Walked += spec is WriteCommand ? args.Raw.Length : 0;
+
+        // The estimate may take long itself, so a script beyond its limit gets no more of them.
+        if (Walked <= Limits.WriteCostMax && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: true))
+        {
+            Walked += CommandCost.OfValues(spec, args, _view);
+        }
+
+        return Walked <= Limits.WriteCostMax
+            || _reply.Refuse(RespError.Compose("ERR the commands of a script may go through "u8, Limits.WriteCostMax, " bytes of values"u8));
+    }
+
+    private const int DeletedKeysPrice = 16 * 1024;
+
+    /// <summary>The time of finding or changing one item, as measured; 10 ns are a step.</summary>
+    private static int StepsPerArgument(CommandSpec spec) => spec switch
+    {
+        not WriteCommand => 20,
+        { Group: "string" or "generic" } => 30,
+        { Group: "sorted-set" or "geo" } => 120,
+        _ => 80,
+    };
+
+    private void Run(CommandSpec spec, CommandArgs args)
+    {
+        LastCallSteps += (args.Count - 1L) * StepsPerArgument(spec);
+        var walked = _view.KeysWalked;
+        try
+        {
+            switch (spec)
+            {
+                case WriteCommand write:
+                    _writes!.BeginInnerCommand();
+                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state };
+                    _reply.BeginWrite();
+                    KeyEventTable.Run(write, ref writing);
+                    _ = _reply.TryEndWrite();
+                    if (write.Flags.HasFlag(CommandFlags.PubSub))
+                    {
+                        // Nodes may not agree on the number of subscribers.
+                        _reply.Reset();
+                        _reply.Integer(0);
+                    }
+
+                    break;
+                case ReadCommand read:
+                    var reading = new ReadContext(args, _view, _reply, _cursors ??= ScriptCursors.Begin(_view))
+                    {
+                        Seed = _random.Next() | 1,
+                        State = state,
+                        Level = _level,
+                    };
+                    read.Run(ref reading);
+                    HasRead = true;
+                    break;
+                case ChunkedCommand stream:
+                    stream.RunWithinStep(args, _view, _reply);
+                    break;
+                default:
+                    RunLocal(spec, args);
+                    break;
+            }
+        }
+        catch (ReplyTooLargeException)
+        {
+            _reply.Reset();
+        }
+
+        Walked += CommandCost.OfArguments((int)Math.Min(_view.KeysWalked - walked, int.MaxValue));
+
+        // Deleted keys on its way do not count, because each node has others.
+        Walked += spec.Flags.HasFlag(CommandFlags.Slow) || spec is ReadCommand { CursorAt: > 0 } ? DeletedKeysPrice : 0;
+    }
+
+    /// <summary>These commands are about a connection or a node, and a script has none.</summary>
+    private void RunLocal(CommandSpec spec, CommandArgs args)
+    {
+        if (spec.Name == "PING" && args.Count == 1)
+        {
+            _reply.SimpleString("PONG"u8);
+        }
+        else if (spec.Name is "PING" or "ECHO")
+        {
+            _reply.Bulk(args[1]);
+        }
+        else if (spec.Name == "INFO")
+        {
+            _reply.VerbatimText(Encoding.UTF8.GetBytes(InfoReport.WriteOfState(_view, InfoReport.WantedSections(args))));
+        }
+        else if (ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out var database))
+        {
+            // For the rest of the script.
+            _view.Database = database;
+            _reply.Ok();
+        }
+        else
+        {
+            _reply.Error(CommandNumbers.TryParse(args[1], out _) ? RespError.DbIndexOutOfRange : RespError.NotInteger);
+        }
+    }
+}

@@ -1,0 +1,166 @@
+using KvNode.Scripts;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>Compiles scripts and libraries, and runs them on a view: in a write when the entry is applied, on each node for itself.
+/// Any thread.</summary>
+internal sealed class ScriptRunner(CommandTable table, ClusterState state)
+{
+    // Wrong sources too: to find the error again takes as long.
+    private readonly ScriptCache<Compiled> _scripts = new(Limits.CompiledSourceBytesMax);
+
+    // There is room for all that are stored, because to load one again may take seconds.
+    private readonly ScriptCache<FunctionLibrary> _libraries = new(Limits.FunctionsBytesMax);
+    private ScriptHost? _spare;
+    private volatile bool _knowsReaders;
+
+    /// <summary>The interpreter has failed. The script has changed nothing.</summary>
+    public event Action<Exception>? DefectFound;
+
+    /// <summary>This node has compiled a script that is flagged as only reading.</summary>
+    public bool KnowsReaders => _knowsReaders;
+
+    /// <summary>A compiled script, if this node still has it.</summary>
+    /// <param name="name">The SHA-1 of the source, in lower case.</param>
+    public Script? FindScript(string name) => _scripts.Find(name)?.Script;
+
+    /// <summary>Compiles a source, or remembers that it has.</summary>
+    /// <param name="args">The command that brings or names it. The next one of its kind may find it forgotten again.</param>
+    /// <param name="name">The SHA-1 of the source, in lower case.</param>
+    /// <returns>Null when the source is wrong.</returns>
+    public Script? Compile(CommandArgs args, string name, ReadOnlySpan<byte> source, out byte[]? error)
+    {
+        if (_scripts.Find(name) is not { } known)
+        {
+            _ = Script.TryCompile(source, out var script, out error);
+            known = new Compiled(script, error);
+            _scripts.Add(name, known, source.Length);
+            ScriptCosts.Note(args, steps: 0, (long)source.Length * ScriptCosts.CompileCost);
+            _knowsReaders |= script?.Flags.HasFlag(ScriptFlags.NoWrites) == true;
+        }
+
+        error = known.Error;
+        return known.Script;
+    }
+
+    /// <inheritdoc cref="FindScript"/>
+    public FunctionLibrary? FindLibrary(string name) => _libraries.Find(name);
+
+    /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
+    /// counts.</summary>
+    /// <param name="budget">Gets what is left of it.</param>
+    /// <returns>Null when the source is wrong.</returns>
+    public FunctionLibrary? Load(ReadOnlySpan<byte> source, ref ScriptSettings budget, out byte[] error)
+    {
+        var host = TakeHost();
+        var outcome = FunctionLibrary.Load(source, host, budget);
+        GiveBack(host);
+        budget = budget with { StepsMax = Math.Max(0, budget.StepsMax - outcome.Steps), BytesMax = Math.Max(0, budget.BytesMax - outcome.Bytes) };
+        if (outcome.Defect is { } defect)
+        {
+            DefectFound?.Invoke(defect);
+        }
+
+        error = outcome.Error;
+        if (outcome.Library is { } library)
+        {
+            _libraries.Add(Script.NameOf(source), library, source.Length);
+        }
+
+        return outcome.Library;
+    }
+
+    /// <summary>Loads a library that was new once. It succeeds at every node, whatever the settings are now.</summary>
+    public FunctionLibrary Reload(ReadOnlySpan<byte> source)
+    {
+        var budget = new ScriptSettings { StepsMax = Limits.ScriptSteps.Max, BytesMax = Limits.ScriptMemoryBytes.Max };
+        var library = Load(source, ref budget, out _);
+        Invariant.Check(library is not null, "a library that was stored can be loaded");
+        return library;
+    }
+
+    /// <summary>Runs a script or a function, and answers. The keys and arguments of the command are the script's.</summary>
+    public void Run(IRunnable script, in WriteContext cx) =>
+        Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace);
+
+    /// <summary>The same for one that only reads.</summary>
+    public void Run(IRunnable script, in ReadContext cx) =>
+        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
+
+    /// <param name="writes">The same view, if the script may write.</param>
+    /// <param name="cursors">See <see cref="ScriptHost.Begin"/>.</param>
+    /// <param name="used">By the transaction so far; null outside of one.</param>
+    private void Run(
+        IRunnable script, CommandArgs args, KeyspaceView view, WriteView? writes, RespWriter reply, int level, Channels? channels,
+        ScanCursors? cursors, User? user, ScriptUse? used, bool hasNoSpace)
+    {
+        if (hasNoSpace && script is not Script { HasHeader: false } && (script.Flags & (ScriptFlags.NoWrites | ScriptFlags.AllowOutOfMemory)) == ScriptFlags.None)
+        {
+            reply.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"u8);
+            return;
+        }
+
+        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = level < ClusterLevel.Second };
+        settings = used?.Limit(settings) ?? settings;
+        var walked = used?.Walked ?? 0;
+        var host = TakeHost();
+        var mayWrite = writes is not null && !script.Flags.HasFlag(ScriptFlags.NoWrites);
+
+        // Each run draws other numbers, and all nodes the same.
+        var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
+        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? state.Users.Default).Rights, walked, seeds.Next());
+        host.ReplyBytesMax = settings.BytesMax;
+        host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
+        var database = view.Database;
+        var mark = writes?.Mark() ?? default;
+        var messages = channels?.Mark() ?? 0;
+        var (keys, arguments) = ScriptCommands.ArgumentsOf(args);
+        var caching = TrackedReads.CallerOf(reply);
+        caching?.BeginScript(view, keys);
+        var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next() });
+        if (writes is not null)
+        {
+            ScriptCosts.Note(args, outcome.Steps, host.Walked - walked);
+        }
+
+        used?.Steps += outcome.Steps;
+        used?.Walked = host.Walked;
+        if (outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
+        {
+            writes?.UndoTo(mark);
+            channels?.UndoTo(messages);
+        }
+        else if (writes is not null)
+        {
+            host.KeepCursors(writes);
+        }
+
+        if (outcome.Defect is { } defect)
+        {
+            DefectFound?.Invoke(defect);
+        }
+
+        caching?.EndScript(host.HasRead);
+        view.Database = database;
+        GiveBack(host);
+        if (outcome.Reply is [(byte)'-', ..])
+        {
+            reply.Error(outcome.Reply.AsSpan(1, outcome.Reply.Length - 3));
+        }
+        else if (reply.Protocol == 3)
+        {
+            reply.Raw(outcome.Reply);
+        }
+        else
+        {
+            ReplyConversion.WriteAsResp2(reply, outcome.Reply);
+        }
+    }
+
+    private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(table, state);
+
+    private void GiveBack(ScriptHost host) => Interlocked.Exchange(ref _spare, host)?.Dispose();
+
+    private sealed record Compiled(Script? Script, byte[]? Error);
+}

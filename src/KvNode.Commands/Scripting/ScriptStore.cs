@@ -1,0 +1,108 @@
+using System.Buffers.Binary;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>The sources that EVALSHA finds, the same ones on every node.</summary>
+/// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>, big-endian:
+/// <code>
+/// 's' sha1 20        -> how it came 1, source        0: EVAL, 1: SCRIPT LOAD
+/// 'q' revision 8     -> sha1 20                      those that EVAL brought, oldest first
+/// 'b'                -> bytes 8, revision 8          of those; none before the revision is left
+/// </code></remarks>
+internal static class ScriptStore
+{
+    public const int NameBytes = 20;
+
+    private const byte ByEval = 0;
+    private const byte ByLoad = 1;
+
+    // A short script costs so much beside its source.
+    private const int RecordBytes = 128;
+
+    private static ReadOnlySpan<byte> TotalsKey => "b"u8;
+
+    /// <summary>Whether a key of the system's database is that of a source.</summary>
+    public static bool IsScript(ReadOnlySpan<byte> key) => key is [(byte)'s', ..];
+
+    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> name, out ReadOnlySpan<byte> source)
+    {
+        using var system = new SystemDatabase(view);
+        var found = view.TryGet(KeyOf(name), out var stored, out _);
+        source = found ? stored[1..] : default;
+        return found;
+    }
+
+    /// <summary>Keeps a source for EVALSHA. If EVAL has brought too many, the oldest of them go.</summary>
+    public static void Add(WriteView view, ReadOnlySpan<byte> name, ReadOnlySpan<byte> source, bool isLoaded)
+    {
+        using var system = new SystemDatabase(view);
+        var key = KeyOf(name);
+        var (bytes, oldest) = ReadTotals(view);
+        if (view.TryGet(key, out var stored, out _))
+        {
+            if (!isLoaded || stored[0] == ByLoad)
+            {
+                return;
+            }
+
+            _ = view.TryGetInfo(key, out var info);
+            _ = view.Remove(OrderOf(info.Revision));
+            WriteTotals(view, bytes - source.Length - RecordBytes, oldest);
+        }
+
+        view.SetString(key, [isLoaded ? ByLoad : ByEval, .. source]);
+        if (isLoaded)
+        {
+            return;
+        }
+
+        view.SetString(OrderOf(view.Revision), name);
+        bytes += source.Length + RecordBytes;
+        while (bytes > Limits.EvaluatedScriptsBytesMax)
+        {
+            bytes -= RemoveOldest(view, ref oldest);
+        }
+
+        WriteTotals(view, bytes, oldest);
+    }
+
+    public static void Clear(WriteView view) => SystemDatabase.RemoveAll(view, "sqb"u8);
+
+    /// <param name="oldest">The search begins here: it would pass all that were removed since the last flush.</param>
+    private static long RemoveOldest(WriteView view, ref long oldest)
+    {
+        using var order = view.Scan(new KeyRange { Start = OrderOf(oldest), End = "r"u8, HasEnd = true });
+        var found = order.MoveNext();
+        Invariant.Check(found, "scripts that EVAL brought have an order");
+        var key = KeyOf(order.Value);
+        found = view.TryGet(key, out var stored, out _);
+        Invariant.Check(found, "a script with a place in the order is there");
+        oldest = BinaryPrimitives.ReadInt64BigEndian(order.Key[1..]);
+        _ = view.Remove(order.Key);
+        _ = view.Remove(key);
+        return stored.Length - 1 + RecordBytes;
+    }
+
+    private static byte[] KeyOf(ReadOnlySpan<byte> name) => [(byte)'s', .. name];
+
+    private static byte[] OrderOf(long revision)
+    {
+        var key = new byte[1 + sizeof(long)];
+        key[0] = (byte)'q';
+        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(1), revision);
+        return key;
+    }
+
+    // The revision was not always there.
+    private static (long Bytes, long Oldest) ReadTotals(WriteView view) => !view.TryGet(TotalsKey, out var stored, out _) ? default
+        : (BinaryPrimitives.ReadInt64BigEndian(stored), stored.Length == sizeof(long) ? 0 : BinaryPrimitives.ReadInt64BigEndian(stored[sizeof(long)..]));
+
+    private static void WriteTotals(WriteView view, long bytes, long oldest)
+    {
+        Span<byte> stored = stackalloc byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(stored, bytes);
+        BinaryPrimitives.WriteInt64BigEndian(stored[sizeof(long)..], oldest);
+        view.SetString(TotalsKey, stored);
+    }
+}

@@ -1,0 +1,213 @@
+using System.Collections.Immutable;
+using System.Text;
+using KvNode.Scripts;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Settings;
+
+/// <summary>The settings that belong to the cluster, as they are at one place of the log. It never changes.</summary>
+/// <remarks>A default is a part of the log's meaning: another one needs a new cluster level. PERSISTED, in
+/// <see cref="KeyspaceView.SystemDatabase"/>:
+/// <code>
+/// 'c'  -> for each setting that has not its default: name, blank, value, line feed
+/// </code></remarks>
+internal sealed record ClusterSettings
+{
+    public static ClusterSettings Default { get; } = new();
+
+    /// <summary>One row a setting.</summary>
+    public static IReadOnlyList<ClusterSetting> Rows { get; } =
+    [
+        ClusterSetting.Number(
+            "script-steps", Limits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
+            static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
+        ClusterSetting.Memory(
+            "script-memory", Limits.ScriptMemoryBytes, "Bytes that one script may allocate over its whole run.",
+            static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
+        ClusterSetting.Memory(
+            "maxmemory", 0, long.MaxValue, "Bytes that the keys and values may take on the disk of each node; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
+            static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
+        ClusterSetting.Word(
+            "maxmemory-policy",
+            ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"],
+            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete those that expire first. The `allkeys` policies delete those of a sample that were written first.",
+            static settings => settings.EvictionPolicy,
+            static (settings, value) => settings with { EvictionPolicy = value }),
+        ClusterSetting.Number(
+            "slowlog-log-slower-than", -1, long.MaxValue, "Microseconds that a command runs before `SLOWLOG` shows it; -1 is never.",
+            static settings => settings.SlowLogMicroseconds, static (settings, value) => settings with { SlowLogMicroseconds = value }),
+        ClusterSetting.Number(
+            "slowlog-max-len", 0, long.MaxValue, "Commands that `SLOWLOG` remembers on each node.",
+            static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }),
+        ClusterSetting.Number(
+            "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` notes it; 0 is never.",
+            static settings => settings.LatencyMilliseconds, static (settings, value) => settings with { LatencyMilliseconds = value }),
+        ClusterSetting.Memory(
+            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some. A replica that lacks more gets a new copy.",
+            static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
+        ClusterSetting.OfFlag(
+            "timeout", Limits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
+            static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
+        ClusterSetting.OfFlag(
+            "tcp-keepalive", Limits.KeepAliveSeconds, "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
+            static settings => settings.KeepAliveSeconds, static (settings, value) => settings with { KeepAliveSeconds = value }),
+        new ClusterSetting(
+            "notify-keyspace-events", "Classes of events that subscribers hear of, in Redis's letters; empty for none.",
+            static settings => KeyEventText.Write(settings.KeyEvents),
+            static (settings, text) => KeyEventText.Parse(text) is { } kinds
+                ? (settings with { KeyEvents = kinds }, "") : (null, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")),
+        new ClusterSetting(
+            "requirepass", "Password of the user `default`; without one, only clients on the same machine are served. Only its hash is kept.",
+            static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
+        ClusterSetting.Line(
+            "masteruser", "User by whose name the cluster follows another Redis; empty for `default`.",
+            static settings => settings.ForeignUser, static (settings, value) => settings with { ForeignUser = value }),
+        ClusterSetting.Line(
+            "masterauth", "Password for that Redis, and for servers to which keys move; empty for none.",
+            static settings => settings.ForeignPassword, static (settings, value) => settings with { ForeignPassword = value }),
+        ClusterSetting.YesOrNo(
+            "replicaof-skip-unknown", "Whether the cluster leaves out what it cannot store when it follows another Redis, and counts it in `master_skipped`; or does not follow.",
+            static settings => settings.SkipsUnknown ? "yes" : "no", static (settings, value) => settings with { SkipsUnknown = value == "yes" }),
+        new ClusterSetting(
+            "sync-pairs", "Copies between other servers that the leader keeps up to date: the arguments of `kvnode sync` for each, with `;` between them.",
+            static settings => settings.SyncPairs,
+            static (settings, text) => SyncPair.TryParseAll(text, out _) is { } problem ? (null, problem) : (settings with { SyncPairs = text }, "")),
+        new ClusterSetting(
+            "sync-orders", "Orders that `--sync-http` got for these copies, such as a pause. It writes them itself.",
+            static settings => settings.SyncOrders.Text,
+            static (settings, text) => SyncOrders.Parse(text) is { } orders ? (settings with { SyncOrders = orders }, "") : (null, "argument couldn't be parsed")),
+    ];
+
+    // Flags of the node decide most of them.
+    private static readonly ClusterSetting[] FixedRows = Array.ConvertAll<string, ClusterSetting>(
+    [
+        "appendfsync", "databases", "cluster-enabled", "dir", "bind", "port", "unixsocket", "maxclients",
+        "proto-max-bulk-len", "client-query-buffer-limit", "tracking-table-max-keys", "loglevel",
+        "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
+        "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
+        "tls-ca-cert-file", "aclfile", "protected-mode",
+    ], ClusterSetting.Fixed);
+
+    private static Parsed s_last = new([], Default);
+
+    public long ScriptSteps { get; private init; } = Limits.ScriptSteps.Default;
+
+    public long ScriptMemoryBytes { get; private init; } = Limits.ScriptMemoryBytes.Default;
+
+    public KeyEventKinds KeyEvents { get; private init; }
+
+    /// <summary>The rule that gives the user <c>default</c> its password, as CONFIG SET said last; empty for none.</summary>
+    public string Password { get; private init; } = "";
+
+    public string ForeignUser { get; private init; } = "";
+
+    public string ForeignPassword { get; private init; } = "";
+
+    /// <summary>REPLICAOF leaves out what cannot be stored here.</summary>
+    public bool SkipsUnknown { get; private init; }
+
+    /// <inheritdoc cref="SyncPair.TryParseAll"/>
+    public string SyncPairs { get; private init; } = "";
+
+    public SyncOrders SyncOrders { get; private init; } = SyncOrders.None;
+
+    /// <summary>The limits of one script. Its reply is a part of them, so all nodes make the same one, whatever the client speaks.</summary>
+    public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3 };
+
+    public long ReplicaBacklogBytes { get; private init; } = Limits.ReplicaBacklogBytes;
+
+    /// <summary>0: no limit.</summary>
+    public long MaxMemoryBytes { get; private init; }
+
+    /// <summary>Redis's name of it.</summary>
+    public string EvictionPolicy { get; private init; } = "noeviction";
+
+    /// <summary>Keys beyond the limit are deleted.</summary>
+    public bool Evicts => EvictionPolicy != "noeviction";
+
+    /// <summary>Also those that do not expire.</summary>
+    public bool EvictsAnyKey => EvictionPolicy.StartsWith("allkeys-", StringComparison.Ordinal);
+
+    public long SlowLogMicroseconds { get; private init; } = 10_000;
+
+    public long SlowLogLength { get; private init; } = 128;
+
+    public long LatencyMilliseconds { get; private init; }
+
+    /// <summary>Null: the flag of each node decides.</summary>
+    public long? IdleSeconds { get; private init; }
+
+    /// <inheritdoc cref="IdleSeconds"/>
+    public long? KeepAliveSeconds { get; private init; }
+
+    /// <summary>The <see cref="IdleSettings"/> that clients have changed, by name.</summary>
+    public ImmutableDictionary<string, string> Idle { get; init; } = ImmutableDictionary<string, string>.Empty;
+
+    private static ReadOnlySpan<byte> Key => "c"u8;
+
+    private static IEnumerable<ClusterSetting> StoredRows => Rows.Concat(IdleSettings.Rows);
+
+    /// <summary>The present ones.</summary>
+    public static ClusterSettings Of(Store store)
+    {
+        using var view = store.OpenView();
+        return In(view);
+    }
+
+    /// <summary>The settings that hold in this view. This is one search of the store: code that runs for every write should ask once
+    /// an entry.</summary>
+    public static ClusterSettings In(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        var text = view.TryGet(Key, out var stored, out _) ? stored : default;
+        var last = Volatile.Read(ref s_last);
+        if (!text.SequenceEqual(last.Text))
+        {
+            last = new Parsed(text.ToArray(), Parse(text));
+            Volatile.Write(ref s_last, last);
+        }
+
+        return last.Settings;
+    }
+
+    public static ClusterSetting? Find(ReadOnlySpan<byte> name)
+    {
+        var word = Encoding.Latin1.GetString(name);
+        return StoredRows.Concat(FixedRows).FirstOrDefault(row => row.Name.Equals(word, StringComparison.OrdinalIgnoreCase));
+    }
+
+    /// <summary>The hash of a password, or the hash itself: <c>#</c> and 64 digits.</summary>
+    public static string PasswordRule(string text) => text is "" || UserRights.IsHash(text) ? text : "#" + UserRights.Hash(Encoding.Latin1.GetBytes(text));
+
+    public void Save(WriteView view)
+    {
+        var text = new StringBuilder();
+        foreach (var row in StoredRows)
+        {
+            if (row.TextOf(this) is var value && value != row.TextOf(Default))
+            {
+                _ = text.Append(row.Name).Append(' ').Append(value).Append('\n');
+            }
+        }
+
+        using var system = new SystemDatabase(view);
+        view.SetString(Key, Encoding.Latin1.GetBytes(text.ToString()));
+    }
+
+    private static ClusterSettings Parse(ReadOnlySpan<byte> text)
+    {
+        var settings = Default;
+        foreach (var line in Encoding.Latin1.GetString(text).Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        {
+            var end = line.IndexOf(' ', StringComparison.Ordinal);
+            var changed = StoredRows.FirstOrDefault(row => row.Name == line[..end])?.Change(settings, line[(end + 1)..]).Changed;
+            Invariant.Check(changed is not null, "a setting of the cluster that was stored is still known");
+            settings = changed;
+        }
+
+        return settings;
+    }
+
+    /// <summary>The text that was read last, with its meaning.</summary>
+    private sealed record Parsed(byte[] Text, ClusterSettings Settings);
+}

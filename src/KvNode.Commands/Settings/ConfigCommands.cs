@@ -1,0 +1,203 @@
+using System.Text;
+
+namespace KvNode.Commands.Settings;
+
+/// <summary>The settings of this node, which its flags decide, and those of the cluster, which CONFIG SET changes on all nodes.</summary>
+internal static class ConfigCommands
+{
+    private const CommandFlags OfAll = CommandFlags.Loading | CommandFlags.Stale;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ContainerCommand("CONFIG", "server", "Settings.")
+        {
+            Since = "2.0.0",
+            Subcommands = Subcommands(),
+        },
+    ];
+
+    private static CommandSpec[] Subcommands() =>
+    [
+        new LocalCommand("CONFIG|GET", -3, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
+            "Returns names and values of the settings whose names match.", Get)
+        {
+            Syntax = "parameter [parameter ...]",
+            Complexity = "O(N) where N is the number of patterns.",
+            CatchesUp = static _ => true,
+        },
+        new WriteCommand("CONFIG|SET", -4, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.AnyKey, "server",
+            "Changes settings of the cluster, on all nodes.", Set)
+        {
+            Syntax = "parameter value [parameter value ...]",
+            Complexity = "O(N) where N is the number of settings.",
+            HiddenFlags = CommandFlags.Write,
+            Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
+            AppliesSlowly = true,
+            LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
+            Check = static (args, reply) => Change(ClusterSettings.Default, args, reply) is not null,
+        },
+        new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
+            "Lets this node's statistics begin anew.", ResetStatistics),
+        new LocalCommand("CONFIG|REWRITE", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
+            "Does nothing: all nodes keep what CONFIG SET changes.", static (ref cx) => cx.Reply.Ok())
+        {
+            Since = "2.8.0",
+        },
+        CommandHelp.Row("CONFIG", "server", "5.0.0"),
+    ];
+
+    private static void Get(ref LocalContext cx)
+    {
+        var settings = AllSettings(cx.Node);
+        var wanted = new bool[settings.Length];
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            if (!CommandGlob.Fits(cx.Args[i], cx.Reply))
+            {
+                return;
+            }
+
+            var glob = new CommandGlob(cx.Args[i]);
+            for (var s = 0; s < wanted.Length; s++)
+            {
+                wanted[s] = wanted[s] || glob.Matches(settings[s].Key);
+            }
+        }
+
+        cx.Reply.MapHeader(wanted.Count(static isWanted => isWanted));
+        for (var s = 0; s < wanted.Length; s++)
+        {
+            if (wanted[s])
+            {
+                cx.Reply.Bulk(Encoding.UTF8.GetBytes(settings[s].Key));
+                cx.Reply.Bulk(Encoding.UTF8.GetBytes(settings[s].Value));
+            }
+        }
+    }
+
+    private static KeyValuePair<string, string>[] AllSettings(INodeControl node)
+    {
+        using var view = node.OpenView();
+        var ofCluster = ClusterSettings.In(view);
+        var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
+
+        // Some can also be set by a flag, which counts until CONFIG SET says something else.
+        return
+        [
+            .. node.Settings.Where(flag => !Array.Exists(rows, row => row.Key == flag.Key && row.Value.Length > 0)),
+            .. rows.Where(row => row.Value.Length > 0 || !node.Settings.Any(flag => flag.Key == row.Key)),
+        ];
+    }
+
+    private static void Set(ref WriteContext cx)
+    {
+        if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
+        {
+            if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
+            {
+                RespError.SettingRefused(cx.Reply, "requirepass", problem);
+                return;
+            }
+
+            changed.Save(cx.Db);
+            cx.Stats?.Apply(changed);
+            cx.Channels.Events.Kinds = changed.KeyEvents;
+            cx.Db.KeyWatcher = cx.Channels.Events.Watcher;
+            if (cx.Level < ClusterLevel.Second)
+            {
+                // Level 1 ignores a password for which the users have no room.
+                _ = TrySetPassword(ref cx, changed);
+            }
+
+            cx.Reply.Ok();
+        }
+    }
+
+    /// <returns>The problem, or null.</returns>
+    private static string? TrySetPassword(ref WriteContext cx, ClusterSettings settings) => PasswordAt(cx.Args) == 0 ? null
+        : cx.State.Users.TryChange(cx.Db, "default"u8, settings.Password.Length > 0 ? ["resetpass", settings.Password] : ["nopass"]);
+
+    private static void ResetStatistics(ref LocalContext cx)
+    {
+        cx.Node.Stats.Clear(cx.Node.StoreStatus.ExpiredKeys);
+        foreach (var row in CommandTable.Default.All)
+        {
+            row.Stats.Clear();
+        }
+
+        cx.Reply.Ok();
+    }
+
+    private static int PasswordAt(CommandArgs args)
+    {
+        var at = args.Count - 1;
+        while (at > 2 && !Ascii.EqualsIgnoreCase(args[at - 1], "requirepass"u8))
+        {
+            at -= 2;
+        }
+
+        return at > 2 ? at : 0;
+    }
+
+    /// <summary>The log is no place for a password: it has the hash.</summary>
+    private static byte[]? WithoutPassword(CommandArgs args)
+    {
+        var at = PasswordAt(args);
+        if (at == 0)
+        {
+            return null;
+        }
+
+        using var writer = new RespWriter();
+        writer.ArrayHeader(args.Count);
+        for (var i = 0; i < args.Count; i++)
+        {
+            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(UserRights.PasswordRule(args[i])) : args[i]);
+        }
+
+        return writer.Written.ToArray();
+    }
+
+    /// <summary>All changes, or null after the error has been written.</summary>
+    private static ClusterSettings? Change(ClusterSettings settings, CommandArgs args, RespWriter reply)
+    {
+        if (args.Count % 2 != 0)
+        {
+            reply.Error(RespError.Syntax);
+            return null;
+        }
+
+        var rows = new List<ClusterSetting>();
+        for (var i = 2; i < args.Count; i += 2)
+        {
+            if (ClusterSettings.Find(args[i]) is not { } row)
+            {
+                RespError.UnknownSetting(reply, args[i]);
+                return null;
+            }
+
+            if (rows.Contains(row))
+            {
+                RespError.SettingRefused(reply, row.Name, "duplicate parameter");
+                return null;
+            }
+
+            rows.Add(row);
+        }
+
+        for (var i = 0; i < rows.Count; i++)
+        {
+            var (changed, problem) = rows[i].Change(settings, Encoding.Latin1.GetString(args[3 + (2 * i)]));
+            if (changed is null || rows[i].TextOf(changed).Contains('\n', StringComparison.Ordinal))
+            {
+                // The store keeps a line for each setting.
+                RespError.SettingRefused(reply, rows[i].Name, changed is null ? problem : "argument must be one line");
+                return null;
+            }
+
+            settings = changed;
+        }
+
+        return settings;
+    }
+}

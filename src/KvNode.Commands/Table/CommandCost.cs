@@ -1,0 +1,96 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>Estimates the cost of a command before it runs, without the copying of its own bytes. Every node must apply a write that is in the
+/// log, and again at every start. So a write that costs too much must be refused before.</summary>
+/// <remarks>The unit is a byte of a stored value that is looked at: at worst 5 ns. The estimate knows the state as this node has it: writes in
+/// flight may still change it, by no more bytes than are in flight.</remarks>
+internal static class CommandCost
+{
+    // The cost of finding one key, in bytes.
+    private const int ArgumentBytes = 256;
+
+    private const int SampledItems = 64;
+
+    /// <summary>So few keys cost no more than the command's way to the log.</summary>
+    public const int FewArguments = 16;
+
+    /// <summary>True when the command's own length bounds its work, or it looks at one value that is not long: there is nothing to
+    /// estimate.</summary>
+    public static bool IsPlain(CommandSpec spec, CommandArgs args, bool storeHoldsLongValues) =>
+        args.Count <= spec.PlainArgumentsMax && !spec.CopiesValue && !spec.Flags.HasFlag(CommandFlags.Slow)
+        && (!ReadsValues(spec, args) || (!storeHoldsLongValues && spec.Keys.Last == spec.Keys.First && spec.KeyCountAt == 0));
+
+    /// <summary>True when even the estimate would keep others waiting.</summary>
+    public static bool IsLong(CommandArgs args) =>
+        args.Count > Limits.PromptArgumentsMax || args.Raw.Length > Limits.PromptBytesMax;
+
+    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        // A walk over many keys: one is in flight at a time, and others' writes get in between.
+        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? Limits.CostInFlightMax : 0);
+        cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (spec.Work?.Invoke(args, view) ?? 0);
+        if (!ReadsValues(spec, args))
+        {
+            return cost;
+        }
+
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            cost += view.TryGet(args[at], out var value, out var kind) ? value.Length : 0;
+            cost += kind != ValueKind.String && !spec.Flags.HasFlag(CommandFlags.Fast) && !spec.LeavesItems ? OfItems(view, args[at]) : 0;
+            if (spec.FurtherAccess.HasFlag(KeyAccess.Overwrite))
+            {
+                // The target of RENAME and COPY is only written.
+                break;
+            }
+        }
+
+        return cost;
+    }
+
+    /// <summary>The same for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
+    /// more than any write may.</summary>
+    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        try
+        {
+            return Estimate(spec, args, view) + ((spec as ReadCommand)?.ReplyWork?.Invoke(args, view) ?? 0);
+        }
+        catch (LongWalkException)
+        {
+            return TransactionCost.EstimateMax;
+        }
+    }
+
+    /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
+    public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view) =>
+        Estimate(spec, args, view) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? Limits.CostInFlightMax : 0);
+
+    /// <summary>The part that does not depend on what is stored.</summary>
+    public static long OfArguments(CommandArgs args) => OfArguments(args.Count);
+
+    public static long OfArguments(int count) => (long)count * ArgumentBytes;
+
+    /// <summary>The row's <see cref="KeyAccess"/> says it; where that depends on options, only a command with options does.</summary>
+    public static bool ReadsValues(CommandSpec spec, CommandArgs args) =>
+        ((spec.KeyAccess | spec.FurtherAccess) & (KeyAccess.Access | KeyAccess.ReadWrite)) != KeyAccess.None
+        && ((spec.KeyAccess & KeyAccess.Variable) == KeyAccess.None || args.Count > Math.Abs(spec.Arity));
+
+    /// <summary>All items of a collection. In a large one the first stand for all: to look at each would cost as much as the command.</summary>
+    private static long OfItems(KeyspaceView view, ReadOnlySpan<byte> key)
+    {
+        var collection = view.ItemsOf(key);
+        var cost = collection.Count * ArgumentBytes;
+        var looksAt = cost > Limits.PromptCostMax ? SampledItems : collection.Count;
+        var bytes = 0L;
+        using var items = collection.Scan();
+        for (var i = 0L; i < looksAt && items.MoveNext(); i++)
+        {
+            bytes += items.Name.Length + items.Value.Length;
+        }
+
+        return looksAt == 0 ? cost : cost + (bytes * collection.Count / looksAt);
+    }
+}

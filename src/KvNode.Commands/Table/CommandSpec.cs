@@ -1,0 +1,497 @@
+using System.Diagnostics;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>Properties of a command, in Redis's words where Redis has one.</summary>
+[Flags]
+internal enum CommandFlags
+{
+    None = 0,
+    Write = 1,
+    ReadOnly = 2,
+    Fast = 4,
+
+    /// <summary>Redis's denyoom: refused while the store's disk is full.</summary>
+    DenyOutOfSpace = 8,
+    Admin = 16,
+
+    /// <summary>May run before the store has been recovered.</summary>
+    Loading = 32,
+    Stale = 64,
+    NoAuth = 128,
+
+    /// <summary>Walks or counts keys: its time depends on their number. Ours; COMMAND INFO does not show it.</summary>
+    Slow = 256,
+
+    /// <summary>May touch keys it does not name. Every write either names its keys or carries this. Ours; COMMAND INFO does not show
+    /// it.</summary>
+    AnyKey = 512,
+
+    /// <summary>The key positions depend on options.</summary>
+    MovableKeys = 1024,
+    NoScript = 2048,
+    NoMulti = 4096,
+    AllowBusy = 8192,
+    SkipSlowLog = 16384,
+
+    /// <summary>It is about channels. A write with this has no effect on the store, and Redis does not call it one.</summary>
+    PubSub = 32768,
+    SkipMonitor = 65536,
+    NoMandatoryKeys = 131072,
+
+    /// <summary>Redis refuses it while a replica loads in the background.</summary>
+    NoAsyncLoading = 262144,
+
+    /// <summary>It may wait until another client has written.</summary>
+    Blocking = 524288,
+}
+
+/// <summary>Redis's ACL categories.</summary>
+[Flags]
+internal enum AclCategories
+{
+    None = 0,
+    Keyspace = 1,
+    Read = 2,
+    Write = 4,
+    String = 8,
+    Admin = 16,
+    Fast = 32,
+    Slow = 64,
+    Dangerous = 128,
+    Connection = 256,
+    Hash = 512,
+    Bitmap = 2048,
+    HyperLogLog = 4096,
+    Transaction = 1024,
+    PubSub = 8192,
+    Scripting = 16384,
+    Set = 32768,
+    SortedSet = 65536,
+    List = 131072,
+    Stream = 262144,
+    Geo = 524288,
+    Blocking = 1048576,
+}
+
+/// <summary>A command's access to the keys it names, in the words of Redis's key specifications.</summary>
+[Flags]
+internal enum KeyAccess
+{
+    None = 0,
+    ReadOnly = 1,
+    ReadWrite = 2,
+    Overwrite = 4,
+    Remove = 8,
+
+    /// <summary>The value itself reaches the client or decides what happens.</summary>
+    Access = 16,
+    Update = 32,
+    Insert = 64,
+    Delete = 128,
+
+    /// <summary>The above depends on options.</summary>
+    Variable = 256,
+
+    /// <summary>It is no key, but a client of a cluster finds the node by it.</summary>
+    NotKey = 512,
+}
+
+/// <summary>The positions of a command's keys: first, last (negative: from the end), step, as in COMMAND INFO.</summary>
+internal readonly record struct KeySpec(int First, int Last, int Step)
+{
+    public static KeySpec None => default;
+
+    public static KeySpec At(int position) => new(position, position, 1);
+
+    /// <summary>Every argument from <paramref name="first"/> on, each <paramref name="step"/>th.</summary>
+    public static KeySpec From(int first, int step = 1) => new(first, -1, step);
+}
+
+/// <summary>One command = one row: everything the server knows of it. The kind decides its way: a read runs on a view behind the read barrier, a
+/// write goes through the log and runs on every node, a local command runs on this node only.</summary>
+/// <param name="name">Upper case.</param>
+/// <param name="arity">Arguments with the name; negative: at least that many (Redis's convention).</param>
+internal abstract class CommandSpec(
+    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary)
+{
+    private CommandSpec? _container;
+
+    public string Name { get; } = name;
+
+    public int Arity { get; } = arity;
+
+    public KeySpec Keys { get; } = keys;
+
+    public CommandFlags Flags { get; } = flags;
+
+    /// <summary>Redis's documentation group: string, generic, connection, server, raft.</summary>
+    public string Group { get; } = group;
+
+    public string Summary { get; } = summary;
+
+    /// <summary>The arguments after the name, as <c>key value [NX | XX]</c>; feeds COMMAND DOCS.</summary>
+    public string Syntax { get; init; } = "";
+
+    /// <summary>Redis's complexity text.</summary>
+    public string Complexity { get; init; } = "O(1)";
+
+    /// <summary>Version in which Redis (or KvNode, for its own) first had it. A subcommand came with its container, unless it says
+    /// otherwise.</summary>
+    public string Since
+    {
+        get => field ?? _container?.Since ?? "1.0.0";
+        init;
+    }
+
+    /// <summary>ACL categories beyond those that follow from the flags (see <see cref="AllCategories"/>). Most rows have that of their
+    /// group.</summary>
+    public AclCategories Acl { get; init; } = CategoryOf(group);
+
+    /// <summary>The access to the keys at <see cref="Keys"/>; a plain read unless the row says otherwise. It also
+    /// decides whether the command's cost is estimated by their values, see <see cref="CommandCost"/>.</summary>
+    public KeyAccess KeyAccess { get; init; } = keys.First > 0 && flags.HasFlag(CommandFlags.ReadOnly)
+        ? KeyAccess.ReadOnly | KeyAccess.Access
+        : KeyAccess.None;
+
+    /// <summary>A write that stores a string's old bytes again, or bytes that its arguments only stand for: however short it is, it
+    /// costs them in memory and time.</summary>
+    public bool CopiesValue { get; init; }
+
+    /// <summary>A write with more arguments has its cost estimated, <see cref="Work"/> included.</summary>
+    public int PlainArgumentsMax { get; init; } = CommandCost.FewArguments;
+
+    /// <summary>It does not go through the items of a collection, or only through a few of them.</summary>
+    public bool LeavesItems { get; init; }
+
+    /// <summary>Whether it goes through no other items than those that it removes, so that nobody can make it go through the same ones
+    /// again; null: it does.</summary>
+    public Func<CommandArgs, bool>? PassesRemovedOnly { get; init; }
+
+    /// <summary>The access to the keys after the first, when it differs: to the sources of BITOP, or the target of RENAME.</summary>
+    public KeyAccess FurtherAccess { get; init; }
+
+    /// <summary>How long a string may become because a number in the arguments says so; null for most.</summary>
+    public Func<CommandArgs, long>? LengthAfter { get; init; }
+
+    /// <summary>The command's work, in the unit of <see cref="CommandCost"/>; null when the lengths of its arguments,
+    /// of its keys' values and of its reply show it.</summary>
+    public CommandWork? Work { get; init; }
+
+    /// <summary>How it waits when it finds nothing; null: it does not.</summary>
+    public WaitRule? Wait { get; init; }
+
+    /// <summary>The argument that says how many keys follow it; 0 for most commands, whose keys are at <see cref="Keys"/>.</summary>
+    public int KeyCountAt { get; init; }
+
+    /// <summary>A write that the thread which serves the clients never applies: it runs or compiles a script, and nobody knows before how
+    /// long that takes.</summary>
+    public bool AppliesSlowly { get; init; }
+
+    /// <summary>The first argument that can be the word STREAMS, for commands whose keys stand behind it; 0 for most. As many ids
+    /// follow the keys.</summary>
+    public int KeyWordFrom { get; init; }
+
+    /// <summary>The first argument that can be the word STORE or STOREDIST, behind which the key of the result stands; 0 for
+    /// most.</summary>
+    public int TargetWordFrom { get; init; }
+
+    /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
+    public Func<CommandArgs, bool>? IsReadOnly { get; init; }
+
+    /// <summary>Whether a write stores without looking at what its keys hold, so that it needs no page of the disk. Null for most.</summary>
+    public Func<CommandArgs, bool>? IsBlind { get; init; }
+
+    public bool HasKeys => Keys.First > 0 || KeyCountAt > 0 || KeyWordFrom > 0;
+
+    /// <summary>The access to the keys whose number is an argument. Nobody knows what a script does with its keys.</summary>
+    public KeyAccess CountedAccess => Keys.First > 0 ? FurtherAccess
+        : KeyAccess != KeyAccess.None ? KeyAccess
+        : KeyAccess.Access | (this is ReadCommand ? KeyAccess.ReadOnly : KeyAccess.ReadWrite | KeyAccess.Update);
+
+    /// <summary>A remark in the key specification; "" for most.</summary>
+    public string KeyNotes { get; init; } = "";
+
+    /// <summary>Redis's command tips for proxies and cluster clients.</summary>
+    public string[] Tips { get; init; } = [];
+
+    /// <summary>Subcommands, named <c>CONFIG|GET</c>; empty for most.</summary>
+    public CommandSpec[] Subcommands
+    {
+        get;
+        init
+        {
+            field = value;
+            SubcommandNames = value.Length > 0 ? new CommandNames(value) : null;
+            Array.ForEach(value, subcommand => subcommand._container = this);
+        }
+    } = [];
+
+    /// <summary>Finds a subcommand by its own word (<c>GET</c>); null when there is none.</summary>
+    public CommandNames? SubcommandNames { get; private init; }
+
+    /// <summary>As clients see it: lower case, with the container (<c>config|get</c>).</summary>
+    public string DisplayName { get; } = name.ToLowerInvariant();
+
+    /// <summary>A client that subscribes may use it in RESP2 too.</summary>
+    public bool IsForSubscribers { get; init; }
+
+    /// <summary>The cluster level at which a write command came. While a member's program is older, the gate refuses it.</summary>
+    public int Level { get; init; } = 1;
+
+    /// <summary>It reads or writes the keys that it names, and only long arguments or values can make that take long. The row's table
+    /// finds it out.</summary>
+    public bool IsPlain { get; private set; }
+
+    /// <summary>Refuses bad options before anything is logged or read; false after it has written the error.</summary>
+    public ArgumentCheck? Check { get; init; }
+
+    /// <summary>Makes the bytes that go into the log, or among the reads of a transaction, when they differ from those that the client
+    /// sent; null for most.</summary>
+    public LogForm? LogForm { get; init; }
+
+    /// <summary>Whether it learns or changes values of keys that it does not name: only a user with all keys may run it then.</summary>
+    public Func<CommandArgs, bool>? NeedsAllKeys { get; init; }
+
+    /// <summary>Whether a command that is no read answers from replicated state. The node then applies the acknowledged writes first. Without a
+    /// leader it answers from its own state, because client libraries send such commands when they connect. Null for most.</summary>
+    public Func<CommandArgs, bool>? CatchesUp { get; init; }
+
+    /// <summary>The argument at which another command begins. The user must have the right to that one too. 0 for most.</summary>
+    public int InnerCommandAt { get; init; }
+
+    /// <summary>Counters for INFO commandstats; written with Interlocked or by one thread.</summary>
+    public CommandStats Stats { get; } = new();
+
+    /// <summary>Flags that follow from the row's kind here, and that Redis does not show.</summary>
+    public CommandFlags HiddenFlags { get; init; }
+
+    /// <summary>The flags as clients see them.</summary>
+    public CommandFlags ShownFlags =>
+        Flags & ~(HiddenFlags | (Flags.HasFlag(CommandFlags.PubSub) ? CommandFlags.Write : CommandFlags.None));
+
+    /// <summary>All ACL categories: those of the row and those Redis derives from the flags. Nobody knows what a script does.</summary>
+    public AclCategories AllCategories => Acl
+        | (ShownFlags.HasFlag(CommandFlags.PubSub) ? AclCategories.PubSub : AclCategories.None)
+        | (ShownFlags.HasFlag(CommandFlags.Write) ? AclCategories.Write : AclCategories.None)
+        | (ShownFlags.HasFlag(CommandFlags.ReadOnly) && !Acl.HasFlag(AclCategories.Scripting) ? AclCategories.Read : AclCategories.None)
+        | (Flags.HasFlag(CommandFlags.Blocking) ? AclCategories.Blocking : AclCategories.None)
+        | (Flags.HasFlag(CommandFlags.Admin) ? AclCategories.Admin | AclCategories.Dangerous : AclCategories.None)
+        | (Flags.HasFlag(CommandFlags.Fast) ? AclCategories.Fast : AclCategories.Slow);
+
+    /// <summary>Whether it reaches another database, of which clients of Redis Cluster have none; null for most.</summary>
+    public Func<CommandArgs, bool>? LeavesDatabase { get; init; }
+
+    /// <summary>Looks once at all that the row says, so that no call has to.</summary>
+    public void FindWay() => IsPlain = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
+        && Work is null && LeavesDatabase is null && !CopiesValue && KeyCountAt == 0 && !IsForSubscribers
+        && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
+
+    public bool ArityFits(int count) => Arity >= 0 ? count == Arity : count >= -Arity;
+
+    private static AclCategories CategoryOf(string group) => group switch
+    {
+        "generic" => AclCategories.Keyspace,
+        "string" => AclCategories.String,
+        "hash" => AclCategories.Hash,
+        "list" => AclCategories.List,
+        "set" => AclCategories.Set,
+        "sorted-set" => AclCategories.SortedSet,
+        "stream" => AclCategories.Stream,
+        "geo" => AclCategories.Geo,
+        "bitmap" => AclCategories.Bitmap,
+        "hyperloglog" => AclCategories.HyperLogLog,
+        "scripting" => AclCategories.Scripting,
+        "connection" => AclCategories.Connection,
+        "transactions" => AclCategories.Transaction,
+        _ => AclCategories.None,
+    };
+}
+
+internal delegate bool ArgumentCheck(CommandArgs args, RespWriter reply);
+
+/// <returns>Null: as the client sent it.</returns>
+internal delegate byte[]? LogForm(CommandArgs args, User user);
+
+internal delegate long CommandWork(CommandArgs args, KeyspaceView view);
+
+internal delegate void ReadHandler(ref ReadContext cx);
+
+internal delegate void WriteHandler(ref WriteContext cx);
+
+internal delegate void LocalHandler(ref LocalContext cx);
+
+internal delegate ValueTask AsyncHandler(AsyncContext cx);
+
+internal delegate ValueTask ChunkedHandler(ChunkedContext cx);
+
+/// <summary>Reads one view at one moment; never waits.</summary>
+internal sealed class ReadCommand(
+    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, ReadHandler run)
+    : CommandSpec(name, arity, keys, flags | CommandFlags.ReadOnly, group, summary)
+{
+    public ReadCommand(string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, LongReply reply)
+        : this(name, arity, keys, flags, group, summary, reply.Write) => Long = reply;
+
+    public ReadHandler Run { get; } = run;
+
+    /// <summary>Makes the same reply for a client that takes it in pieces, because it is long. Null for most.</summary>
+    public LongReply? Long { get; init; }
+
+    /// <summary>The work of writing the reply, if neither <see cref="CommandSpec.Work"/> nor the values of the keys show it.</summary>
+    public CommandWork? ReplyWork { get; init; }
+
+    /// <summary>Position of the argument that is a cursor of <see cref="ScanCursors"/>; 0 for none. Another node may
+    /// have given it out.</summary>
+    public int CursorAt { get; init; }
+}
+
+/// <summary>Reads one view and may produce a reply of any size: it writes in pieces and waits whenever the client is slow.</summary>
+internal sealed class ChunkedCommand(
+    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, ChunkedHandler run)
+    : CommandSpec(name, arity, keys, flags | CommandFlags.ReadOnly, group, summary)
+{
+    public ChunkedHandler Run { get; } = run;
+
+    /// <summary>Runs it as a part of one atomic step.</summary>
+    public void RunWithinStep(CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        using var piece = new RespWriter(reply.Protocol);
+        var reading = Run(new ChunkedContext(args.CopyFrom(0), view, piece, TakePiece) { IsWithinStep = true });
+        Invariant.Check(reading.IsCompleted, "a read within a step does not wait");
+        reading.GetAwaiter().GetResult();
+        _ = TakePiece();
+
+        ValueTask TakePiece()
+        {
+            reply.Raw(piece.Written);
+            piece.Reset();
+            return default;
+        }
+    }
+}
+
+/// <summary>Goes through the log; runs on every node, on the apply thread, with the same outcome everywhere.</summary>
+internal sealed class WriteCommand(
+    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, WriteHandler run)
+    : CommandSpec(name, arity, keys, flags | CommandFlags.Write, group, summary)
+{
+    public WriteHandler Run { get; } = run;
+}
+
+/// <summary>Concerns this connection or this node's own state only; answers at once.</summary>
+internal sealed class LocalCommand(
+    string name, int arity, CommandFlags flags, string group, string summary, LocalHandler run, KeySpec keys = default)
+    : CommandSpec(name, arity, keys, flags, group, summary)
+{
+    /// <summary>It runs after every write that was acknowledged before it, as a read does, and by itself. While this node cannot know these
+    /// writes, it runs all the same.</summary>
+    public bool IsAfterWrites { get; init; }
+
+    /// <summary>The command does not depend on the ones before it, so it need not wait for their replies.</summary>
+    public bool IsIndependent { get; init; }
+
+    /// <summary>It runs at once after MULTI too.</summary>
+    public bool IsNeverQueued { get; init; }
+
+    public LocalHandler Run { get; } = run;
+}
+
+/// <summary>May wait for anything, and run other commands. The connection's next commands wait until it has ended.</summary>
+internal sealed class AsyncCommand(
+    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, AsyncHandler run)
+    : CommandSpec(name, arity, keys, flags, group, summary)
+{
+    public AsyncHandler Run { get; } = run;
+}
+
+/// <summary>The step that a <see cref="TransactionCommand"/> takes.</summary>
+internal enum TransactionStep
+{
+    Begin,
+    Execute,
+    Discard,
+    Watch,
+}
+
+/// <summary>The connection runs it itself. In the log, EXEC stands before the commands of a transaction.</summary>
+internal sealed class TransactionCommand(
+    string name, int arity, KeySpec keys, CommandFlags flags, string summary, TransactionStep step)
+    : CommandSpec(name, arity, keys, flags, "transactions", summary)
+{
+    public TransactionStep Step { get; } = step;
+}
+
+/// <summary>A name with nothing but subcommands (CLIENT, CONFIG). <see cref="CommandTable.Resolve"/> never returns one: it is either one of its
+/// subcommands or an error.</summary>
+internal sealed class ContainerCommand : CommandSpec
+{
+    public ContainerCommand(string name, string group, string summary)
+        : base(name, -2, KeySpec.None, CommandFlags.None, group, summary) => (Acl, Complexity) = (AclCategories.None, "Depends on subcommand.");
+}
+
+/// <summary>Counters of one command since start, for INFO commandstats.</summary>
+/// <remarks>Timing a call costs as much as a fast command. So fast commands are timed once in 64 calls, and each of these calls is
+/// counted 64 times; slow commands are timed always.</remarks>
+internal sealed class CommandStats
+{
+    /// <summary>A call is timed when its number has none of these bits.</summary>
+    public long UntimedMask;
+
+    /// <summary>Whether the last call that was counted is timed.</summary>
+    public bool IsTimed => (Calls & UntimedMask) == 0;
+
+    /// <summary>Executions.</summary>
+    public long Calls;
+
+    /// <summary>Time in the handler, summed, in Stopwatch ticks.</summary>
+    public long Ticks;
+
+    /// <summary>Refused before execution (arity, options, state of the node).</summary>
+    public long Rejected;
+
+    /// <summary>Answered an error while executing.</summary>
+    public long Failed;
+
+    private const long FastCallsMask = 63;
+
+    // The newest calls weigh more.
+    private const int AverageOf = 16;
+    private static readonly long FastTicksMax = Stopwatch.Frequency / 100_000;
+    private long _averageTicks;
+
+    /// <summary>While it is set, every call of every command is timed.</summary>
+    public static bool TimesAll { get; set; }
+
+    /// <summary>How long the calls took; null before the first.</summary>
+    public CallTimes? Times { get; private set; }
+
+    /// <summary>Counts a timed call. Any thread.</summary>
+    public TimeSpan AddTime(long ticks)
+    {
+        var calls = UntimedMask + 1;
+        _ = Interlocked.Add(ref Ticks, ticks * calls);
+        var time = new TimeSpan((long)((double)ticks / Stopwatch.Frequency * TimeSpan.TicksPerSecond));
+        (Times ??= new CallTimes()).Add((long)time.TotalNanoseconds, calls);
+        _averageTicks += (ticks - _averageTicks) / AverageOf;
+        UntimedMask = _averageTicks <= FastTicksMax && !TimesAll ? FastCallsMask : 0;
+        return time;
+    }
+
+    /// <summary>Times the next calls, however fast the ones before were.</summary>
+    public void LookCloser()
+    {
+        _averageTicks = Math.Max(_averageTicks, AverageOf * FastTicksMax);
+        UntimedMask = 0;
+    }
+
+    public void Clear()
+    {
+        _ = Interlocked.Exchange(ref Calls, 0);
+        _ = Interlocked.Exchange(ref Ticks, 0);
+        _ = Interlocked.Exchange(ref Rejected, 0);
+        _ = Interlocked.Exchange(ref Failed, 0);
+        Times?.Clear();
+    }
+}

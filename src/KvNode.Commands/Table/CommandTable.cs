@@ -1,0 +1,266 @@
+using System.Diagnostics.CodeAnalysis;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>Every command the server knows. Immutable; any thread.</summary>
+internal sealed class CommandTable
+{
+    private static readonly CommandNames s_ofNodes = new(
+        [.. RunAsCommands.Table, .. AclFileCommands.OfNodes,
+         .. SourceCommands.OfNodes, .. EvictionCommands.OfNodes, .. SlotLogCommands.Table, .. ReplicaLogCommands.Table, .. MirrorLogCommands.Table, .. RedisMirrorCommands.Table]);
+
+    private readonly CommandSpec[] _rows;
+    private readonly CommandNames _names;
+
+    /// <exception cref="ArgumentException">A row contradicts itself or another one.</exception>
+    public CommandTable(params CommandSpec[][] families)
+    {
+        _rows = [.. families.SelectMany(static family => family)];
+        All = [.. _rows.SelectMany(static row => row.Subcommands.Prepend(row))];
+        _names = new CommandNames(_rows);
+        foreach (var row in _rows)
+        {
+            CommandRules.Check(row, container: null);
+            row.FindWay();
+        }
+    }
+
+    /// <summary>The commands of this server. A new family adds one name here.</summary>
+    public static CommandTable Default { get; } = new(
+#if NEXT_CLUSTER_LEVEL
+        NextLevelCommands.Table,
+#endif
+        StringCommands.Table,
+        StringSetCommands.Table,
+        CompareCommands.Table,
+        RangeCommands.Table,
+        CounterCommands.Table,
+        LcsCommands.Table,
+        BitCommands.Table,
+        BitFieldCommands.Table,
+        HyperLogLogCommands.Table,
+        HashCommands.Table,
+        SetCommands.Table,
+        SetAlgebraCommands.Table,
+        ListCommands.Table,
+        ListMoveCommands.Table,
+        BlockingListCommands.Table,
+        SortCommands.Table,
+        SortedSetCommands.Table,
+        SortedSetRangeCommands.Table,
+        SortedSetPopCommands.Table,
+        BlockingSortedSetCommands.Table,
+        SortedSetAlgebraCommands.Table,
+        GeoCommands.Table,
+        GeoSearchCommands.Table,
+        StreamCommands.Table,
+        StreamReadCommands.Table,
+        StreamGroupCommands.Table,
+        StreamPendingCommands.Table,
+        StreamClaimCommands.Table,
+        StreamInfoCommands.Table,
+        KeyCommands.Table,
+        ExpiryCommands.Table,
+        ScanCommands.Table,
+        CursorCommands.Table,
+        MoveCommands.Table,
+        ObjectCommands.Table,
+        DumpCommands.Table,
+        SlotCommands.Table,
+        SlotRestoreCommands.Table,
+        SlotPieceCommands.Table,
+        SyncMoveCommands.Table,
+        [MigrateCommand.Row],
+        AsyncMoveCommands.Table,
+        WrapperCommands.Table,
+        TransactionCommands.Table,
+        PubSubCommands.Table,
+        ScriptCommands.Table,
+        FunctionCommands.Table,
+        ConnectionCommands.Table,
+        LoginCommands.Table,
+        AclCommands.Table,
+        ClientCommands.Table,
+        ServerCommands.Table,
+        ConfigCommands.Table,
+        PersistenceCommands.Table,
+        ReplicationCommands.Table,
+        ReplicaCommands.Table,
+        ModuleCommands.Table,
+        SlowLogCommands.Table,
+        LatencyCommands.Table,
+        DebugCommands.Table,
+        IntrospectionCommands.Table,
+        RaftCommands.Table,
+        MemberCommands.Table,
+        ClusterCommands.Table,
+        SentinelCommands.Table);
+
+    /// <summary>The rows, in the order of the families; subcommands are inside their containers.</summary>
+    public ReadOnlySpan<CommandSpec> Rows => _rows;
+
+    /// <summary>The rows, each with its subcommands behind it.</summary>
+    public IReadOnlyList<CommandSpec> All { get; }
+
+    /// <inheritdoc cref="CommandStats.LookCloser"/>
+    public void LookCloser()
+    {
+        foreach (var row in All)
+        {
+            row.Stats.LookCloser();
+        }
+    }
+
+    /// <summary>Finds a command by its name in any letter case. Subcommands are not found here.</summary>
+    public bool TryFind(ReadOnlySpan<byte> name, [NotNullWhen(true)] out CommandSpec? spec) =>
+        _names.TryFind(name, out spec);
+
+    /// <summary>Finds the row that runs for these arguments: a subcommand's own where there is one. It may be a command that only
+    /// nodes give to each other.</summary>
+    public bool TryFindRow(CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec) =>
+        TryFindForClients(args, out spec) || s_ofNodes.TryFind(args[0], out spec);
+
+    /// <summary>The same without the commands of nodes. Words that come from a script or from another server must be looked up here: the
+    /// commands of nodes trust their arguments, and a wrong one would stop every node.</summary>
+    public bool TryFindForClients(CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec) =>
+        _names.TryFind(args[0], out spec) && (spec.SubcommandNames is not { } subcommands || args.Count == 1 || subcommands.TryFind(args[1], out spec));
+
+    /// <summary>Finds a command or, by its full name (<c>config|get</c>), a subcommand.</summary>
+    public bool TryFindFull(ReadOnlySpan<byte> name, [NotNullWhen(true)] out CommandSpec? spec)
+    {
+        var bar = name.IndexOf((byte)'|');
+        if (bar < 0)
+        {
+            return TryFind(name, out spec);
+        }
+
+        if (TryFind(name[..bar], out spec) && spec.SubcommandNames is { } names)
+        {
+            return names.TryFind(name[(bar + 1)..], out spec);
+        }
+
+        spec = null;
+        return false;
+    }
+
+    /// <summary>The row that runs for these arguments (a subcommand's own row where there is one), or null after the error has been written to
+    /// <paramref name="reply"/>: unknown name, unknown subcommand, wrong number of arguments.</summary>
+    /// <remarks>A row whose arity did not fit has its <see cref="CommandStats.Rejected"/> raised.</remarks>
+    public CommandSpec? Resolve(CommandArgs args, RespWriter reply)
+    {
+        if (!_names.TryFind(args[0], out var spec))
+        {
+            RespError.UnknownCommand(reply, args);
+            return null;
+        }
+
+        if (spec.SubcommandNames is { } subcommands && args.Count > 1)
+        {
+            if (!subcommands.TryFind(args[1], out var subcommand))
+            {
+                RespError.UnknownSubcommand(reply, args[0], args[1]);
+                return null;
+            }
+
+            spec = subcommand;
+        }
+
+        if (!spec.ArityFits(args.Count))
+        {
+            Interlocked.Increment(ref spec.Stats.Rejected);
+            RespError.WrongArity(reply, spec.Name);
+            return null;
+        }
+
+        return spec;
+    }
+
+    /// <summary><see cref="Resolve"/>, then everything that can be refused before anything is logged or read: keys and values over their limits,
+    /// bad options. Null after the error has been written.</summary>
+    /// <param name="valueBytesMax">Longest argument a write may carry into the log, in bytes.</param>
+    public CommandSpec? Admit(CommandArgs args, RespWriter reply, int valueBytesMax)
+    {
+        var spec = Resolve(args, reply);
+        return spec is null ? null : AdmitResolved(spec, args, reply, valueBytesMax);
+    }
+
+    /// <summary>The same for a command that the node itself gives in a client's place. No client can send some of these.</summary>
+    /// <inheritdoc cref="Admit"/>
+    public CommandSpec? AdmitInner(CommandArgs args, RespWriter reply, int valueBytesMax) =>
+        s_ofNodes.TryFind(args[0], out var spec) ? AdmitResolved(spec, args, reply, valueBytesMax) : Admit(args, reply, valueBytesMax);
+
+    /// <summary>The second half of <see cref="Admit"/>.</summary>
+    public static CommandSpec? AdmitResolved(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax)
+    {
+        if (Fits(spec, args, reply, valueBytesMax))
+        {
+            return spec;
+        }
+
+        Interlocked.Increment(ref spec.Stats.Rejected);
+        return null;
+    }
+
+    /// <summary>The limits and the options of a command that was found; false after the error has been written.</summary>
+    /// <inheritdoc cref="Admit"/>
+    public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
+        FitsLimits(spec, args, reply, valueBytesMax) && ResultFits(spec, args, reply, valueBytesMax) && (spec.Check is not { } check || check(args, reply));
+
+    private static bool ResultFits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
+        spec.LengthAfter is not { } lengthAfter || lengthAfter(args) <= valueBytesMax || reply.Refuse(RespError.StringTooLong);
+
+    /// <summary>A key that the store cannot keep would end every node.</summary>
+    private static bool HasLongKey(CommandSpec spec, CommandArgs args)
+    {
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            if (args[at].Length > StoreLimits.KeyBytesMax)
+            {
+                return true;
+            }
+        }
+
+        var target = KeyPositions.NextTarget(spec, args);
+        while (target > 0 && args[target].Length <= StoreLimits.KeyBytesMax)
+        {
+            target = KeyPositions.NextTarget(spec, args, target);
+        }
+
+        return target > 0;
+    }
+
+    private static bool FitsLimits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax)
+    {
+        // No argument is longer than the whole: one comparison clears nearly every command.
+        if (args.Raw.Length <= StoreLimits.KeyBytesMax && args.Raw.Length <= valueBytesMax)
+        {
+            return true;
+        }
+
+        if (HasLongKey(spec, args))
+        {
+            return reply.Refuse(RespError.KeyTooLong);
+        }
+
+        if (!spec.Flags.HasFlag(CommandFlags.Write))
+        {
+            return true;
+        }
+
+        if (args.Count > Limits.WriteArgumentsMax)
+        {
+            return reply.Refuse(RespError.Compose("ERR a write has at most "u8, Limits.WriteArgumentsMax, " arguments"u8));
+        }
+
+        for (var i = 1; i < args.Count; i++)
+        {
+            if (args[i].Length > valueBytesMax)
+            {
+                return reply.Refuse(RespError.Compose("ERR value is longer than "u8, valueBytesMax, " bytes"u8));
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,25 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>The keys that a client caches because it has read them.</summary>
+internal static class TrackedReads
+{
+    /// <summary>The client that gets the reply, if it caches what is read now.</summary>
+    public static TrackingClient? CallerOf(RespWriter reply) => reply.Client is ClientInfo { Tracking: { WantsReads: true } client } ? client : null;
+
+    /// <summary>Notes the keys of a command, as it finds them in the view.</summary>
+    public static void Note(TrackingClient client, ReadCommand command, CommandArgs args, KeyspaceView view)
+    {
+        if (command.Acl.HasFlag(AclCategories.Scripting))
+        {
+            // The runner of scripts has noted its keys.
+            return;
+        }
+
+        foreach (var at in new KeyPositions(command, args))
+        {
+            client.Note(view, args[at]);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using System.Buffers.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>How a command waits when there is nothing for it yet. It then answers a null at the top of its reply.</summary>
+/// <remarks>In a transaction and in a script it does not wait, and that null is its answer.</remarks>
+/// <param name="kind">Values of other types are nothing to wait for: the command answers at once.</param>
+/// <param name="tryReadTime">See <see cref="TryReadTime"/>.</param>
+/// <param name="count">See <see cref="Count"/>.</param>
+internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount count)
+{
+    /// <summary>The type of value that it waits for.</summary>
+    public ValueKind Kind { get; } = kind;
+
+    /// <summary>Says how long the command waits, in milliseconds; 0 for ever. False: it does not wait, or its arguments are wrong.</summary>
+    public WaitTime TryReadTime { get; } = tryReadTime;
+
+    /// <summary>So many clients find something at a key. It must say 0 where the command would answer a null.</summary>
+    public ServedCount Count { get; } = count;
+
+    /// <summary>The write runs before it waits, whatever its keys hold: it may have errors to answer. A read always does.</summary>
+    public bool TriesFirst { get; init; }
+
+    /// <summary>A client takes nothing away from the others, and <see cref="Count"/> is asked for each.</summary>
+    public bool IsForAll { get; init; }
+
+    /// <summary>Tells clients apart that wait at one key for different things. The clients of one queue share what <see cref="Count"/>
+    /// says, and the whole command runs. Null: all clients are in one.</summary>
+    public Func<byte[][], string>? Queue { get; init; }
+
+    /// <summary>Replaces words of a read that mean the present moment, before it waits. Null: there are none.</summary>
+    public Func<byte[][], KeyspaceView, byte[][]>? Fix { get; init; }
+
+    /// <summary>The last argument is a time in seconds.</summary>
+    public static WaitTime SecondsAtEnd { get; } = static (args, out time) => TryReadSeconds(args[^1], reply: null, out time);
+
+    /// <summary>The first argument is a time in seconds.</summary>
+    public static WaitTime SecondsAtStart { get; } = static (args, out time) => TryReadSeconds(args[1], reply: null, out time);
+
+    /// <summary>Reads a time in seconds, as BLPOP has it. False after the error.</summary>
+    public static bool TryReadSeconds(ReadOnlySpan<byte> text, RespWriter? reply, out long milliseconds)
+    {
+        milliseconds = 0;
+        var error = "ERR timeout is not a float or out of range"u8;
+        if (Utf8Parser.TryParse(text, out double seconds, out var read) && read == text.Length && double.IsFinite(seconds))
+        {
+            var exact = Math.Ceiling(seconds * 1000);
+            if (exact is >= 0 and < long.MaxValue)
+            {
+                milliseconds = (long)exact;
+                return true;
+            }
+
+            error = seconds < 0 ? "ERR timeout is negative"u8 : "ERR timeout is out of range"u8;
+        }
+
+        reply?.Error(error);
+        return false;
+    }
+}
+
+internal delegate bool WaitTime(CommandArgs args, out long milliseconds);
+
+internal delegate long ServedCount(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args);

@@ -1,0 +1,155 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Lists;
+
+/// <summary>Elements that go from one list to another, or out of the first list that has any.</summary>
+internal static class ListMoveCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        MoveRow("LMOVE", 5, "source destination <LEFT | RIGHT> <LEFT | RIGHT>", "6.2.0", Move),
+        MoveRow("RPOPLPUSH", 3, "source destination", "1.2.0", MoveLast),
+        new WriteCommand("LMPOP", -4, KeySpec.None, CommandFlags.MovableKeys, "list",
+            "Takes elements out of the first list that has any, and returns them with its key.", static (ref cx) => PopFirst(ref cx, 1))
+        {
+            Syntax = "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+            Complexity = "O(N+M) where N is the number of keys and M is the number of elements returned.",
+            Since = "7.0.0",
+            KeyCountAt = 1,
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            LeavesItems = true,
+            PlainArgumentsMax = 4,
+            Work = static (args, view) => EstimatePop(args, view, 1),
+        },
+    ];
+
+    private static WriteCommand MoveRow(string name, int arity, string syntax, string since, WriteHandler run) =>
+        new(name, arity, new KeySpec(1, 2, 1), CommandFlags.DenyOutOfSpace, "list",
+            "Takes an element from an end of one list to an end of another, and returns it.", run)
+        {
+            Syntax = syntax,
+            Since = since,
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            LeavesItems = true,
+        };
+
+    /// <summary>The two sides of LMOVE. False after the error.</summary>
+    public static bool TryReadSides(CommandArgs args, RespWriter reply, out bool fromFront, out bool toFront)
+    {
+        toFront = false;
+        return TryReadSide(args[3], reply, out fromFront) && TryReadSide(args[4], reply, out toFront);
+    }
+
+    private static bool TryReadSide(ReadOnlySpan<byte> word, RespWriter reply, out bool isFront)
+    {
+        isFront = Ascii.EqualsIgnoreCase(word, "LEFT"u8);
+        return isFront || Ascii.EqualsIgnoreCase(word, "RIGHT"u8) || reply.Refuse(RespError.Syntax);
+    }
+
+    public static void Move(ref WriteContext cx)
+    {
+        if (TryReadSides(cx.Args, cx.Reply, out var fromFront, out var toFront))
+        {
+            Move(ref cx, fromFront, toFront);
+        }
+    }
+
+    public static void MoveLast(ref WriteContext cx) => Move(ref cx, fromFront: false, toFront: true);
+
+    private static void Move(ref WriteContext cx, bool fromFront, bool toFront)
+    {
+        using var source = cx.List(cx.Args[1]);
+        if (source.IsWrongType)
+        {
+            return;
+        }
+
+        if (!source.Exists)
+        {
+            cx.Reply.Null();
+            return;
+        }
+
+        if (cx.Args[1].SequenceEqual(cx.Args[2]))
+        {
+            var rotated = source.Pop(fromFront);
+            source.Push(rotated, toFront);
+            cx.Reply.Bulk(rotated);
+            return;
+        }
+
+        using var target = cx.List(cx.Args[2]);
+        if (!target.IsWrongType)
+        {
+            var element = source.Pop(fromFront);
+            target.Push(element, toFront);
+            cx.Reply.Bulk(element);
+        }
+    }
+
+    /// <param name="countAt">The argument that says how many keys follow it.</param>
+    public static void PopFirst(ref WriteContext cx, int countAt)
+    {
+        if (!TryReadPop(cx.Args, countAt, "LEFT"u8, "RIGHT"u8, cx.Reply, out var keys, out var isFront, out var count))
+        {
+            return;
+        }
+
+        for (var i = countAt + 1; i <= countAt + keys; i++)
+        {
+            var key = cx.Args[i];
+            using var list = cx.List(key);
+            if (list.IsWrongType)
+            {
+                return;
+            }
+
+            if (list.Exists)
+            {
+                cx.Reply.ArrayHeader(2);
+                cx.Reply.Bulk(key);
+                ListCommands.PopMany(ref cx, key, isFront, count);
+                return;
+            }
+        }
+
+        cx.Reply.NullArray();
+    }
+
+    /// <summary>Reads <c>numkeys key [key ...] LEFT | RIGHT [COUNT count]</c>, or with two other words for the ends. False after the error.</summary>
+    /// <param name="countAt">The argument that says how many keys follow it.</param>
+    public static bool TryReadPop(
+        CommandArgs args, int countAt, ReadOnlySpan<byte> front, ReadOnlySpan<byte> back, RespWriter reply, out int keys, out bool isFront, out long count)
+    {
+        (isFront, count) = (false, 1);
+        if (!CommandNumbers.TryParseInt(args[countAt], out keys) || keys <= 0)
+        {
+            return reply.Refuse("ERR numkeys should be greater than 0"u8);
+        }
+
+        var at = (long)countAt + keys + 1;
+        var isRight = at < args.Count && (at + 1 == args.Count || (at + 3 == args.Count && Ascii.EqualsIgnoreCase(args[^2], "COUNT"u8)));
+        isFront = isRight && Ascii.EqualsIgnoreCase(args[(int)at], front);
+        if (!isRight || (!isFront && !Ascii.EqualsIgnoreCase(args[(int)at], back)))
+        {
+            return reply.Refuse(RespError.Syntax);
+        }
+
+        return at + 1 == args.Count || (CommandNumbers.TryParse(args[^1], out count) && count > 0)
+            || reply.Refuse("ERR count should be greater than 0"u8);
+    }
+
+    public static long EstimatePop(CommandArgs args, KeyspaceView view, int countAt)
+    {
+        var cost = 0L;
+        _ = CommandNumbers.TryParseInt(args[countAt], out var keys);
+        for (var i = countAt + 1; i < args.Count && i - countAt <= keys; i++)
+        {
+            cost = Math.Max(cost, ListCost.OfPop(view, args[i], args[args.Count - 1]));
+        }
+
+        return cost;
+    }
+}

@@ -1,0 +1,279 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types;
+
+/// <summary>Draws fields or members of a collection. The same seed draws the same ones from the same collection, on every node.</summary>
+/// <remarks>A collection of up to <see cref="EvenItemsMax"/> items is drawn from evenly. In a larger one nobody knows which item is the n-th, so
+/// a draw goes down as in a tree: among the names with a common beginning it draws the next byte, a few times. Names behind long gaps then come
+/// more often.</remarks>
+internal ref struct RandomItems
+{
+    private const int EvenItemsMax = 1024;
+    private const int LevelsMax = 8;
+    private const int LeafItems = 64;
+    private const int PassedItemCost = 8;
+    private const int ReplyBytesMin = 6;
+
+    /// <summary>More items are drawn in one walk over all.</summary>
+    private const int SingleDrawsMax = 16;
+
+    private readonly ItemsOfKey _items;
+    private readonly long _count;
+    private readonly byte[][] _all = [];
+    private SeededRandom _random;
+
+    private RandomItems(ItemsOfKey items, long count, long draws, ulong seed)
+    {
+        _items = items;
+        _count = count;
+        _random = new SeededRandom(seed);
+        if (count <= EvenItemsMax && draws > 1)
+        {
+            _all = Take(items, default, (int)count);
+        }
+    }
+
+    /// <summary>Reads <c>[count [word]]</c> from the third argument on. False after the error has been written.</summary>
+    /// <param name="word">The option that asks for values, or nothing.</param>
+    /// <param name="count">Null: one item is wanted, and not in an array. Negative: items may come again.</param>
+    public static bool TryReadCount(CommandArgs args, ReadOnlySpan<byte> word, RespWriter reply, out long? count, out bool hasWord)
+    {
+        count = null;
+        hasWord = args.Count > 3;
+        if (args.Count == 2)
+        {
+            return true;
+        }
+
+        if (!CommandNumbers.TryParse(args[2], out var number))
+        {
+            return reply.Refuse(RespError.NotInteger);
+        }
+
+        if (args.Count > 4 || (hasWord && !Ascii.EqualsIgnoreCase(args[3], word)))
+        {
+            return reply.Refuse(RespError.Syntax);
+        }
+
+        if (number == long.MinValue)
+        {
+            return reply.Refuse("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"u8);
+        }
+
+        if (hasWord && Math.Abs(number) > long.MaxValue / 2)
+        {
+            return reply.Refuse("ERR value is out of range"u8);
+        }
+
+        count = number;
+        return true;
+    }
+
+    /// <summary>Answers SRANDMEMBER and its like.</summary>
+    /// <param name="members">The number of fields or members that the key has.</param>
+    /// <param name="count">See <see cref="TryReadCount"/>.</param>
+    /// <param name="write">Writes one of them.</param>
+    public static IEnumerator<Pause>? Answer(ref ReadContext cx, long members, long? count, bool hasValues, ItemWriter write)
+    {
+        var (items, seed, reply) = (cx.Db.ItemsOf(cx.Args[1]), cx.Seed, cx.Reply);
+        if (count > SingleDrawsMax)
+        {
+            var most = Math.Min(count.Value, members);
+            MemberReply.WriteHeader(reply, most, hasValues);
+            return Write(items, members, most, seed, item => write(reply, item.Name, item.Value, hasValues));
+        }
+
+        var drawn = Draw(items, members, count ?? 1, seed, reply);
+        if (count is null)
+        {
+            WriteOne(reply, drawn);
+            return null;
+        }
+
+        MemberReply.WriteHeader(reply, drawn.Count, hasValues);
+        for (var i = 0; i < drawn.Count; i++)
+        {
+            ReadOnlySpan<byte> value = default;
+            _ = hasValues && items.TryGetMember(drawn[i], out value);
+            write(reply, drawn[i], value, hasValues);
+        }
+
+        return null;
+    }
+
+    /// <summary>The cost of drawing as many items as the command's third argument says.</summary>
+    public static long EstimateWork(CommandArgs args, KeyspaceView db)
+    {
+        var draws = 1L;
+        _ = args.Count > 2 && CommandNumbers.TryParse(args[2], out draws);
+        var count = db.ItemsOf(args[1]).Count;
+        var walked = count <= EvenItemsMax ? count : draws is >= 0 and <= SingleDrawsMax ? draws * LeafItems : count;
+        return draws < 0 ? PassedItemCost * Math.Clamp(-draws, count, Limits.ReplyBytesMax)
+            : (PassedItemCost * walked) + LengthOf(db, args[1], Math.Min(draws, count));
+    }
+
+    /// <summary>The estimated length of so many fields or members together: the first few stand for all.</summary>
+    public static long LengthOf(KeyspaceView db, ReadOnlySpan<byte> key, long count)
+    {
+        var (met, bytes) = (0L, 0L);
+        using var items = db.ItemsOf(key).Members();
+        for (; met < Math.Min(count, LeafItems) && items.MoveNext(); met++)
+        {
+            bytes += items.Name.Length;
+        }
+
+        return bytes * count / Math.Max(met, 1);
+    }
+
+    /// <summary>Draws different items, as many as wanted and there are. If the number is negative, items may come again.</summary>
+    /// <param name="count">Number of items that can be drawn.</param>
+    /// <param name="reply">For as many items as it could not hold, the call fails as the reply would.</param>
+    public static MemberList Draw(ItemsOfKey items, long count, long wanted, ulong seed, RespWriter reply)
+    {
+        var random = new RandomItems(items, count, Math.Abs(wanted), seed);
+        var drawn = new MemberList(Limits.ReplyBytesMax);
+        if (count == 0)
+        {
+            return drawn;
+        }
+
+        if (wanted == 1)
+        {
+            drawn.Add(random.Next());
+            return drawn;
+        }
+
+        if (wanted >= 0)
+        {
+            random.DrawDifferent(wanted, drawn);
+            return drawn;
+        }
+
+        if (-wanted > reply.BytesMax / ReplyBytesMin)
+        {
+            throw new ReplyTooLargeException(reply.BytesMax);
+        }
+
+        for (; wanted < 0; wanted++)
+        {
+            drawn.Add(random.Next());
+        }
+
+        return drawn;
+    }
+
+    /// <summary>Writes many different items, one at a step, in the order of their names. Nothing is kept, however many they are.</summary>
+    /// <param name="wanted">At most as many as there are.</param>
+    private static IEnumerator<Pause> Write(ItemsOfKey items, long count, long wanted, ulong seed, Action<ItemCursor> write)
+    {
+        var random = new SeededRandom(seed);
+        using var walk = items.Members();
+        for (; wanted > 0 && walk.MoveNext(); count--)
+        {
+            if (IsTaken(ref random, count, wanted))
+            {
+                write(walk);
+                wanted--;
+            }
+
+            yield return default;
+        }
+    }
+
+    public static void WriteOne(RespWriter reply, MemberList drawn) =>
+        reply.BulkOrNull(drawn.Count > 0, drawn.Count > 0 ? drawn[0] : default);
+
+    private byte[] Next()
+    {
+        if (_all.Length > 0)
+        {
+            return _all[_random.Next(_all.Length)];
+        }
+
+        if (_count > EvenItemsMax)
+        {
+            var leaf = Take(_items, Descend(), LeafItems);
+            return leaf[_random.Next(leaf.Length)];
+        }
+
+        using var items = _items.Members();
+        for (var passed = _random.Next((int)_count); passed >= 0; passed--)
+        {
+            _ = items.MoveNext();
+        }
+
+        return items.Name.ToArray();
+    }
+
+    /// <summary>Draws different items; all of them if there are no more. It stops when the list is full.</summary>
+    private void DrawDifferent(long wanted, MemberList taken)
+    {
+        if (wanted <= SingleDrawsMax && _count > EvenItemsMax)
+        {
+            for (var draws = wanted * SingleDrawsMax; draws > 0 && taken.Count < wanted; draws--)
+            {
+                var item = Next();
+                if (!taken.Has(item))
+                {
+                    taken.Add(item);
+                }
+            }
+
+            return;
+        }
+
+        using var items = _items.Members();
+        for (var left = _count; left > 0 && taken.Count < wanted && items.MoveNext() && taken.HasRoomFor(items.Name); left--)
+        {
+            if (IsTaken(ref _random, left, wanted - taken.Count))
+            {
+                taken.Add(items.Name);
+            }
+        }
+    }
+
+    /// <summary>An item is taken with the chance that so many of those that are left are still wanted.</summary>
+    private static bool IsTaken(ref SeededRandom random, long left, long wanted) => (long)(random.Next() % (ulong)left) < wanted;
+
+    private static byte[][] Take(ItemsOfKey items, in KeyRange range, int most)
+    {
+        var taken = new List<byte[]>();
+        using var names = items.Members(range);
+        while (taken.Count < most && names.MoveNext())
+        {
+            taken.Add(names.Name.ToArray());
+        }
+
+        return [.. taken];
+    }
+
+    /// <summary>A range with at least one name.</summary>
+    private KeyRange Descend()
+    {
+        var range = default(KeyRange);
+        for (var level = 0; level < LevelsMax; level++)
+        {
+            var first = Take(_items, range, 1)[0];
+            var last = Take(_items, new KeyRange { Start = range.Start, End = range.End, HasEnd = range.HasEnd, Descending = true }, 1)[0];
+            var common = first.AsSpan().CommonPrefixLength(last);
+            if (common == first.Length)
+            {
+                // Other names begin with this one: the few that are left are as good as equal.
+                return range;
+            }
+
+            // No name may have the byte that is drawn: then it is the next one that a name has.
+            last[common] = (byte)(first[common] + _random.Next(last[common] - first[common] + 1));
+            var drawn = Take(_items, new KeyRange { Start = last.AsSpan(0, common + 1) }, 1)[0].AsSpan(0, common + 1);
+            range = drawn[common] == byte.MaxValue
+                ? new KeyRange { Start = drawn, End = range.End, HasEnd = range.HasEnd }
+                : new KeyRange { Start = drawn, End = RandomKey.Successor(drawn), HasEnd = true };
+        }
+
+        return range;
+    }
+}
+
+/// <summary>Writes a field or a member. The value is that of a field, or the score of a member as it is stored.</summary>
+internal delegate void ItemWriter(RespWriter reply, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool hasValue);

@@ -1,0 +1,205 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Sets;
+
+/// <summary>Unions, intersections and differences of sets. The members come in the order of their bytes.</summary>
+internal static class SetAlgebraCommands
+{
+    private const int CountAt = 1;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Read("SINTER", "Returns the members that all sets have.", SetOperation.Intersection),
+        Read("SUNION", "Returns the members that at least one of the sets has.", SetOperation.Union),
+        Read("SDIFF", "Returns the members of the first set that no other one has.", SetOperation.Difference),
+        Store("SINTERSTORE", "Stores what SINTER returns, and returns how many members that are.", KeyAccess.ReadWrite,
+            static (ref cx) => Store(ref cx, SetOperation.Intersection)),
+        Store("SUNIONSTORE", "Stores what SUNION returns, and returns how many members that are.", KeyAccess.Overwrite,
+            static (ref cx) => Store(ref cx, SetOperation.Union)),
+        Store("SDIFFSTORE", "Stores what SDIFF returns, and returns how many members that are.", KeyAccess.Overwrite,
+            static (ref cx) => Store(ref cx, SetOperation.Difference)),
+        new ReadCommand("SINTERCARD", -3, KeySpec.None, CommandFlags.MovableKeys, "set", "Counts the members that all sets have.", CountCommon)
+        {
+            Syntax = "numkeys key [key ...] [LIMIT limit]",
+            Complexity = "O(N) where N is the number of members of all sets.",
+            Since = "7.0.0",
+            KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            KeyCountAt = CountAt,
+            LeavesItems = true,
+            Work = EstimateCommon,
+        },
+    ];
+
+    /// <summary>A short reply says nothing about the sets that the command went through.</summary>
+    private static long EstimateMembers(CommandArgs args, KeyspaceView db, int first, int count)
+    {
+        var members = 0L;
+        for (var i = first; i < args.Count && i < first + count; i++)
+        {
+            members += db.ItemsOf(args[i]).Count;
+        }
+
+        return members * MemberRange.StepCost;
+    }
+
+    private static long EstimateCommon(CommandArgs args, KeyspaceView db) =>
+        CommandNumbers.TryParse(args[CountAt], out var keys) ? EstimateMembers(args, db, CountAt + 1, (int)Math.Clamp(keys, 0, args.Count)) : 0;
+
+    private static ReadCommand Read(string name, string summary, SetOperation operation) =>
+        new(name, -2, KeySpec.From(1), CommandFlags.None, "set", summary, (ref cx) => Answer(ref cx, operation))
+        {
+            Long = (ref cx) => Begin(ref cx, operation),
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of members of all sets.",
+            LeavesItems = true,
+            Work = static (args, db) => EstimateMembers(args, db, first: 1, args.Count - 1),
+            Tips = ["nondeterministic_output_order"],
+        };
+
+    private static WriteCommand Store(string name, string summary, KeyAccess access, WriteHandler run) =>
+        new(name, -3, KeySpec.From(1), CommandFlags.DenyOutOfSpace, "set", summary, run)
+        {
+            Syntax = "destination key [key ...]",
+            Complexity = "O(N) where N is the number of members of all sets.",
+            KeyAccess = access | KeyAccess.Update,
+            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+        };
+
+    private static void Answer(ref ReadContext cx, SetOperation operation)
+    {
+        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets))
+        {
+            return;
+        }
+
+        using var found = new RespWriter(cx.Reply.Protocol) { BytesMax = cx.Reply.BytesMax };
+        using var members = new SetWalk(operation, sets);
+        var count = 0L;
+        for (; members.MoveNext(); count++)
+        {
+            found.Bulk(members.Current);
+        }
+
+        cx.Reply.SetHeader(count);
+        cx.Reply.Raw(found.Written);
+    }
+
+    /// <summary>The number of members stands before them. So it counts them first, and walks over the sets again.</summary>
+    private static IEnumerator<Pause>? Begin(ref ReadContext cx, SetOperation operation)
+    {
+        if (!TryOpen(cx.Db, cx.Args, first: 1, cx.Args.Count - 1, cx.Reply, out var sets))
+        {
+            return null;
+        }
+
+        using var members = new SetWalk(operation, sets);
+        var count = 0L;
+        while (members.MoveNext())
+        {
+            count++;
+        }
+
+        cx.Reply.SetHeader(count);
+        return Write(cx.Reply, new SetWalk(operation, sets));
+    }
+
+    private static IEnumerator<Pause> Write(RespWriter reply, SetWalk members)
+    {
+        using (members)
+        {
+            while (members.Step())
+            {
+                if (members.IsFound)
+                {
+                    reply.Bulk(members.Current);
+                }
+
+                yield return default;
+            }
+        }
+    }
+
+    private static void Store(ref WriteContext cx, SetOperation operation)
+    {
+        if (!TryOpen(cx.Db, cx.Args, first: 2, cx.Args.Count - 2, cx.Reply, out var sets))
+        {
+            return;
+        }
+
+        // The target may be one of the sets: they go on to show what they were.
+        using var members = new SetWalk(operation, sets);
+        _ = cx.Db.Remove(cx.Args[1]);
+        using var target = cx.Db.Set(cx.Args[1]);
+        while (members.MoveNext())
+        {
+            _ = target.Add(members.Current);
+        }
+
+        cx.Reply.Integer(target.Count);
+    }
+
+    private static void CountCommon(ref ReadContext cx)
+    {
+        if (!TryReadLimit(cx.Args, cx.Reply, out var keys, out var limit)
+            || !TryOpen(cx.Db, cx.Args, CountAt + 1, keys, cx.Reply, out var sets))
+        {
+            return;
+        }
+
+        using var members = new SetWalk(SetOperation.Intersection, sets);
+        var count = 0L;
+        while (count < limit && members.MoveNext())
+        {
+            count++;
+        }
+
+        cx.Reply.Integer(count);
+    }
+
+    /// <summary>False after the error: one of the keys is no set.</summary>
+    private static bool TryOpen(KeyspaceView db, CommandArgs args, int first, int count, RespWriter reply, out ItemsOfKey[] sets)
+    {
+        sets = new ItemsOfKey[count];
+        for (var i = 0; i < count; i++)
+        {
+            sets[i] = db.ItemsOf(args[first + i]);
+            if (sets[i].Exists && sets[i].Kind != ValueKind.Set)
+            {
+                return reply.Refuse(RespError.WrongType);
+            }
+        }
+
+        return true;
+    }
+
+    private static bool TryReadLimit(CommandArgs args, RespWriter reply, out int keys, out long limit)
+    {
+        limit = long.MaxValue;
+        if (!CommandNumbers.TryParseInt(args[CountAt], out keys) || keys <= 0)
+        {
+            return reply.Refuse("ERR numkeys should be greater than 0"u8);
+        }
+
+        if (keys > args.Count - CountAt - 1)
+        {
+            return reply.Refuse("ERR Number of keys can't be greater than number of args"u8);
+        }
+
+        for (var i = CountAt + 1 + keys; i < args.Count; i += 2)
+        {
+            if (i + 1 == args.Count || !Ascii.EqualsIgnoreCase(args[i], "LIMIT"u8))
+            {
+                return reply.Refuse(RespError.Syntax);
+            }
+
+            if (!CommandNumbers.TryParse(args[i + 1], out limit) || limit < 0)
+            {
+                return reply.Refuse("ERR LIMIT can't be negative"u8);
+            }
+        }
+
+        limit = limit == 0 ? long.MaxValue : limit;
+        return true;
+    }
+}

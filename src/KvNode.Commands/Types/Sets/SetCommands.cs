@@ -1,0 +1,243 @@
+namespace KvNode.Commands.Types.Sets;
+
+/// <summary>Sets: different members under one key.</summary>
+internal static class SetCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        Write("SADD", -3, "key member [member ...]", "Adds members to a set; returns how many are new.",
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, static (args, reply) => MembersFit(args, reply, step: 1)),
+        Write("SREM", -3, "key member [member ...]", "Takes members out of a set; returns how many there were.",
+            CommandFlags.None, KeyAccess.Delete, Remove),
+        new WriteCommand("SPOP", -2, KeySpec.At(1), CommandFlags.Fast, "set", "Takes members out of a set at random, and returns them.", Pop)
+        {
+            Syntax = "key [count]",
+            Complexity = "O(N) where N is the number of members passed.",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Tips = ["nondeterministic_output"],
+            Work = RandomItems.EstimateWork,
+        },
+        new WriteCommand("SMOVE", 4, new KeySpec(1, 2, 1), CommandFlags.Fast, "set", "Moves a member from one set to another.", Move)
+        {
+            Syntax = "source destination member",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            Check = static (args, reply) => IsMember(args[3], reply),
+        },
+        Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
+        Read("SMISMEMBER", -3, "key member [member ...]", "Tells of each member whether a set has it.",
+            CommandFlags.Fast, KeyAccess.ReadOnly | KeyAccess.Access, AreMembers, since: "6.2.0"),
+        Read("SCARD", 2, "key", "Returns the number of members.", CommandFlags.Fast, KeyAccess.ReadOnly, Count),
+        new ReadCommand("SMEMBERS", 2, KeySpec.At(1), CommandFlags.None, "set", "Returns all members, in the order of their bytes.", Members)
+        {
+            Syntax = "key",
+            Complexity = "O(N) where N is the number of members.",
+            Tips = ["nondeterministic_output_order"],
+        },
+        new ReadCommand("SRANDMEMBER", -2, KeySpec.At(1), CommandFlags.None, "set", "Returns members of a set, drawn at random.", Draw)
+        {
+            Syntax = "key [count]",
+            Complexity = "O(N) where N is the number of members passed.",
+            Tips = ["nondeterministic_output"],
+            LeavesItems = true,
+            Work = RandomItems.EstimateWork,
+        },
+    ];
+
+    /// <summary>False after the error: it is longer than a member may be.</summary>
+    public static bool IsMember(ReadOnlySpan<byte> text, RespWriter reply) =>
+        text.Length <= Limits.KeyBytesMax
+            || reply.Refuse(RespError.Compose("ERR member is longer than "u8, Limits.KeyBytesMax, " bytes"u8));
+
+    /// <summary>Reads the <c>[count]</c> behind the key of SPOP and its like; without one it is 1. False after the error.</summary>
+    public static bool TryReadCount(CommandArgs args, RespWriter reply, out long count)
+    {
+        count = 1;
+        return args.Count > 3 ? reply.Refuse(RespError.Syntax)
+            : args.Count == 2 || (CommandNumbers.TryParse(args[2], out count) && count >= 0)
+            || reply.Refuse("ERR value is out of range, must be positive"u8);
+    }
+
+    private static WriteCommand Write(
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, ArgumentCheck? check = null) =>
+        new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, "set", summary, run)
+        {
+            Syntax = syntax,
+            Complexity = "O(N) where N is the number of members.",
+            KeyAccess = KeyAccess.ReadWrite | access,
+            Check = check,
+        };
+
+    private static ReadCommand Read(
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, ReadHandler run, string since = "1.0.0") =>
+        new(name, arity, KeySpec.At(1), flags, "set", summary, run)
+        {
+            Syntax = syntax,
+            Complexity = arity < 0 ? "O(N) where N is the number of members." : "O(1)",
+            Since = since,
+            KeyAccess = access,
+        };
+
+    /// <summary>False after the error: a member is too long. It looks from the end on, because options stand before the members.</summary>
+    /// <param name="step">Each member is the last of so many words that belong together.</param>
+    public static bool MembersFit(CommandArgs args, RespWriter reply, int step)
+    {
+        for (var i = args.Count - 1; i > step; i -= step)
+        {
+            if (!IsMember(args[i], reply))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static void Add(ref WriteContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        var added = 0;
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            added += set.Add(cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(added);
+    }
+
+    private static void Remove(ref WriteContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        var removed = 0;
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            removed += set.Remove(cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(removed);
+    }
+
+    private static void Pop(ref WriteContext cx)
+    {
+        if (!TryReadCount(cx.Args, cx.Reply, out var wanted))
+        {
+            return;
+        }
+
+        using var set = cx.Set(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.NowMs << 20);
+        var drawn = RandomItems.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply);
+        for (var i = 0; i < drawn.Count; i++)
+        {
+            _ = set.Remove(drawn[i]);
+        }
+
+        if (cx.Args.Count == 2)
+        {
+            RandomItems.WriteOne(cx.Reply, drawn);
+            return;
+        }
+
+        cx.Reply.SetHeader(drawn.Count);
+        for (var i = 0; i < drawn.Count; i++)
+        {
+            cx.Reply.Bulk(drawn[i]);
+        }
+    }
+
+    private static void Move(ref WriteContext cx)
+    {
+        using var source = cx.Set(cx.Args[1]);
+        if (source.IsWrongType)
+        {
+            return;
+        }
+
+        if (!source.Exists || cx.Args[1].SequenceEqual(cx.Args[2]))
+        {
+            cx.Reply.Integer(source.Contains(cx.Args[3]) ? 1 : 0);
+            return;
+        }
+
+        using var target = cx.Set(cx.Args[2]);
+        if (target.IsWrongType)
+        {
+            return;
+        }
+
+        var isMoved = source.Remove(cx.Args[3]);
+        _ = isMoved && target.Add(cx.Args[3]);
+        cx.Reply.Integer(isMoved ? 1 : 0);
+    }
+
+    private static void IsMember(ref ReadContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (!set.IsWrongType)
+        {
+            cx.Reply.Integer(set.Contains(cx.Args[2]) ? 1 : 0);
+        }
+    }
+
+    private static void AreMembers(ref ReadContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        cx.Reply.ArrayHeader(cx.Args.Count - 2);
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            cx.Reply.Integer(set.Contains(cx.Args[i]) ? 1 : 0);
+        }
+    }
+
+    private static void Count(ref ReadContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (!set.IsWrongType)
+        {
+            cx.Reply.Integer(set.Count);
+        }
+    }
+
+    private static IEnumerator<Pause>? Members(ref ReadContext cx)
+    {
+        using var set = cx.Set(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return null;
+        }
+
+        cx.Reply.SetHeader(set.Count);
+        return LongReplies.Write(cx.Reply, set.Scan(), hasNames: true, hasValues: false);
+    }
+
+    private static IEnumerator<Pause>? Draw(ref ReadContext cx)
+    {
+        if (!RandomItems.TryReadCount(cx.Args, default, cx.Reply, out var count, out _))
+        {
+            return null;
+        }
+
+        using var set = cx.Set(cx.Args[1]);
+        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasValues: false, static (reply, member, _, _) => reply.Bulk(member));
+    }
+}

@@ -1,0 +1,175 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Sets;
+
+internal enum SetOperation
+{
+    Intersection,
+    Union,
+    Difference,
+}
+
+/// <summary>Walks over the members that sets have together, or that only the first of them has, in byte order.</summary>
+/// <remarks>Its time is at most the number of all members, times the logarithm of the number of sets.</remarks>
+internal sealed class SetWalk : IDisposable
+{
+    private readonly SetOperation _operation;
+
+    // The set whose members are asked for, and those that decide about them.
+    private readonly ItemCursor? _first;
+    private readonly ItemsOfKey[] _others = [];
+
+    // All sets, or for a difference the others: each stands on a member, and the least of them comes first.
+    private readonly PriorityQueue<ItemCursor, ItemCursor> _ordered = new(
+        Comparer<ItemCursor>.Create(static (left, right) => left.Name.SequenceCompareTo(right.Name)));
+
+    private byte[] _union = [];
+
+    public SetWalk(SetOperation operation, ItemsOfKey[] sets)
+    {
+        _operation = operation;
+        if (operation == SetOperation.Union)
+        {
+            Order(sets);
+            return;
+        }
+
+        var first = operation == SetOperation.Difference ? 0 : Array.IndexOf(sets, sets.MinBy(static set => set.Count));
+        _first = sets[first].Members();
+        _others = [.. sets.Where((_, i) => i != first)];
+        if (operation == SetOperation.Difference && sets[0].Count * _others.Length > _others.Sum(static set => set.Count))
+        {
+            // To walk over the others is less work than to ask each of them for each member.
+            Order(_others);
+            _others = [];
+        }
+    }
+
+    /// <summary>Valid until the next call.</summary>
+    public ReadOnlySpan<byte> Current => _first is null ? _union : _first.Name;
+
+    /// <summary>The walk stands on a member of the result.</summary>
+    public bool IsFound { get; private set; }
+
+    public bool MoveNext()
+    {
+        while (Step())
+        {
+            if (IsFound)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Goes on by one member, whether it belongs to the result or not. So a long walk to the next one can pause.</summary>
+    public bool Step()
+    {
+        if (_first is null)
+        {
+            return IsFound = MoveNextOfUnion();
+        }
+
+        var isThere = _first.MoveNext();
+        IsFound = isThere && (_operation == SetOperation.Intersection ? AllHave(_first.Name) : !AnyHas(_first.Name));
+        return isThere;
+    }
+
+    public void Dispose()
+    {
+        _first?.Dispose();
+        while (_ordered.TryDequeue(out var cursor, out _))
+        {
+            cursor.Dispose();
+        }
+    }
+
+    private void Order(ItemsOfKey[] sets)
+    {
+        try
+        {
+            foreach (var set in sets)
+            {
+                MoveOn(set.Members());
+            }
+        }
+        catch (LongWalkException)
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    private void MoveOn(ItemCursor cursor)
+    {
+        var isThere = false;
+        try
+        {
+            isThere = cursor.MoveNext();
+        }
+        finally
+        {
+            if (!isThere)
+            {
+                cursor.Dispose();
+            }
+        }
+
+        if (isThere)
+        {
+            _ordered.Enqueue(cursor, cursor);
+        }
+    }
+
+    private bool MoveNextOfUnion()
+    {
+        if (_ordered.Count == 0)
+        {
+            return false;
+        }
+
+        _union = _ordered.Peek().Name.ToArray();
+        return IsPassed(_union);
+    }
+
+    /// <summary>Passes the members up to this one. True if a set has it.</summary>
+    private bool IsPassed(ReadOnlySpan<byte> member)
+    {
+        var isFound = false;
+        while (_ordered.TryPeek(out var least, out _) && least.Name.SequenceCompareTo(member) is var order && order <= 0)
+        {
+            isFound |= order == 0;
+            MoveOn(_ordered.Dequeue());
+        }
+
+        return isFound;
+    }
+
+    private bool AllHave(ReadOnlySpan<byte> member)
+    {
+        foreach (var other in _others)
+        {
+            if (!other.TryGetMember(member, out _))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private bool AnyHas(ReadOnlySpan<byte> member)
+    {
+        foreach (var other in _others)
+        {
+            if (other.TryGetMember(member, out _))
+            {
+                return true;
+            }
+        }
+
+        return IsPassed(member);
+    }
+}

@@ -1,0 +1,55 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets.Geo;
+
+/// <summary>The members that a search has found, in the order that the client wants.</summary>
+internal sealed class FoundPlaces
+{
+    private readonly MemberList _members;
+    private readonly List<double> _distances = [];
+    private readonly int[] _order;
+
+    private FoundPlaces(in SortedSetValue set, in GeoRequest request, int bytesMax)
+    {
+        _members = new MemberList(bytesMax);
+        var area = request.Area;
+        foreach (var cell in set.Exists ? area.FindCells() : [])
+        {
+            using var members = set.Scan(cell.Scores);
+            while (!(request.IsAny && _members.Count >= request.Count) && members.MoveNext())
+            {
+                if (area.Contains(GeoCell.PointOf(members.Score), out var distance))
+                {
+                    _members.Add(members.Member, members.Score);
+                    _distances.Add(distance);
+                }
+            }
+        }
+
+        _order = new int[_members.Count];
+        for (var i = 0; i < _order.Length; i++)
+        {
+            _order[i] = i;
+        }
+
+        if (request.Direction is not 0 and var direction)
+        {
+            // Members at the same distance stay in their order.
+            _order.AsSpan().Sort((left, right) => direction * _distances[left].CompareTo(_distances[right]) is not 0 and var order ? order : left - right);
+        }
+
+        Count = request.Count == 0 ? _order.Length : (int)Math.Min(request.Count, _order.Length);
+    }
+
+    public int Count { get; }
+
+    public ReadOnlySpan<byte> this[int index] => _members[_order[index]];
+
+    /// <exception cref="ReplyTooLargeException">They need more memory.</exception>
+    public static FoundPlaces Find(in SortedSetValue set, in GeoRequest request, int bytesMax) => new(set, request, bytesMax);
+
+    public double ScoreOf(int index) => _members.ScoreOf(_order[index]);
+
+    /// <summary>In meters.</summary>
+    public double DistanceOf(int index) => _distances[_order[index]];
+}

@@ -1,0 +1,91 @@
+namespace KvNode.Commands.Types.SortedSets.Geo;
+
+/// <summary>A circle, or a rectangle whose sides go north and east, around a place.</summary>
+/// <param name="Width">Of the rectangle, in meters; for a circle its radius.</param>
+/// <param name="Height">0 for a circle.</param>
+internal readonly record struct GeoArea(GeoPoint Center, double Width, double Height, bool IsCircle)
+{
+    // Half of the equator on Mercator's map, in meters.
+    private const double MapRadius = 20037726.37;
+
+    private double Radius => IsCircle ? Width : Math.Sqrt((Width / 2 * (Width / 2)) + (Height / 2 * (Height / 2)));
+
+    /// <summary>Tells whether a place is in the area, and how many meters it is from the center.</summary>
+    public bool Contains(GeoPoint point, out double distance)
+    {
+        distance = 0;
+
+        // On a globe the corner of a large rectangle is farther away than on a map, yet no farther than the way along two sides.
+        if (!Center.MayBeWithin(IsCircle ? Width : (Width + Height) / 2, point))
+        {
+            return false;
+        }
+
+        if (!IsCircle && (point.LatitudeDistanceTo(Center) > Height / 2
+            || point.DistanceTo(Center with { Latitude = point.Latitude }) > Width / 2))
+        {
+            return false;
+        }
+
+        distance = Center.DistanceTo(point);
+        return !IsCircle || distance <= Width;
+    }
+
+    /// <summary>Cells that cover the area together: the one of the center, and those of its eight neighbors that are needed.</summary>
+    /// <remarks>Their order is that of Redis, as it is the order of results that nobody asked to sort.</remarks>
+    public List<GeoCell> FindCells()
+    {
+        var (west, south, east, north) = FindBounds();
+        var cell = GeoCell.Of(Center, EstimateSteps());
+        if (cell.Steps > 1 && (cell.Move(1, 0).North < north || cell.Move(-1, 0).South > south
+            || cell.Move(0, 1).East < east || cell.Move(0, -1).West > west))
+        {
+            cell = GeoCell.Of(Center, cell.Steps - 1);
+        }
+
+        var cells = new List<GeoCell> { cell };
+        foreach (var (rows, columns) in (ReadOnlySpan<(int, int)>)[(1, 0), (-1, 0), (0, 1), (0, -1), (1, 1), (1, -1), (-1, 1), (-1, -1)])
+        {
+            var isUseless = cell.Steps >= 2 && ((rows < 0 && cell.South < south) || (rows > 0 && cell.North > north)
+                || (columns < 0 && cell.West < west) || (columns > 0 && cell.East > east));
+
+            // On a coarse map, two neighbors can be the same cell.
+            var next = cell.Move(rows, columns);
+            if (!isUseless && !cells.Contains(next))
+            {
+                cells.Add(next);
+            }
+        }
+
+        return cells;
+    }
+
+    private (double West, double South, double East, double North) FindBounds()
+    {
+        var latitudes = GeoPoint.DegreesOf(IsCircle ? Width : Height / 2);
+
+        // The side that is nearer to a pole spans more degrees.
+        var side = Center.Latitude < 0 ? Center.Latitude - latitudes : Center.Latitude + latitudes;
+        var longitudes = GeoPoint.DegreesOf(IsCircle ? Width : Width / 2) / GeoPoint.Cosine(side);
+        return (Center.Longitude - longitudes, Center.Latitude - latitudes, Center.Longitude + longitudes, Center.Latitude + latitudes);
+    }
+
+    /// <summary>The finest map in which a cell and its neighbors cover the area, or nearly.</summary>
+    private int EstimateSteps()
+    {
+        if (Radius == 0)
+        {
+            return GeoCell.StepsMax;
+        }
+
+        var steps = -1;
+        for (var radius = Radius; radius < MapRadius; radius *= 2)
+        {
+            steps++;
+        }
+
+        var latitude = Math.Abs(Center.Latitude);
+        steps -= latitude > 80 ? 2 : latitude > 66 ? 1 : 0;
+        return Math.Clamp(steps, 1, GeoCell.StepsMax);
+    }
+}

@@ -1,0 +1,54 @@
+namespace KvNode.Commands.Types.SortedSets.Geo;
+
+/// <summary>A place on earth, in degrees.</summary>
+/// <remarks>Every node must come to the same distances, so functions of the machine's C library are used for estimates only.</remarks>
+internal readonly record struct GeoPoint(double Longitude, double Latitude)
+{
+    public const double LongitudeMax = 180;
+
+    /// <summary>Redis's map ends there, as that of Mercator does.</summary>
+    public const double LatitudeMax = 85.05112878;
+
+    // Redis's value, in meters.
+    private const double EarthRadius = 6372797.560856;
+    private const double Radian = Math.PI / 180;
+
+    // An estimated distance is right to so many parts of the earth's radius.
+    private const double EstimateError = 1e-6;
+
+    public bool IsOnMap => Math.Abs(Longitude) <= LongitudeMax && Math.Abs(Latitude) <= LatitudeMax;
+
+    /// <summary>The angle of a distance on the earth's surface, in degrees.</summary>
+    public static double DegreesOf(double meters) => meters / EarthRadius / Radian;
+
+    public static double Cosine(double degrees) => PortableMath.Cos(degrees * Radian);
+
+    /// <summary>The distance in meters.</summary>
+    public double DistanceTo(GeoPoint other)
+    {
+        var v = PortableMath.Sin(((other.Longitude * Radian) - (Longitude * Radian)) / 2);
+        if (v == 0)
+        {
+            return LatitudeDistanceTo(other);
+        }
+
+        var u = PortableMath.Sin(((other.Latitude * Radian) - (Latitude * Radian)) / 2);
+        return DistanceOf(u, v, Cosine(Latitude) * Cosine(other.Latitude));
+    }
+
+    /// <summary>The distance between the circles of latitude of both.</summary>
+    public double LatitudeDistanceTo(GeoPoint other) =>
+        EarthRadius * Math.Abs((other.Latitude * Radian) - (Latitude * Radian));
+
+    /// <summary>False when the other point is certainly farther away. This is quick, and true for all points that are near.</summary>
+    public bool MayBeWithin(double meters, GeoPoint other)
+    {
+        var u = Math.Sin((other.Latitude - Latitude) * Radian / 2);
+        var v = Math.Sin((other.Longitude - Longitude) * Radian / 2);
+        var a = (u * u) + (Math.Cos(Latitude * Radian) * Math.Cos(other.Latitude * Radian) * v * v);
+        return 2 * EarthRadius * (Math.Asin(Math.Sqrt(Math.Min(a, 1))) - EstimateError) <= meters;
+    }
+
+    private static double DistanceOf(double u, double v, double cosines) =>
+        2 * EarthRadius * PortableMath.Asin(Math.Sqrt((u * u) + (cosines * v * v)));
+}

@@ -1,0 +1,55 @@
+using System.Globalization;
+using System.Text;
+
+namespace KvNode.Commands.Types.SortedSets.Geo;
+
+/// <summary>Places and lengths as clients write them.</summary>
+internal static class GeoUnit
+{
+    /// <summary>Finds how many meters a unit has. False after the error.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> word, RespWriter reply, out double meters)
+    {
+        meters =
+            Ascii.EqualsIgnoreCase(word, "M"u8) ? 1
+            : Ascii.EqualsIgnoreCase(word, "KM"u8) ? 1000
+            : Ascii.EqualsIgnoreCase(word, "FT"u8) ? 0.3048
+            : Ascii.EqualsIgnoreCase(word, "MI"u8) ? 1609.34
+            : 0;
+        return meters != 0 || reply.Refuse("ERR unsupported unit provided. please use M, KM, FT, MI"u8);
+    }
+
+    /// <summary>Reads a number. False after the error.</summary>
+    /// <param name="name">For the error: what is measured.</param>
+    public static bool TryReadNumber(ReadOnlySpan<byte> text, ReadOnlySpan<byte> name, RespWriter reply, out double number) =>
+        RespDouble.TryParse(text, out number) || reply.Refuse([.. "ERR need numeric "u8, .. name]);
+
+    /// <summary>False after the error: a length is not negative.</summary>
+    public static bool IsLength(double number, ReadOnlySpan<byte> name, RespWriter reply) =>
+        number >= 0 || reply.Refuse([.. "ERR "u8, .. name, .. " cannot be negative"u8]);
+
+    /// <summary>Reads a longitude and the latitude behind it. False after the error.</summary>
+    public static bool TryReadPoint(CommandArgs args, int at, RespWriter reply, out GeoPoint point)
+    {
+        point = default;
+        if (!RespDouble.TryParse(args[at], out var longitude) || !RespDouble.TryParse(args[at + 1], out var latitude))
+        {
+            return reply.Refuse(RespError.NotFloat);
+        }
+
+        point = new GeoPoint(longitude, latitude);
+        return point.IsOnMap || reply.Refuse(Encoding.ASCII.GetBytes(
+            FormattableString.Invariant($"ERR invalid longitude,latitude pair {longitude:F6},{latitude:F6}")));
+    }
+
+    /// <summary>Writes a distance with four decimals.</summary>
+    public static void WriteDistance(RespWriter reply, double distance) =>
+        reply.Bulk(Encoding.ASCII.GetBytes(distance.ToString("F4", CultureInfo.InvariantCulture)));
+
+    public static void WritePoint(RespWriter reply, GeoPoint point)
+    {
+        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
+        reply.ArrayHeader(2);
+        reply.Double(text[..RespDouble.FormatDecimals(point.Longitude, text)]);
+        reply.Double(text[..RespDouble.FormatDecimals(point.Latitude, text)]);
+    }
+}

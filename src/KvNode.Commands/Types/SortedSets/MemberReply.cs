@@ -1,0 +1,44 @@
+namespace KvNode.Commands.Types.SortedSets;
+
+/// <summary>Gathers members, with their scores or without, and answers them all as one array.</summary>
+/// <remarks>In RESP3 a member and its score are an array of their own.</remarks>
+internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposable
+{
+    private readonly RespWriter _found = new(reply.Protocol) { BytesMax = reply.BytesMax };
+    private long _members;
+
+    public static void WriteHeader(RespWriter reply, long members, bool hasScores) =>
+        reply.ArrayHeader(hasScores && reply.Protocol != 3 ? 2 * members : members);
+
+    public static void Write(RespWriter reply, ReadOnlySpan<byte> member, double score, bool hasScores)
+    {
+        if (hasScores && reply.Protocol == 3)
+        {
+            reply.ArrayHeader(2);
+        }
+
+        reply.Bulk(member);
+        if (hasScores)
+        {
+            reply.Double(score);
+        }
+    }
+
+    public void Add(ReadOnlySpan<byte> member, double score)
+    {
+        if (++_members > reply.ItemsMax)
+        {
+            throw new ReplyTooLargeException(reply.BytesMax);
+        }
+
+        Write(_found, member, score, hasScores);
+    }
+
+    public void End()
+    {
+        WriteHeader(reply, _members, hasScores);
+        reply.Raw(_found.Written);
+    }
+
+    public void Dispose() => _found.Dispose();
+}

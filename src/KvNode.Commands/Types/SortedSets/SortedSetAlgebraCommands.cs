@@ -1,0 +1,132 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets;
+
+/// <summary>Unions, intersections and differences of sorted sets. Sets may be among them: the score of their members is 1.</summary>
+internal static class SortedSetAlgebraCommands
+{
+    private const string Group = "sorted-set";
+    private const string Weights = "[WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]";
+
+    // A member that is read and written costs as much as so many bytes of a value.
+    private const int MemberCost = 256;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Read("ZUNION", "Returns the members that at least one of the sorted sets has.", $"{Weights} [WITHSCORES]", SetOperation.Union),
+        Read("ZINTER", "Returns the members that all sorted sets have.", $"{Weights} [WITHSCORES]", SetOperation.Intersection),
+        Read("ZDIFF", "Returns the members of the first sorted set that no other one has.", "[WITHSCORES]", SetOperation.Difference),
+        Store("ZUNIONSTORE", "Stores what ZUNION returns; returns how many members that are.", $" {Weights}", "2.0.0", SetOperation.Union),
+        Store("ZINTERSTORE", "Stores what ZINTER returns; returns how many members that are.", $" {Weights}", "2.0.0", SetOperation.Intersection),
+        Store("ZDIFFSTORE", "Stores what ZDIFF returns; returns how many members that are.", "", "6.2.0", SetOperation.Difference),
+        new ReadCommand("ZINTERCARD", -3, KeySpec.None, CommandFlags.MovableKeys, Group, "Counts the members that all sorted sets have.", CountCommon)
+        {
+            Syntax = "numkeys key [key ...] [LIMIT limit]",
+            Complexity = "O(N) where N is the number of members of all sorted sets.",
+            Since = "7.0.0",
+            KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            KeyCountAt = 1,
+            LeavesItems = true,
+            Work = static (args, db) => Estimate(args, db, countAt: 1),
+        },
+    ];
+
+    private static ReadCommand Read(string name, string summary, string options, SetOperation operation) =>
+        new(name, -3, KeySpec.None, CommandFlags.MovableKeys, Group, summary, (ref cx) => Return(ref cx, operation))
+        {
+            Syntax = $"numkeys key [key ...] {options}",
+            Complexity = "O(N*log(N)) where N is the number of members of all sorted sets.",
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            KeyCountAt = 1,
+            LeavesItems = true,
+            Work = static (args, db) => Estimate(args, db, countAt: 1),
+        };
+
+    private static WriteCommand Store(string name, string summary, string options, string since, SetOperation operation) =>
+        new(name, -4, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.MovableKeys, Group, summary, (ref cx) => Store(ref cx, operation))
+        {
+            Syntax = $"destination numkeys key [key ...]{options}",
+            Complexity = "O(N*log(N)) where N is the number of members of all sorted sets.",
+            Since = since,
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            KeyCountAt = 2,
+            LeavesItems = true,
+            Work = static (args, db) => Estimate(args, db, countAt: 2, isStored: true),
+        };
+
+    private static long Estimate(CommandArgs args, KeyspaceView db, int countAt, bool isStored = false)
+    {
+        var cost = 0L;
+        for (var i = countAt + 1; CommandNumbers.TryParse(args[countAt], out var keys) && i < args.Count && i <= countAt + keys; i++)
+        {
+            var items = db.ItemsOf(args[i]);
+            var members = items.Kind == ValueKind.SortedSet ? items.Count / 2 : items.Count;
+            cost += isStored ? (members * MemberCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * MemberRange.StepCost;
+        }
+
+        return cost;
+    }
+
+    private static IEnumerator<Pause>? Return(ref ReadContext cx, SetOperation operation)
+    {
+        var sources = new MemberSources(operation, hasScores: true);
+        if (!sources.TryRead(cx.Args, countAt: 1, cx.Db, cx.Reply))
+        {
+            return null;
+        }
+
+        var members = sources.Combine(cx.Reply.BytesMax);
+        members.SortByScore();
+        MemberReply.WriteHeader(cx.Reply, members.Count, sources.WithScores);
+        return Write(cx.Reply, members, sources.WithScores);
+    }
+
+    private static IEnumerator<Pause> Write(RespWriter reply, MemberList members, bool hasScores)
+    {
+        for (var i = 0; i < members.Count; i++)
+        {
+            MemberReply.Write(reply, members[i], members.ScoreOf(i), hasScores);
+            yield return default;
+        }
+    }
+
+    private static void Store(ref WriteContext cx, SetOperation operation)
+    {
+        var sources = new MemberSources(operation, hasScores: false);
+        if (!sources.TryRead(cx.Args, countAt: 2, cx.Db, cx.Reply))
+        {
+            return;
+        }
+
+        MemberList members;
+        try
+        {
+            members = sources.Combine(Limits.ReplyBytesMax);
+        }
+        catch (ReplyTooLargeException)
+        {
+            cx.Reply.Error("ERR the members are too long together"u8);
+            return;
+        }
+
+        _ = cx.Db.Remove(cx.Args[1]);
+        using var target = cx.Db.SortedSet(cx.Args[1]);
+        for (var i = 0; i < members.Count; i++)
+        {
+            target.Add(members[i], members.ScoreOf(i));
+        }
+
+        cx.Reply.Integer(target.Count);
+    }
+
+    private static void CountCommon(ref ReadContext cx)
+    {
+        var sources = new MemberSources(SetOperation.Intersection, hasScores: false) { IsCounted = true };
+        if (sources.TryRead(cx.Args, countAt: 1, cx.Db, cx.Reply))
+        {
+            cx.Reply.Integer(sources.CountCommon());
+        }
+    }
+}

@@ -1,0 +1,202 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets;
+
+/// <summary>Sorted sets: members with a score, one at a time.</summary>
+internal static class SortedSetCommands
+{
+    private const string Group = "sorted-set";
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Write("ZADD", -4, "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+            "Adds members to a sorted set, or changes their scores; returns how many are new.",
+            CommandFlags.DenyOutOfSpace, KeyAccess.Update, Add, MembersFit),
+        Write("ZINCRBY", 4, "key increment member", "Adds a number to the score of a member, and returns the sum.",
+            CommandFlags.DenyOutOfSpace, KeyAccess.Access | KeyAccess.Update,
+            static (ref cx) => AddPairs(ref cx, AddRules.Increments, at: 2), MembersFit),
+        Write("ZREM", -3, "key member [member ...]", "Takes members out of a sorted set; returns how many there were.",
+            CommandFlags.None, KeyAccess.Delete, Remove),
+        Read("ZSCORE", 3, "key member", "Returns the score of a member.", KeyAccess.Access, Score),
+        Read("ZMSCORE", -3, "key member [member ...]", "Returns the scores of members.", KeyAccess.Access, Scores, since: "6.2.0"),
+        Read("ZCARD", 2, "key", "Returns the number of members.", KeyAccess.None, Count),
+        Ranking("ZRANK", "Returns how many members come before this one.", static (ref cx) => Rank(ref cx, isReverse: false)),
+        Ranking("ZREVRANK", "Returns how many members come after this one.", static (ref cx) => Rank(ref cx, isReverse: true)),
+    ];
+
+    private static WriteCommand Write(
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, ArgumentCheck? check = null) =>
+        new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, Group, summary, run)
+        {
+            Syntax = syntax,
+            Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
+            Since = "1.2.0",
+            KeyAccess = KeyAccess.ReadWrite | access,
+            Check = check,
+        };
+
+    private static ReadCommand Read(
+        string name, int arity, string syntax, string summary, KeyAccess access, ReadHandler run, string since = "1.2.0") =>
+        new(name, arity, KeySpec.At(1), CommandFlags.Fast, Group, summary, run)
+        {
+            Syntax = syntax,
+            Complexity = arity < 0 ? "O(N) where N is the number of members named." : "O(1)",
+            Since = since,
+            KeyAccess = KeyAccess.ReadOnly | access,
+        };
+
+    private static ReadCommand Ranking(string name, string summary, ReadHandler run) =>
+        new(name, 3, KeySpec.At(1), CommandFlags.Fast, Group, summary, run)
+        {
+            Syntax = "key member",
+            Complexity = "O(log(N)) where N is the number of members.",
+            Since = "2.0.0",
+            Work = MemberRange.EstimateRank,
+        };
+
+    private static bool MembersFit(CommandArgs args, RespWriter reply) => SetCommands.MembersFit(args, reply, step: 2);
+
+    private static void Add(ref WriteContext cx)
+    {
+        var rules = MemberAdder.ReadRules(cx.Args, (AddRules)~0, out var at);
+        var words = cx.Args.Count - at;
+        var error =
+            words == 0 || words % 2 != 0 ? RespError.Syntax
+            : rules.HasFlag(AddRules.OnlyNew | AddRules.OnlyOld) ? "ERR XX and NX options at the same time are not compatible"u8
+            : int.PopCount((int)(rules & (AddRules.OnlyNew | AddRules.OnlyGreater | AddRules.OnlyLess))) > 1
+                ? "ERR GT, LT, and/or NX options at the same time are not compatible"u8
+            : rules.HasFlag(AddRules.Increments) && words > 2 ? "ERR INCR option supports a single increment-element pair"u8
+            : default;
+        if (error.IsEmpty)
+        {
+            AddPairs(ref cx, rules, at);
+        }
+        else
+        {
+            cx.Reply.Error(error);
+        }
+    }
+
+    private static void AddPairs(ref WriteContext cx, AddRules rules, int at)
+    {
+        for (var i = at; i < cx.Args.Count; i += 2)
+        {
+            if (!RespDouble.TryParse(cx.Args[i], out _))
+            {
+                cx.Reply.Error(RespError.NotFloat);
+                return;
+            }
+        }
+
+        var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        var adder = new MemberAdder(rules);
+        for (var i = at; i < cx.Args.Count; i += 2)
+        {
+            _ = RespDouble.TryParse(cx.Args[i], out var score);
+            if (!adder.TryAdd(ref set, cx.Args[i + 1], score))
+            {
+                cx.Reply.Error("ERR resulting score is not a number (NaN)"u8);
+                return;
+            }
+        }
+
+        set.Dispose();
+        if (!rules.HasFlag(AddRules.Increments))
+        {
+            cx.Reply.Integer(adder.Count);
+        }
+        else if (adder.IsRefused)
+        {
+            cx.Reply.Null();
+        }
+        else
+        {
+            cx.Reply.Double(adder.Score);
+        }
+    }
+
+    private static void Remove(ref WriteContext cx)
+    {
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        var removed = 0;
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            removed += set.Remove(cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(removed);
+    }
+
+    private static void Score(ref ReadContext cx)
+    {
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (!set.IsWrongType)
+        {
+            WriteScore(set, cx.Args[2], cx.Reply);
+        }
+    }
+
+    private static void Scores(ref ReadContext cx)
+    {
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        cx.Reply.ArrayHeader(cx.Args.Count - 2);
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            WriteScore(set, cx.Args[i], cx.Reply);
+        }
+    }
+
+    private static void WriteScore(in SortedSetValue set, ReadOnlySpan<byte> member, RespWriter reply)
+    {
+        if (set.TryGetScore(member, out var score))
+        {
+            reply.Double(score);
+        }
+        else
+        {
+            reply.Null();
+        }
+    }
+
+    private static void Count(ref ReadContext cx)
+    {
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (!set.IsWrongType)
+        {
+            cx.Reply.Integer(set.Count);
+        }
+    }
+
+    private static void Rank(ref ReadContext cx, bool isReverse)
+    {
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        if (!set.TryGetScore(cx.Args[2], out var score))
+        {
+            cx.Reply.Null();
+            return;
+        }
+
+        var rank = set.RankOf(score, cx.Args[2]);
+        cx.Reply.Integer(isReverse ? set.Count - 1 - rank : rank);
+    }
+}

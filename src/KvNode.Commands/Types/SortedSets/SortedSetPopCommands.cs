@@ -1,0 +1,180 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets;
+
+/// <summary>How the members that a command takes out stand in its reply.</summary>
+internal enum PopForm
+{
+    /// <summary><c>member score ...</c>: ZPOPMIN.</summary>
+    Flat,
+
+    /// <summary><c>[member score] ...</c>: ZPOPMIN with a count, in RESP3.</summary>
+    Pairs,
+
+    /// <summary><c>key member score</c>: BZPOPMIN.</summary>
+    KeyAndFlat,
+
+    /// <summary><c>key [[member score] ...]</c>: ZMPOP and BZMPOP.</summary>
+    KeyAndPairs,
+}
+
+/// <summary>Sorted sets as queues, and members drawn at random.</summary>
+internal static class SortedSetPopCommands
+{
+    private const string Group = "sorted-set";
+    private const int CountAt = 1;
+
+    // A member that is taken out costs as much as so many bytes of a value.
+    private const int PopCost = 256;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Pop("ZPOPMIN", "Takes out the members with the least scores, and returns them.", isLast: false),
+        Pop("ZPOPMAX", "Takes out the members with the greatest scores, and returns them.", isLast: true),
+        new WriteCommand("ZMPOP", -4, KeySpec.None, CommandFlags.MovableKeys, Group,
+            "Takes members out of the first sorted set that has some.", static (ref cx) => PopOfMany(ref cx, CountAt))
+        {
+            Syntax = "numkeys key [key ...] <MIN | MAX> [COUNT count]",
+            Complexity = "O(K)+O(M*log(N)) where K is the number of keys, N that of members and M that of members taken out.",
+            Since = "7.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            KeyCountAt = CountAt,
+            LeavesItems = true,
+            Work = static (args, db) => EstimatePopOfMany(args, db, CountAt),
+        },
+        new ReadCommand("ZRANDMEMBER", -2, KeySpec.At(1), CommandFlags.None, Group, "Returns members of a sorted set, drawn at random.", Draw)
+        {
+            Syntax = "key [count [WITHSCORES]]",
+            Complexity = "O(N) where N is the number of members passed.",
+            Since = "6.2.0",
+            Tips = ["nondeterministic_output"],
+            LeavesItems = true,
+            Work = RandomItems.EstimateWork,
+        },
+    ];
+
+    /// <summary>Takes out the first members of a sorted set, or the last ones, and answers with them.</summary>
+    /// <returns>False when there are none: nothing was answered. A key of another type is answered.</returns>
+    public static bool TryPop(ref WriteContext cx, ReadOnlySpan<byte> key, bool isLast, long count, PopForm form)
+    {
+        using var set = cx.SortedSet(key);
+        if (set.IsWrongType || !set.Exists)
+        {
+            return set.IsWrongType;
+        }
+
+        var arePairs = form is PopForm.Pairs or PopForm.KeyAndPairs;
+        count = Math.Min(count, set.Count);
+        if (form == PopForm.KeyAndPairs)
+        {
+            cx.Reply.ArrayHeader(2);
+            cx.Reply.Bulk(key);
+        }
+
+        cx.Reply.ArrayHeader(arePairs ? count : (2 * count) + (form == PopForm.KeyAndFlat ? 1 : 0));
+        if (form == PopForm.KeyAndFlat)
+        {
+            cx.Reply.Bulk(key);
+        }
+
+        using var members = set.Scan(ScoreRange.All, isLast);
+        for (; count > 0 && members.MoveNext(); count--)
+        {
+            if (arePairs)
+            {
+                cx.Reply.ArrayHeader(2);
+            }
+
+            cx.Reply.Bulk(members.Member);
+            cx.Reply.Double(members.Score);
+            set.Remove(members.Member, members.Score);
+        }
+
+        return true;
+    }
+
+    /// <inheritdoc cref="ListMoveCommands.TryReadPop"/>
+    public static bool TryReadPop(CommandArgs args, int countAt, RespWriter reply, out int keys, out bool isLast, out long count) =>
+        ListMoveCommands.TryReadPop(args, countAt, "MAX"u8, "MIN"u8, reply, out keys, out isLast, out count);
+
+    private static WriteCommand Pop(string name, string summary, bool isLast) =>
+        new(name, -2, KeySpec.At(1), CommandFlags.Fast, Group, summary, (ref cx) => PopOfOne(ref cx, isLast))
+        {
+            Syntax = "key [count]",
+            Complexity = "O(log(N)*M) where N is the number of members and M that of members taken out.",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            PassesRemovedOnly = static _ => true,
+            PlainArgumentsMax = 2,
+            Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
+                ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.ItemsOf(args[1]).Count / 2))
+                : PopCost,
+        };
+
+    private static void PopOfOne(ref WriteContext cx, bool isLast)
+    {
+        if (!SetCommands.TryReadCount(cx.Args, cx.Reply, out var count))
+        {
+            return;
+        }
+
+        var form = cx.Args.Count == 3 && cx.Reply.Protocol == 3 ? PopForm.Pairs : PopForm.Flat;
+        if (!TryPop(ref cx, cx.Args[1], isLast, count, form))
+        {
+            cx.Reply.ArrayHeader(0);
+        }
+    }
+
+    /// <summary>Takes members out of the first sorted set that has any. The argument at <paramref name="countAt"/> counts the keys.</summary>
+    public static void PopOfMany(ref WriteContext cx, int countAt)
+    {
+        if (!TryReadPop(cx.Args, countAt, cx.Reply, out var keys, out var isLast, out var count))
+        {
+            return;
+        }
+
+        for (var i = countAt + 1; i <= countAt + keys; i++)
+        {
+            if (TryPop(ref cx, cx.Args[i], isLast, count, PopForm.KeyAndPairs))
+            {
+                return;
+            }
+        }
+
+        cx.Reply.NullArray();
+    }
+
+    public static long EstimatePopOfMany(CommandArgs args, KeyspaceView db, int countAt)
+    {
+        using var error = new RespWriter();
+        if (!TryReadPop(args, countAt, error, out var keys, out _, out var count))
+        {
+            return 0;
+        }
+
+        for (var i = countAt + 1; i <= countAt + keys; i++)
+        {
+            if (db.ItemsOf(args[i]).Count / 2 is > 0 and var members)
+            {
+                return EstimatePop(db, args[i], Math.Min(count, members));
+            }
+        }
+
+        return 0;
+    }
+
+    private static long EstimatePop(KeyspaceView db, ReadOnlySpan<byte> key, long members) =>
+        (members * PopCost) + RandomItems.LengthOf(db, key, members);
+
+    private static IEnumerator<Pause>? Draw(ref ReadContext cx)
+    {
+        if (!RandomItems.TryReadCount(cx.Args, "WITHSCORES"u8, cx.Reply, out var count, out var hasScores))
+        {
+            return null;
+        }
+
+        using var set = cx.SortedSet(cx.Args[1]);
+        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasScores, static (reply, member, score, hasScore) =>
+            MemberReply.Write(reply, member, hasScore ? SortedSetValue.ReadScore(score) : 0, hasScore));
+    }
+}

@@ -1,0 +1,206 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets;
+
+/// <summary>Ranges of members by rank, score or name: returned, counted, removed or stored.</summary>
+internal static class SortedSetRangeCommands
+{
+    private const string Group = "sorted-set";
+    private const string Cost = "O(log(N)+M) with N being the number of members and M that of members in the range.";
+
+    public static CommandSpec[] Table { get; } =
+    [
+        Return("ZRANGE", "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+            "Returns the members of a range by rank, score or name.", "1.2.0", new RangeForm(RangeKind.Open, IsReverse: null)),
+        Return("ZREVRANGE", "key start stop [WITHSCORES]",
+            "Returns the members of a range by rank, counted from the last member.", "1.2.0", new RangeForm(RangeKind.Rank, IsReverse: true)),
+        Return("ZRANGEBYSCORE", "key min max [WITHSCORES] [LIMIT offset count]",
+            "Returns the members whose scores are in a range.", "1.0.5", new RangeForm(RangeKind.Score)),
+        Return("ZREVRANGEBYSCORE", "key max min [WITHSCORES] [LIMIT offset count]",
+            "Returns the members whose scores are in a range, the greatest first.", "2.2.0", new RangeForm(RangeKind.Score, IsReverse: true)),
+        Return("ZRANGEBYLEX", "key min max [LIMIT offset count]",
+            "Returns the members whose names are in a range.", "2.8.9", new RangeForm(RangeKind.Name)),
+        Return("ZREVRANGEBYLEX", "key max min [LIMIT offset count]",
+            "Returns the members whose names are in a range, the last first.", "2.8.9", new RangeForm(RangeKind.Name, IsReverse: true)),
+        Count("ZCOUNT", "Counts the members whose scores are in a range.", "2.0.0", new RangeForm(RangeKind.Score)),
+        Count("ZLEXCOUNT", "Counts the members whose names are in a range.", "2.8.9", new RangeForm(RangeKind.Name)),
+        Remove("ZREMRANGEBYRANK", "key start stop", "Takes out the members of a range by rank; returns their number.", "2.0.0", RangeKind.Rank),
+        Remove("ZREMRANGEBYSCORE", "key min max", "Takes out the members whose scores are in a range; returns their number.", "1.2.0", RangeKind.Score),
+        Remove("ZREMRANGEBYLEX", "key min max", "Takes out the members whose names are in a range; returns their number.", "2.8.9", RangeKind.Name),
+        new WriteCommand("ZRANGESTORE", -5, new KeySpec(1, 2, 1), CommandFlags.DenyOutOfSpace, Group,
+            "Stores what ZRANGE returns; returns how many members that are.", Store)
+        {
+            Syntax = "destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
+            Complexity = Cost,
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            LeavesItems = true,
+            Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore),
+        },
+    ];
+
+    private static RangeForm ToStore => new(RangeKind.Open, KeyAt: 2, IsReverse: null) { IsWrite = true };
+
+    private static ReadCommand Return(string name, string syntax, string summary, string since, RangeForm form) =>
+        new(name, -4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Return(ref cx, form))
+        {
+            Syntax = syntax,
+            Complexity = Cost,
+            Since = since,
+            LeavesItems = true,
+            Work = (args, db) => MemberRange.EstimatePassed(args, db, form),
+            ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            Long = (ref cx) => Begin(ref cx, form),
+        };
+
+    private static ReadCommand Count(string name, string summary, string since, RangeForm form) =>
+        new(name, 4, KeySpec.At(1), CommandFlags.Fast, Group, summary, (ref cx) => Count(ref cx, form))
+        {
+            Syntax = "key min max",
+            Complexity = Cost,
+            Since = since,
+            Work = form.Kind == RangeKind.Score ? MemberRange.EstimateRank : MemberRange.EstimateCount,
+        };
+
+    private static WriteCommand Remove(string name, string syntax, string summary, string since, RangeKind kind)
+    {
+        var form = new RangeForm(kind) { IsWrite = true };
+        return new(name, 4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Remove(ref cx, form))
+        {
+            Syntax = syntax,
+            Complexity = Cost,
+            Since = since,
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            LeavesItems = true,
+
+            // To find a rank can mean to count up to it.
+            PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
+            PlainArgumentsMax = 0,
+            Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
+        };
+    }
+
+    /// <summary>False after the error.</summary>
+    private static bool TryRead(CommandArgs args, RangeForm form, RespWriter reply, out MemberRange range)
+    {
+        var error = MemberRange.Read(args, form, out range);
+        return error.IsEmpty || reply.Refuse(error);
+    }
+
+    private static void Return(ref ReadContext cx, RangeForm form)
+    {
+        if (!TryRead(cx.Args, form, cx.Reply, out var range))
+        {
+            return;
+        }
+
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        using var members = new MemberWalk(set, range);
+        using var found = new MemberReply(cx.Reply, range.HasScores);
+        while (members.MoveNext())
+        {
+            found.Add(members.Member, members.Score);
+        }
+
+        found.End();
+    }
+
+    /// <summary>The number of members stands before them. So it counts them first, and walks over them again.</summary>
+    private static IEnumerator<Pause>? Begin(ref ReadContext cx, RangeForm form)
+    {
+        if (!TryRead(cx.Args, form, cx.Reply, out var range))
+        {
+            return null;
+        }
+
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return null;
+        }
+
+        var count = range.Count(set, out var first, out var score);
+        MemberReply.WriteHeader(cx.Reply, count, range.HasScores);
+        return first is null ? null : Write(cx.Reply, set.ScanFrom(score, first, range.IsReverse), count, range.HasScores);
+    }
+
+    private static IEnumerator<Pause> Write(RespWriter reply, ScoreCursor members, long count, bool hasScores)
+    {
+        using (members)
+        {
+            for (; count > 0 && members.MoveNext(); count--)
+            {
+                MemberReply.Write(reply, members.Member, members.Score, hasScores);
+                yield return default;
+            }
+        }
+    }
+
+    private static void Count(ref ReadContext cx, RangeForm form)
+    {
+        if (!TryRead(cx.Args, form, cx.Reply, out var range))
+        {
+            return;
+        }
+
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (!set.IsWrongType)
+        {
+            cx.Reply.Integer(range.Kind == RangeKind.Score ? set.CountOf(range.Scores) : range.Count(set, out _, out _));
+        }
+    }
+
+    private static void Remove(ref WriteContext cx, RangeForm form)
+    {
+        if (!TryRead(cx.Args, form, cx.Reply, out var range))
+        {
+            return;
+        }
+
+        using var set = cx.SortedSet(cx.Args[1]);
+        if (set.IsWrongType)
+        {
+            return;
+        }
+
+        using var members = new MemberWalk(set, range);
+        var removed = 0L;
+        for (; members.MoveNext(); removed++)
+        {
+            set.Remove(members.Member, members.Score);
+        }
+
+        cx.Reply.Integer(removed);
+    }
+
+    private static void Store(ref WriteContext cx)
+    {
+        if (!TryRead(cx.Args, ToStore, cx.Reply, out var range))
+        {
+            return;
+        }
+
+        using var source = cx.SortedSet(cx.Args[2]);
+        if (source.IsWrongType)
+        {
+            return;
+        }
+
+        // The target may be the source: the walk goes on to show what that was.
+        using var members = new MemberWalk(source, range);
+        _ = cx.Db.Remove(cx.Args[1]);
+        using var target = cx.Db.SortedSet(cx.Args[1]);
+        while (members.MoveNext())
+        {
+            target.Add(members.Member, members.Score);
+        }
+
+        cx.Reply.Integer(target.Count);
+    }
+}

@@ -1,0 +1,150 @@
+using System.Buffers.Binary;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Reads the stream of a payload: what <see cref="RdbStreamWriter"/> writes, and the forms of Redis 5 and 7.2.</summary>
+/// <remarks>The bytes may come from anybody. Methods return false when they are wrong.</remarks>
+/// <param name="namesRepeatedMax">See <see cref="RdbStreamEntries"/>.</param>
+/// <param name="level">The cluster level, which says what is accepted.</param>
+internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedMax, int level)
+{
+    /// <summary>The form of Redis 5 and 6. It does not count added entries, and knows no deleted ones.</summary>
+    public const byte FirstType = 15;
+
+    private const byte TypeWithActiveTimes = 21;
+
+    private readonly ReadOnlySpan<byte> _bytes = bytes;
+    private readonly byte _type = bytes[0];
+    private RdbReader _reader;
+
+    public static bool Reads(byte type) => type is FirstType or RdbStreamWriter.Type or TypeWithActiveTimes;
+
+    /// <summary>Fills a stream that is empty. When this fails, the caller takes back what was written.</summary>
+    public bool TryStore(ref StreamValue stream)
+    {
+        if (!TryReadEntries(ref stream) || !_reader.TryReadNumber(out var length) || !Accepts(length, stream.Length)
+            || !TryReadId(out var last) || last < stream.LastId)
+        {
+            return false;
+        }
+
+        var (deleted, added) = (default(StreamId), (ulong)stream.Length);
+        if (_type != FirstType && (!TryReadId(out _) || !TryReadId(out deleted) || !_reader.TryReadNumber(out added) || added > long.MaxValue))
+        {
+            return false;
+        }
+
+        stream.SetIds(last, (long)added, deleted);
+        var isRight = _reader.TryReadCount(out var groups);
+        for (; isRight && groups > 0; groups--)
+        {
+            isRight = TryReadGroup(ref stream);
+        }
+
+        return isRight && _reader.IsAtEnd;
+    }
+
+    /// <summary>Redis 7.0 loads a stream whose stored length is wrong, unless it has no nodes. The entries count, and not that number.</summary>
+    private readonly bool Accepts(ulong stored, long entries) => stored == (ulong)entries || (level >= ClusterLevel.Second && _bytes[1] != 0);
+
+    private bool TryReadEntries(ref StreamValue stream)
+    {
+        using var entries = new RdbStreamEntries(_bytes, namesRepeatedMax, level);
+        while (entries.MoveNext())
+        {
+            stream.Add(entries.Id, entries.Fields);
+        }
+
+        _reader = entries.Rest;
+        return entries.IsComplete;
+    }
+
+    private bool TryReadGroup(ref StreamValue stream)
+    {
+        using var scratch = new RdbScratch();
+        if (!_reader.TryReadString(scratch, out var name) || name.Length > StoreLimits.KeyBytesMax || stream.TryGetGroup(name, out _)
+            || !TryReadId(out var last))
+        {
+            return false;
+        }
+
+        var group = stream.AddGroup(name);
+        group.LastId = last;
+        var read = unchecked((ulong)stream.CountUpTo(last));
+        if (_type != FirstType && !_reader.TryReadNumber(out read))
+        {
+            return false;
+        }
+
+        group.EntriesRead = Math.Max(unchecked((long)read), StreamGroup.UnknownCount);
+        var deliveries = new Dictionary<StreamId, (long TimeMs, long Count)>();
+        var consumers = 0L;
+        var isRight = TryReadDeliveries(deliveries) && _reader.TryReadCount(out consumers);
+        for (; isRight && consumers > 0; consumers--)
+        {
+            isRight = TryReadConsumer(ref stream, ref group, deliveries);
+        }
+
+        stream.Save(ref group);
+        return isRight && deliveries.Count == 0;
+    }
+
+    private bool TryReadDeliveries(Dictionary<StreamId, (long TimeMs, long Count)> deliveries)
+    {
+        var isRight = _reader.TryReadCount(out var pending);
+        for (; isRight && pending > 0; pending--)
+        {
+            isRight = TryReadPlainId(out var id) && TryReadTime(out var timeMs) && _reader.TryReadNumber(out var count)
+                && count <= long.MaxValue && deliveries.TryAdd(id, (timeMs, (long)count));
+        }
+
+        return isRight;
+    }
+
+    private bool TryReadConsumer(ref StreamValue stream, ref StreamGroup group, Dictionary<StreamId, (long TimeMs, long Count)> deliveries)
+    {
+        using var scratch = new RdbScratch();
+        if (!_reader.TryReadString(scratch, out var name) || name.Length > StoreLimits.KeyBytesMax || stream.TryGetConsumer(group, name, out _)
+            || !TryReadTime(out var seenMs) || (_type == TypeWithActiveTimes && !TryReadTime(out _)) || !_reader.TryReadCount(out var pending))
+        {
+            return false;
+        }
+
+        var consumer = stream.AddConsumer(ref group, name);
+        consumer.SeenMs = seenMs;
+        for (; pending > 0; pending--)
+        {
+            if (!TryReadPlainId(out var id) || !deliveries.Remove(id, out var delivery))
+            {
+                return false;
+            }
+
+            stream.SetPending(ref group, ref consumer, id, before: 0, delivery.TimeMs, delivery.Count);
+        }
+
+        stream.Save(group, ref consumer);
+        return true;
+    }
+
+    private bool TryReadId(out StreamId id)
+    {
+        var isRight = _reader.TryReadNumber(out var ms) & _reader.TryReadNumber(out var number);
+        id = new StreamId(ms, number);
+        return isRight;
+    }
+
+    private bool TryReadPlainId(out StreamId id)
+    {
+        var isRight = _reader.TryReadBytes(StreamId.Bytes, out var bytes);
+        id = isRight ? StreamId.Read(bytes) : default;
+        return isRight;
+    }
+
+    private bool TryReadTime(out long timeMs)
+    {
+        var isRight = _reader.TryReadBytes(sizeof(long), out var bytes);
+        timeMs = isRight ? BinaryPrimitives.ReadInt64LittleEndian(bytes) : 0;
+        return isRight;
+    }
+}

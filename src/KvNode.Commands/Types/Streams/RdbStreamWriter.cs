@@ -1,0 +1,210 @@
+using System.Buffers.Binary;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Writes a stream as Redis 7 does.</summary>
+/// <remarks>
+/// <code>
+/// nodes       how many; each: string of 16 bytes, the id that the node's entries are relative to | string, a list pack
+/// list pack   entries, deleted ones, fields that entries share, those fields, 0
+///             each entry: flags, ms, number, how many fields, field, value, ..., how many elements
+/// stream      length | last id 2 | first id 2 | greatest deleted id 2 | entries added           all as lengths are written
+/// groups      how many; each: name | last id 2 | entries read | how many pending; each: id 16, time 8, deliveries
+///             how many consumers; each: name | seen at 8 | how many pending; each: id 16
+/// </code>
+/// Ids of 16 bytes are big-endian, times of 8 little-endian.
+/// </remarks>
+internal static class RdbStreamWriter
+{
+    /// <summary>The form of Redis 7.0. <see cref="RdbStreamReader"/> reads the others too.</summary>
+    public const byte Type = 19;
+
+    // As a Redis cuts them by default.
+    private const int NodeEntriesMax = 100;
+    private const int NodeBytesMax = 4096;
+
+    public static void Write(RespWriter to, ref StreamValue stream)
+    {
+        RdbWriter.WriteType(to, Type);
+        using (var nodes = new RespWriter { BytesMax = to.BytesMax })
+        {
+            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, written: null));
+            to.Raw(nodes.Written);
+        }
+
+        WriteRest(to, ref stream, written: null);
+    }
+
+    /// <summary>Writes the value without its type, and holds one node in memory. It reads the entries twice, because the number of nodes stands first.</summary>
+    /// <param name="written">Called after each small step. It may take the bytes out of the writer.</param>
+    public static void WriteInPieces(RespWriter to, ref StreamValue stream, Action written)
+    {
+        using (var counted = new RespWriter { BytesMax = to.BytesMax })
+        {
+            RdbWriter.WriteLength(to, WriteNodes(counted, ref stream, () =>
+            {
+                counted.Reset();
+                written();
+            }));
+        }
+
+        _ = WriteNodes(to, ref stream, written);
+        WriteRest(to, ref stream, written);
+    }
+
+    /// <summary>Finds an entry that no payload can bring to every server, see <see cref="ListPack.IsAmbiguous"/>.</summary>
+    /// <param name="step">Called for each entry.</param>
+    public static (StreamId Id, int TextBytes)? FindAmbiguous(ref StreamValue stream, Action? step)
+    {
+        using var entries = stream.Scan(default, StreamId.Last);
+        while (entries.MoveNext())
+        {
+            step?.Invoke();
+            var fields = new StreamFields(entries.Value);
+            for (var i = fields.Words; i > 0; i--)
+            {
+                if (fields.Next().Length is var length && ListPack.IsAmbiguousText(length))
+                {
+                    return (entries.Id, length);
+                }
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>The number of nodes.</returns>
+    private static long WriteNodes(RespWriter nodes, ref StreamValue stream, Action? written)
+    {
+        using var node = new RespWriter { BytesMax = nodes.BytesMax };
+        using var entries = stream.Scan(default, StreamId.Last);
+        var (count, inNode, elements, first) = (0L, 0, 0, default(StreamId));
+        var hasMore = entries.MoveNext();
+        while (hasMore)
+        {
+            if (inNode == 0)
+            {
+                // Every entry is relative to the node's first one.
+                first = entries.Id;
+                RdbWriter.WriteLength(nodes, StreamId.Bytes);
+                WritePlainId(nodes, first);
+                count++;
+            }
+
+            elements += WriteEntry(node, entries.Id, first, entries.Value);
+            inNode++;
+            hasMore = entries.MoveNext();
+            if (!hasMore || inNode == NodeEntriesMax || node.Length >= NodeBytesMax)
+            {
+                CloseNode(nodes, node, inNode, elements);
+                (inNode, elements) = (0, 0);
+                written?.Invoke();
+            }
+        }
+
+        return count;
+    }
+
+    /// <summary>Writes what stands behind the nodes.</summary>
+    private static void WriteRest(RespWriter to, ref StreamValue stream, Action? written)
+    {
+        RdbWriter.WriteLength(to, stream.Length);
+        WriteId(to, stream.LastId);
+        WriteId(to, stream.FirstId);
+        WriteId(to, stream.GreatestDeletedId);
+        RdbWriter.WriteLength(to, stream.EntriesAdded);
+        RdbWriter.WriteLength(to, stream.GroupCount);
+        using var groups = stream.ScanGroups();
+        while (groups.MoveNext())
+        {
+            RdbWriter.WriteString(to, groups.Name);
+            WriteGroup(to, stream, stream.GroupAt(groups.Number), written);
+            written?.Invoke();
+        }
+    }
+
+    /// <returns>The elements written.</returns>
+    private static int WriteEntry(RespWriter node, StreamId id, StreamId first, ReadOnlySpan<byte> entry)
+    {
+        var fields = new StreamFields(entry);
+        ListPackWriter.Write(node, 0);
+        ListPackWriter.Write(node, unchecked((long)(id.Ms - first.Ms)));
+        ListPackWriter.Write(node, unchecked((long)(id.Number - first.Number)));
+        ListPackWriter.Write(node, fields.Words / 2);
+        for (var i = fields.Words; i > 0; i--)
+        {
+            ListPackWriter.Write(node, fields.Next());
+        }
+
+        ListPackWriter.Write(node, fields.Words + 4);
+        return fields.Words + 5;
+    }
+
+    private static void CloseNode(RespWriter nodes, RespWriter node, int entries, int elements)
+    {
+        using var head = new RespWriter();
+        ListPackWriter.Write(head, entries);
+        ListPackWriter.Write(head, 0);
+        ListPackWriter.Write(head, 0);
+        ListPackWriter.Write(head, 0);
+        ListPackWriter.Close(nodes, head.Written, node.Written, elements + 4);
+        node.Reset();
+    }
+
+    private static void WriteGroup(RespWriter to, in StreamValue stream, in StreamGroup group, Action? written)
+    {
+        WriteId(to, group.LastId);
+        RdbWriter.WriteNumber(to, unchecked((ulong)group.EntriesRead));
+        RdbWriter.WriteLength(to, group.PendingCount);
+        using (var pending = stream.ScanPending(group, default, StreamId.Last))
+        {
+            while (pending.MoveNext())
+            {
+                _ = stream.TryGetPending(group, pending.Id, out var delivery);
+                WritePlainId(to, pending.Id);
+                WriteTime(to, delivery.TimeMs);
+                RdbWriter.WriteLength(to, delivery.Count);
+                written?.Invoke();
+            }
+        }
+
+        RdbWriter.WriteLength(to, group.ConsumerCount);
+        using var consumers = stream.ScanConsumers(group);
+        while (consumers.MoveNext())
+        {
+            var consumer = stream.ConsumerAt(group, consumers.Number);
+            RdbWriter.WriteString(to, consumers.Name);
+            WriteTime(to, consumer.SeenMs);
+            RdbWriter.WriteLength(to, consumer.PendingCount);
+            using var pending = stream.ScanPending(group, consumer, default, StreamId.Last);
+            while (pending.MoveNext())
+            {
+                WritePlainId(to, pending.Id);
+                written?.Invoke();
+            }
+
+            written?.Invoke();
+        }
+    }
+
+    private static void WriteId(RespWriter to, StreamId id)
+    {
+        RdbWriter.WriteNumber(to, id.Ms);
+        RdbWriter.WriteNumber(to, id.Number);
+    }
+
+    private static void WritePlainId(RespWriter to, StreamId id)
+    {
+        Span<byte> bytes = stackalloc byte[StreamId.Bytes];
+        id.Write(bytes);
+        to.Raw(bytes);
+    }
+
+    private static void WriteTime(RespWriter to, long timeMs)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, timeMs);
+        to.Raw(bytes);
+    }
+}

@@ -1,0 +1,172 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Pending entries that go from one consumer to another, because the first one seems to be gone.</summary>
+internal static class StreamClaimCommands
+{
+    private const long CountDefault = 100;
+
+    // For each entry of COUNT so many pending ones may be looked at.
+    private const int AttemptsFactor = 10;
+    private const long CountMax = long.MaxValue / 16;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("XCLAIM", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
+            "Gives pending entries to a consumer, if nobody has had them for some time.", Claim)
+        {
+            Syntax = "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] "
+                + "[JUSTID] [LASTID id]",
+            Complexity = "O(log N) with N being the number of messages in the PEL of the consumer group.",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Tips = ["nondeterministic_output"],
+        },
+        new WriteCommand("XAUTOCLAIM", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
+            "Gives a consumer the pending entries that nobody has had for some time.", ClaimAll)
+        {
+            Syntax = "key group consumer min-idle-time start [COUNT count] [JUSTID]",
+            Complexity = "O(1) if COUNT is small.",
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            Tips = ["nondeterministic_output"],
+            PlainArgumentsMax = 0,
+            Work = EstimateClaims,
+        },
+    ];
+
+    private static void Claim(ref WriteContext cx)
+    {
+        // A source names the time of each delivery. The state's clock stands still while the cluster follows it.
+        var latestMs = cx.State.Source.IsSpeaking ? long.MaxValue : cx.NowMs;
+        var stream = cx.Stream(cx.Args[1]);
+        if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group)
+            && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && StreamReplies.IsShort(cx.Args[3], cx.Reply))
+        {
+            group.LastId = request.LastId > group.LastId ? request.LastId : group.LastId;
+            var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
+            var start = cx.Reply.Length;
+            for (var i = 5; i < request.IdsEnd && !claims.Budget.IsSpent; i++)
+            {
+                _ = StreamIds.TryParse(cx.Args[i], missing: 0, out var id);
+                _ = claims.Take(ref stream, ref group, id);
+            }
+
+            cx.Reply.InsertArrayHeader(start, claims.Count);
+            claims.Save(ref stream, ref group);
+        }
+
+        stream.Dispose();
+    }
+
+    private static void ClaimAll(ref WriteContext cx)
+    {
+        if (!TryReadScan(cx.Args, cx.Reply, out var request, out var first, out var count))
+        {
+            return;
+        }
+
+        var stream = cx.Stream(cx.Args[1]);
+        if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && StreamReplies.IsShort(cx.Args[3], cx.Reply))
+        {
+            var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
+            ClaimFrom(ref stream, ref group, ref claims, first, count);
+            claims.Save(ref stream, ref group);
+        }
+
+        stream.Dispose();
+    }
+
+    /// <summary>Claims entries in order, and says where the next call goes on.</summary>
+    private static void ClaimFrom(ref StreamValue stream, ref StreamGroup group, ref Claims claims, StreamId first, long count)
+    {
+        count = Math.Min(count, Limits.DeliveredEntriesMax / AttemptsFactor);
+        var reply = claims.Reply;
+        reply.ArrayHeader(3);
+        var start = reply.Length;
+        var deleted = new List<StreamId>();
+        using var pending = stream.ScanPending(group, first, StreamId.Last);
+        var hasMore = pending.MoveNext();
+        for (var attempts = count * AttemptsFactor; hasMore && attempts > 0 && count > 0 && !claims.Budget.IsSpent; attempts--)
+        {
+            var outcome = claims.Take(ref stream, ref group, pending.Id);
+            count -= outcome == ClaimOutcome.None ? 0 : 1;
+            if (outcome == ClaimOutcome.Deleted)
+            {
+                deleted.Add(pending.Id);
+            }
+
+            hasMore = pending.MoveNext();
+        }
+
+        reply.InsertArrayHeader(start, claims.Count);
+        var end = reply.Length;
+        StreamIds.Write(reply, hasMore ? pending.Id : default);
+        reply.MoveBack(end, start);
+        reply.ArrayHeader(deleted.Count);
+        foreach (var id in deleted)
+        {
+            StreamIds.Write(reply, id);
+        }
+    }
+
+    private static long EstimateClaims(CommandArgs args, KeyspaceView db)
+    {
+        using var nobody = new RespWriter();
+        using var stream = db.Stream(args[1]);
+        return stream.IsWrongType || !TryReadScan(args, nobody, out _, out _, out var count) || !stream.TryGetGroup(args[2], out var group) ? 0
+            : Math.Min(Math.Min(count, Limits.DeliveredEntriesMax) * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
+    }
+
+    private static bool TryFindGroup(in StreamValue stream, ref WriteContext cx, out StreamGroup group)
+    {
+        var isFound = stream.TryGetGroup(cx.Args[2], out group);
+        if (!isFound)
+        {
+            StreamReplies.NoGroup(cx.Reply, cx.Args[1], cx.Args[2]);
+        }
+
+        return isFound;
+    }
+
+    private static bool TryReadScan(CommandArgs args, RespWriter reply, out ClaimRequest request, out StreamId first, out long count)
+    {
+        request = default;
+        first = default;
+        count = CountDefault;
+        if (!CommandNumbers.TryParse(args[4], out var idleMs))
+        {
+            return reply.Refuse("ERR Invalid min-idle-time argument for XAUTOCLAIM"u8);
+        }
+
+        if (!StreamIds.TryReadBound(args[5], isLast: false, reply, out first))
+        {
+            return false;
+        }
+
+        var justIds = false;
+        for (var i = 6; i < args.Count; i++)
+        {
+            if (i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[i], "COUNT"u8))
+            {
+                if (!CommandNumbers.TryParse(args[++i], out count) || count is < 1 or > CountMax)
+                {
+                    return reply.Refuse("ERR COUNT must be > 0"u8);
+                }
+            }
+            else if (Ascii.EqualsIgnoreCase(args[i], "JUSTID"u8))
+            {
+                justIds = true;
+            }
+            else
+            {
+                return reply.Refuse(RespError.Syntax);
+            }
+        }
+
+        request = new ClaimRequest { IdleMsMin = idleMs, JustIds = justIds, Deliveries = ClaimRequest.OneMore, DeliveredMs = ClaimRequest.Now };
+        return true;
+    }
+}

@@ -1,0 +1,395 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Streams: entries of fields and values, in the order of their ids.</summary>
+internal static class StreamCommands
+{
+    /// <summary>The cost of an entry beside its bytes, in the unit of <see cref="CommandCost"/>.</summary>
+    public const int EntryCost = 256;
+
+    // One write must not hold up the others. The next one goes on with the rest, but a source may never write again: it has a limit of its own.
+    private const long RemovedByAddMax = 10_000;
+    private const long RemovedMax = 100_000;
+
+    private static ReadOnlySpan<byte> TooLarge => "ERR Elements are too large to be stored"u8;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("XADD", -5, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
+            "Adds an entry to a stream, which it makes if need be. Returns the entry's id.", Add)
+        {
+            Syntax = "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+            Complexity = "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            KeyNotes = "UPDATE instead of INSERT because of the optional trimming feature",
+            Tips = ["nondeterministic_output"],
+        },
+        new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
+        {
+            Syntax = "key",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadOnly,
+        },
+        RangeRow("XRANGE", "Returns entries within a range of ids.", "key start end [COUNT count]",
+            isReverse: false),
+        RangeRow("XREVRANGE", "Returns entries within a range of ids, the last one first.", "key end start [COUNT count]",
+            isReverse: true),
+        new WriteCommand("XDEL", -3, KeySpec.At(1), CommandFlags.Fast, "stream", "Deletes entries; returns how many there were.", Delete)
+        {
+            Syntax = "key id [id ...]",
+            Complexity = "O(1) for each entry.",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+        },
+        new WriteCommand("XTRIM", -4, KeySpec.At(1), CommandFlags.None, "stream", "Deletes the first entries; returns how many.", Trim)
+        {
+            Syntax = "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+            Complexity = "O(N), with N being the number of evicted entries.",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            Tips = ["nondeterministic_output"],
+            LeavesItems = true,
+            PassesRemovedOnly = static _ => true,
+            PlainArgumentsMax = 0,
+            Work = EstimateTrim,
+        },
+        new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
+            "Sets the id after which the next entry comes.", SetId)
+        {
+            Syntax = "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
+            Since = "5.0.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+        },
+    ];
+
+    /// <summary>The cost of going through entries. Past what is prompt it stops looking.</summary>
+    public static long CostOf(in StreamCursor entries, long most)
+    {
+        var cost = 0L;
+        for (; most > 0 && cost <= Limits.PromptCostMax && entries.MoveNext(); most--)
+        {
+            cost += EntryCost + entries.Value.Length;
+        }
+
+        return cost;
+    }
+
+    private static ReadCommand RangeRow(string name, string summary, string syntax, bool isReverse) =>
+        new(name, -4, KeySpec.At(1), CommandFlags.None, "stream", summary, (ref cx) => Range(ref cx, isReverse))
+        {
+            Long = (ref cx) => BeginRange(ref cx, isReverse),
+            Syntax = syntax,
+            Complexity = "O(N) with N being the number of elements being returned.",
+            Since = "5.0.0",
+            LeavesItems = true,
+            Work = (args, db) => EstimateRange(args, db, isReverse),
+        };
+
+    private static void Add(ref WriteContext cx)
+    {
+        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: true, out var options))
+        {
+            return;
+        }
+
+        var words = cx.Args.Count - options.IdAt - 1;
+        if (options.IdAt == 0 || words < 2 || words % 2 != 0)
+        {
+            RespError.WrongArity(cx.Reply, "xadd"u8);
+            return;
+        }
+
+        if (options.Id == default(StreamId) && !options.IsNumberAutomatic)
+        {
+            cx.Reply.Error("ERR The ID specified in XADD must be greater than 0-0"u8);
+            return;
+        }
+
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return;
+        }
+
+        if (!stream.Exists && options.NeedsKey)
+        {
+            cx.Reply.Null();
+            return;
+        }
+
+        if (!TryChooseId(options, stream.LastId, (ulong)cx.NowMs, cx.Reply, out var id))
+        {
+            return;
+        }
+
+        using var entry = new StreamEntry(cx.Args, options.IdAt + 1);
+        if (entry.IsTooLong)
+        {
+            cx.Reply.Error(TooLarge);
+            return;
+        }
+
+        stream.Add(id, entry.Bytes);
+        var removed = 0L;
+        if (options.Trims)
+        {
+            var (count, last) = options.Removed(stream.Length);
+            removed = stream.RemoveFirst(Math.Min(count, cx.State.Source.IsSpeaking ? cx.State.Source.TrimmedMax : RemovedByAddMax), last);
+        }
+
+        if (HasRemovedAll(cx, removed))
+        {
+            StreamIds.Write(cx.Reply, id);
+        }
+    }
+
+    /// <summary>False after the error: a source has removed more than its limit, so the cluster must copy all again.</summary>
+    private static bool HasRemovedAll(in WriteContext cx, long removed) =>
+        removed == 0 || removed < cx.State.Source.TrimmedMax || cx.Reply.Refuse("ERR a stream loses too many entries at once"u8);
+
+    /// <summary>An automatic id is the log's time, unless the stream is ahead of it.</summary>
+    private static bool TryChooseId(in StreamAddOptions options, StreamId last, ulong nowMs, RespWriter reply, out StreamId id)
+    {
+        id = options.Id ?? new StreamId(nowMs, 0);
+        if (last == StreamId.Last)
+        {
+            return reply.Refuse("ERR The stream has exhausted the last possible ID, unable to add more items"u8);
+        }
+
+        if ((options.Id is null && id <= last) || (options.IsNumberAutomatic && id.Ms == last.Ms && last.Number < ulong.MaxValue))
+        {
+            id = last.Next;
+        }
+
+        // TooLarge is what Redis says when a millisecond has no number left.
+        return id > last || reply.Refuse(options.IsNumberAutomatic && id.Ms == last.Ms ? TooLarge
+            : "ERR The ID specified in XADD is equal or smaller than the target stream top item"u8);
+    }
+
+    private static void Length(ref ReadContext cx)
+    {
+        using var stream = cx.Stream(cx.Args[1]);
+        if (!stream.IsWrongType)
+        {
+            cx.Reply.Integer(stream.Length);
+        }
+    }
+
+    private static void Range(ref ReadContext cx, bool isReverse)
+    {
+        if (!TryReadRange(cx.Args, cx.Reply, isReverse, out var first, out var last, out var count))
+        {
+            return;
+        }
+
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return;
+        }
+
+        if (stream.Exists && count == 0)
+        {
+            cx.Reply.NullArray();
+            return;
+        }
+
+        using var entries = stream.Scan(first, last, isReverse);
+        _ = StreamReplies.WriteEntries(cx.Reply, entries, count);
+    }
+
+    private static IEnumerator<Pause>? BeginRange(ref ReadContext cx, bool isReverse)
+    {
+        if (!TryReadRange(cx.Args, cx.Reply, isReverse, out var first, out var last, out var count))
+        {
+            return null;
+        }
+
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return null;
+        }
+
+        if (stream.Exists && count == 0)
+        {
+            cx.Reply.NullArray();
+            return null;
+        }
+
+        count = stream.CountOf(first, last, count);
+        cx.Reply.ArrayHeader(count);
+        return StreamReplies.Write(cx.Reply, stream.Scan(first, last, isReverse), count);
+    }
+
+    private static long EstimateRange(CommandArgs args, KeyspaceView db, bool isReverse)
+    {
+        using var nobody = new RespWriter();
+        if (!TryReadRange(args, nobody, isReverse, out var first, out var last, out var count))
+        {
+            return 0;
+        }
+
+        using var stream = db.Stream(args[1]);
+        using var entries = stream.IsWrongType ? default : stream.Scan(first, last, isReverse);
+        return CostOf(entries, count);
+    }
+
+    private static bool TryReadRange(
+        CommandArgs args, RespWriter reply, bool isReverse, out StreamId first, out StreamId last, out long count)
+    {
+        count = long.MaxValue;
+        last = default;
+        if (!StreamIds.TryReadBound(args[isReverse ? 3 : 2], isLast: false, reply, out first)
+            || !StreamIds.TryReadBound(args[isReverse ? 2 : 3], isLast: true, reply, out last))
+        {
+            return false;
+        }
+
+        for (var i = 4; i < args.Count; i += 2)
+        {
+            if (i + 1 == args.Count || !Ascii.EqualsIgnoreCase(args[i], "COUNT"u8))
+            {
+                return reply.Refuse(RespError.Syntax);
+            }
+
+            if (!CommandNumbers.TryParse(args[i + 1], out count))
+            {
+                return reply.Refuse(RespError.NotInteger);
+            }
+
+            count = Math.Max(count, 0);
+        }
+
+        return true;
+    }
+
+    private static void Delete(ref WriteContext cx)
+    {
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return;
+        }
+
+        for (var i = 2; stream.Exists && i < cx.Args.Count; i++)
+        {
+            if (!StreamIds.TryRead(cx.Args[i], cx.Reply, out _))
+            {
+                return;
+            }
+        }
+
+        var deleted = 0;
+        for (var i = 2; stream.Exists && i < cx.Args.Count; i++)
+        {
+            _ = StreamIds.TryParse(cx.Args[i], missing: 0, out var id);
+            deleted += stream.Remove(id) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(deleted);
+    }
+
+    private static void Trim(ref WriteContext cx)
+    {
+        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: false, out var options))
+        {
+            return;
+        }
+
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return;
+        }
+
+        var (count, last) = options.Removed(stream.Length);
+        var removed = stream.RemoveFirst(Math.Min(count, cx.State.Source.IsSpeaking ? cx.State.Source.TrimmedMax : RemovedMax), last);
+        if (HasRemovedAll(cx, removed))
+        {
+            cx.Reply.Integer(removed);
+        }
+    }
+
+    private static long EstimateTrim(CommandArgs args, KeyspaceView db)
+    {
+        using var nobody = new RespWriter();
+        using var stream = db.Stream(args[1]);
+        return stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd: false, out var options) ? 0
+            : Math.Clamp(options.Removed(stream.Length).Count, 0, Math.Min(RemovedMax, stream.Length)) * EntryCost;
+    }
+
+    private static void SetId(ref WriteContext cx)
+    {
+        if (!StreamIds.TryRead(cx.Args[2], cx.Reply, out var id)
+            || !TryReadSetIdOptions(cx.Args, id, cx.Reply, out var entriesAdded, out var greatestDeleted))
+        {
+            return;
+        }
+
+        using var stream = cx.Stream(cx.Args[1]);
+        if (stream.IsWrongType)
+        {
+            return;
+        }
+
+        var error = !stream.Exists ? RespError.NoSuchKey
+            : id < stream.LastId && HasEntry(stream.Scan(id.Next, StreamId.Last))
+                ? "ERR The ID specified in XSETID is smaller than the target stream top item"u8
+            : entriesAdded >= 0 && entriesAdded < stream.Length
+                ? "ERR The entries_added specified in XSETID is smaller than the target stream length"u8
+            : default;
+        if (!error.IsEmpty)
+        {
+            cx.Reply.Error(error);
+            return;
+        }
+
+        stream.SetIds(
+            id, entriesAdded >= 0 ? entriesAdded : stream.EntriesAdded, greatestDeleted == default ? stream.GreatestDeletedId : greatestDeleted);
+        cx.Reply.Ok();
+    }
+
+    private static bool HasEntry(StreamCursor entries)
+    {
+        using (entries)
+        {
+            return entries.MoveNext();
+        }
+    }
+
+    private static bool TryReadSetIdOptions(
+        CommandArgs args, StreamId id, RespWriter reply, out long entriesAdded, out StreamId greatestDeleted)
+    {
+        entriesAdded = -1;
+        greatestDeleted = default;
+        for (var i = 3; i < args.Count; i += 2)
+        {
+            ReadOnlySpan<byte> error = default;
+            if (i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[i], "ENTRIESADDED"u8))
+            {
+                error = !CommandNumbers.TryParse(args[i + 1], out entriesAdded) ? RespError.NotInteger
+                    : entriesAdded < 0 ? "ERR entries_added must be positive"u8 : default;
+            }
+            else if (i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[i], "MAXDELETEDID"u8))
+            {
+                error = !StreamIds.TryParse(args[i + 1], missing: 0, out greatestDeleted) ? RespError.InvalidStreamId
+                    : id < greatestDeleted ? "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"u8 : default;
+            }
+            else
+            {
+                error = RespError.Syntax;
+            }
+
+            if (!error.IsEmpty)
+            {
+                return reply.Refuse(error);
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,185 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Strings.Bitmaps;
+
+/// <summary>Strings as rows of bits.</summary>
+internal static class BitCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("SETBIT", 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "bitmap",
+            "Sets or clears a bit of a string, and returns the old bit.", SetBit)
+        {
+            Syntax = "key offset value",
+            Since = "2.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            CopiesValue = true,
+            LengthAfter = static args => BitOffset.TryParse(args[2], out var offset) ? (offset >> 3) + 1 : 0,
+        },
+        new ReadCommand("GETBIT", 3, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Returns a bit of a string.", GetBit)
+        {
+            Syntax = "key offset",
+            Since = "2.2.0",
+        },
+        new ReadCommand("BITCOUNT", -2, KeySpec.At(1), CommandFlags.None, "bitmap", "Counts the bits of a string that are 1.", Count)
+        {
+            Syntax = "key [start end [BYTE | BIT]]",
+            Complexity = "O(N) where N is the length of the string.",
+            Since = "2.6.0",
+            Work = LengthOfValue,
+        },
+        new ReadCommand("BITPOS", -3, KeySpec.At(1), CommandFlags.None, "bitmap",
+            "Returns the position of the first bit of a string that is 1, or 0.", Find)
+        {
+            Syntax = "key bit [start [end [BYTE | BIT]]]",
+            Complexity = "O(N) where N is the length of the string.",
+            Since = "2.8.7",
+            Work = LengthOfValue,
+        },
+        new WriteCommand("BITOP", -4, KeySpec.From(2), CommandFlags.DenyOutOfSpace, "bitmap",
+            "Combines the bits of strings, and stores the result as a string.", BitOperation.Run)
+        {
+            Syntax = "<AND | OR | XOR | NOT> destkey key [key ...]",
+            Complexity = "O(N) where N is the length of all strings.",
+            Since = "2.6.0",
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+        },
+    ];
+
+    private static long LengthOfValue(CommandArgs args, KeyspaceView view) => view.TryGet(args[1], out var value, out _) ? value.Length : 0;
+
+    private static void SetBit(ref WriteContext cx)
+    {
+        if (!BitOffset.TryParse(cx.Args[2], out var offset))
+        {
+            cx.Reply.Error(BitOffset.Error);
+            return;
+        }
+
+        if (cx.Args[3] is not [(byte)'0' or (byte)'1'])
+        {
+            cx.Reply.Error("ERR bit is not an integer or out of range"u8);
+            return;
+        }
+
+        if (!StoredStrings.TryGet(ref cx, out _, out var text, out var expireAtMs))
+        {
+            return;
+        }
+
+        var isSet = BitRange.Get(text, offset);
+        var becomesSet = cx.Args[3][0] == (byte)'1';
+        cx.Reply.Integer(isSet ? 1 : 0);
+        var at = (int)(offset >> 3);
+        if (isSet == becomesSet && at < text.Length)
+        {
+            return;
+        }
+
+        var mask = (byte)(0x80 >> (int)(offset & 7));
+        var old = at < text.Length ? text[at] : (byte)0;
+        var changed = (byte)(becomesSet ? old | mask : old & ~mask);
+        if (!cx.Db.TrySetPart(cx.Args[1], at, [changed]))
+        {
+            using var draft = new StringDraft(text, at + 1);
+            draft.Bytes[at] = changed;
+            cx.Db.SetString(cx.Args[1], draft.Bytes, expireAtMs);
+        }
+    }
+
+    private static void GetBit(ref ReadContext cx)
+    {
+        if (!BitOffset.TryParse(cx.Args[2], out var offset))
+        {
+            cx.Reply.Error(BitOffset.Error);
+        }
+        else if (StoredStrings.TryGet(ref cx, out _, out var text))
+        {
+            cx.Reply.Integer(BitRange.Get(text, offset) ? 1 : 0);
+        }
+    }
+
+    private static void Count(ref ReadContext cx)
+    {
+        // As in Redis, the other words are wrong only where there is a key.
+        if (!StoredStrings.TryGet(ref cx, out var exists, out var text))
+        {
+            return;
+        }
+
+        var (start, end) = (0L, -1L);
+        if (!exists)
+        {
+            cx.Reply.Integer(0);
+        }
+        else if (cx.Args.Count is 3 or > 5)
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (!TryGetNumber(cx.Args, 2, cx.Reply, ref start) || !TryGetNumber(cx.Args, 3, cx.Reply, ref end))
+        {
+            return;
+        }
+        else if (ByteRange.IsBackward(start, end))
+        {
+            cx.Reply.Integer(0);
+        }
+        else if (TryGetUnit(cx.Args, 4, cx.Reply, out var isInBits))
+        {
+            cx.Reply.Integer(BitRange.Of(start, end, isInBits, text.Length).Count(text));
+        }
+    }
+
+    private static void Find(ref ReadContext cx)
+    {
+        if (!CommandNumbers.TryParse(cx.Args[2], out var bit))
+        {
+            cx.Reply.Error(RespError.NotInteger);
+            return;
+        }
+
+        if (bit is not (0 or 1))
+        {
+            cx.Reply.Error("ERR The bit argument must be 1 or 0."u8);
+            return;
+        }
+
+        if (!StoredStrings.TryGet(ref cx, out var exists, out var text))
+        {
+            return;
+        }
+
+        var (start, end) = (0L, -1L);
+        if (!exists)
+        {
+            cx.Reply.Integer(bit == 1 ? -1 : 0);
+        }
+        else if (cx.Args.Count > 6)
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (TryGetNumber(cx.Args, 3, cx.Reply, ref start) && TryGetUnit(cx.Args, 5, cx.Reply, out var isInBits)
+            && TryGetNumber(cx.Args, 4, cx.Reply, ref end))
+        {
+            var range = BitRange.Of(start, end, isInBits, text.Length);
+            var found = range.Find(text, isSet: bit == 1);
+
+            // A string is followed by zeros, unless the client says where it ends.
+            var isOpen = found < 0 && bit == 0 && cx.Args.Count < 5 && !range.IsEmpty;
+            cx.Reply.Integer(isOpen ? range.Last + 1 : found);
+        }
+    }
+
+    /// <summary>Reads a number if there is one. False after the error has been written.</summary>
+    private static bool TryGetNumber(CommandArgs args, int at, RespWriter reply, ref long number) =>
+        args.Count <= at || CommandNumbers.TryParse(args[at], out number) || reply.Refuse(RespError.NotInteger);
+
+    /// <summary>Reads what a range counts, which is bytes if it does not say. False after the error has been written.</summary>
+    private static bool TryGetUnit(CommandArgs args, int at, RespWriter reply, out bool isInBits)
+    {
+        isInBits = args.Count > at && Ascii.EqualsIgnoreCase(args[at], "BIT"u8);
+        return args.Count <= at || isInBits || Ascii.EqualsIgnoreCase(args[at], "BYTE"u8) || reply.Refuse(RespError.Syntax);
+    }
+}

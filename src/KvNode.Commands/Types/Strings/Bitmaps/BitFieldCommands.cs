@@ -1,0 +1,137 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Strings.Bitmaps;
+
+/// <summary>Strings as rows of numbers of any length.</summary>
+internal static class BitFieldCommands
+{
+    private const string Subcommand =
+        "<GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | OVERFLOW <WRAP | SAT | FAIL>>";
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("BITFIELD", -2, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "bitmap",
+            "Reads and changes numbers of 1 to 64 bits in a string.", Run)
+        {
+            Syntax = $"key [{Subcommand} [{Subcommand} ...]]",
+            Complexity = "O(1) for each subcommand.",
+            Since = "3.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
+            KeyNotes = "This command allows both access and modification of the key",
+            CopiesValue = true,
+            LengthAfter = LengthAfter,
+            Check = Fits,
+        },
+        new ReadCommand("BITFIELD_RO", -2, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Reads numbers of 1 to 64 bits in a string.", Read)
+        {
+            Syntax = "key [<GET encoding offset> [<GET encoding offset> ...]]",
+            Complexity = "O(1) for each subcommand.",
+            Since = "6.0.0",
+        },
+    ];
+
+    private static void Run(ref WriteContext cx)
+    {
+        if (!TryMeasure(cx.Args, cx.Reply, out var fields, out var length) || !StoredStrings.TryGet(ref cx, out _, out var text, out var expireAtMs))
+        {
+            return;
+        }
+
+        if (length > StoreLimits.ValueBytesMax)
+        {
+            cx.Reply.Error(RespError.StringTooLong);
+            return;
+        }
+
+        if (length == 0)
+        {
+            Answer(cx.Args, cx.Reply, text, fields);
+            return;
+        }
+
+        using var changed = new StringDraft(text, (int)length);
+        var isLonger = changed.Bytes.Length > text.Length;
+        var (hasWritten, hasChanged) = (false, false);
+        cx.Reply.ArrayHeader(fields);
+        var reader = new BitFieldReader(cx.Args);
+        while (reader.TryNext(cx.Reply, out var field, out _))
+        {
+            if (field.Verb == BitFieldVerb.Get)
+            {
+                cx.Reply.Integer(field.Read(changed.Bytes));
+            }
+            else if (field.Read(changed.Bytes) is var before && field.TryWrite(changed.Bytes, out var answer))
+            {
+                cx.Reply.Integer(answer);
+                hasWritten = true;
+                hasChanged |= field.Read(changed.Bytes) != before;
+            }
+            else
+            {
+                cx.Reply.Null();
+            }
+        }
+
+        if (isLonger || hasChanged)
+        {
+            cx.Db.SetString(cx.Args[1], changed.Bytes, expireAtMs);
+        }
+
+        if (!hasWritten)
+        {
+            // The string is longer now, but no number has changed.
+            cx.Channels.Events.EndWithoutEvent();
+        }
+    }
+
+    private static void Read(ref ReadContext cx)
+    {
+        if (!TryMeasure(cx.Args, cx.Reply, out var fields, out var length))
+        {
+            return;
+        }
+
+        if (length > 0)
+        {
+            cx.Reply.Error("ERR BITFIELD_RO only supports the GET subcommand"u8);
+        }
+        else if (StoredStrings.TryGet(ref cx, out _, out var text))
+        {
+            Answer(cx.Args, cx.Reply, text, fields);
+        }
+    }
+
+    private static void Answer(CommandArgs args, RespWriter reply, ReadOnlySpan<byte> text, int fields)
+    {
+        reply.ArrayHeader(fields);
+        var reader = new BitFieldReader(args);
+        while (reader.TryNext(reply, out var field, out _))
+        {
+            reply.Integer(field.Read(text));
+        }
+    }
+
+    /// <summary>Reads all subcommands. False after the error has been written.</summary>
+    /// <param name="length">How long the string must be for those that write; 0 when none does.</param>
+    private static bool TryMeasure(CommandArgs args, RespWriter reply, out int fields, out long length)
+    {
+        (fields, length) = (0, 0);
+        var reader = new BitFieldReader(args);
+        bool isRefused;
+        while (reader.TryNext(reply, out var field, out isRefused))
+        {
+            fields++;
+            length = field.Verb == BitFieldVerb.Get ? length : Math.Max(length, ((field.Offset + field.Bits - 1) >> 3) + 1);
+        }
+
+        return !isRefused;
+    }
+
+    private static bool Fits(CommandArgs args, RespWriter reply) => TryMeasure(args, reply, out _, out _);
+
+    private static long LengthAfter(CommandArgs args)
+    {
+        using var unread = new RespWriter();
+        return TryMeasure(args, unread, out _, out var length) ? length : 0;
+    }
+}

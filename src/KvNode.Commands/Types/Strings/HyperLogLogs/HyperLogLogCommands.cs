@@ -1,0 +1,173 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Strings.HyperLogLogs;
+
+/// <summary>Estimates of how many different elements there are. The values are strings that Redis can read.</summary>
+internal static class HyperLogLogCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("PFADD", -2, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "hyperloglog",
+            "Adds elements to a HyperLogLog; returns 1 if that changed its estimate.", Add)
+        {
+            Syntax = "key [element [element ...]]",
+            Complexity = "O(1) for each element.",
+            Since = "2.8.9",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            CopiesValue = true,
+        },
+        new ReadCommand("PFCOUNT", -2, KeySpec.From(1), CommandFlags.None, "hyperloglog",
+            "Returns about how many different elements HyperLogLogs have together.", Count)
+        {
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = "2.8.9",
+            Work = static (args, _) => (long)args.Count * HyperLogLog.DenseBytes,
+        },
+        new WriteCommand("PFMERGE", -2, KeySpec.From(1), CommandFlags.DenyOutOfSpace, "hyperloglog",
+            "Adds the elements of HyperLogLogs to the first one.", Merge)
+        {
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = "2.8.9",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Insert,
+            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            CopiesValue = true,
+
+            // To write the registers takes longest: up to half a millisecond.
+            Work = static (args, _) => (args.Count + 7L) * HyperLogLog.DenseBytes,
+        },
+    ];
+
+    private static ReadOnlySpan<byte> NotOne => "WRONGTYPE Key is not a valid HyperLogLog string value."u8;
+
+    private static ReadOnlySpan<byte> Damaged => "INVALIDOBJ Corrupted HLL object detected"u8;
+
+    private static void Add(ref WriteContext cx)
+    {
+        if (!StoredStrings.TryGet(ref cx, out var exists, out var value, out var expireAtMs))
+        {
+            return;
+        }
+
+        if (exists && !HyperLogLog.IsOne(value))
+        {
+            cx.Reply.Error(NotOne);
+            return;
+        }
+
+        var isSound = HyperLogLogEditor.TryOpen(exists ? value : HyperLogLog.Empty, out var editor);
+        using (editor)
+        {
+            if (!isSound)
+            {
+                cx.Reply.Error(Damaged);
+                return;
+            }
+
+            var changes = !exists;
+            for (var i = 2; i < cx.Args.Count; i++)
+            {
+                var (register, rank) = HyperLogLog.Place(cx.Args[i]);
+                changes |= editor.Raise(register, rank);
+            }
+
+            if (changes)
+            {
+                cx.Db.SetString(cx.Args[1], editor.Value, expireAtMs);
+            }
+
+            cx.Reply.Integer(changes ? 1 : 0);
+        }
+    }
+
+    /// <summary>It stores nothing. Redis keeps the number in the value, which makes a write of this read.</summary>
+    private static void Count(ref ReadContext cx)
+    {
+        if (cx.Args.Count == 2 && cx.Db.TryGet(cx.Args[1], out var value, out _) && HyperLogLog.IsOne(value)
+            && HyperLogLog.TryGetCount(value, out var count))
+        {
+            cx.Hits++;
+            cx.Reply.Integer(count);
+            return;
+        }
+
+        var registers = BufferPool.Rent<byte>(HyperLogLog.Registers);
+        var merged = registers.AsSpan(0, HyperLogLog.Registers);
+        merged.Clear();
+        if (TryMergeAll(cx.Args, cx.Db, cx.Reply, merged, out var found))
+        {
+            cx.Hits += found.Keys;
+            cx.Misses += cx.Args.Count - 1 - found.Keys;
+            cx.Reply.Integer(HyperLogLog.Count(merged));
+        }
+
+        BufferPool.Return(registers);
+    }
+
+    private static void Merge(ref WriteContext cx)
+    {
+        var registers = BufferPool.Rent<byte>(HyperLogLog.Registers);
+        var merged = registers.AsSpan(0, HyperLogLog.Registers);
+        merged.Clear();
+        if (TryMergeAll(cx.Args, cx.Db, cx.Reply, merged, out var found))
+        {
+            Store(ref cx, merged, found.IsAnyDense);
+            cx.Reply.Ok();
+        }
+
+        BufferPool.Return(registers);
+    }
+
+    private static void Store(ref WriteContext cx, ReadOnlySpan<byte> registers, bool isDense)
+    {
+        _ = StoredStrings.TryGet(ref cx, out var exists, out var value, out var expireAtMs);
+        _ = HyperLogLogEditor.TryOpen(exists ? value : HyperLogLog.Empty, out var editor);
+        using (editor)
+        {
+            if (isDense)
+            {
+                editor.MakeDense();
+            }
+
+            for (var i = 0; i < registers.Length; i++)
+            {
+                if (registers[i] > 0)
+                {
+                    _ = editor.Raise(i, registers[i]);
+                }
+            }
+
+            cx.Db.SetString(cx.Args[1], editor.Value, expireAtMs);
+        }
+    }
+
+    /// <summary>Merges the values of all keys. False after the error has been written.</summary>
+    private static bool TryMergeAll(CommandArgs args, KeyspaceView db, RespWriter reply, Span<byte> registers, out Found found)
+    {
+        found = default;
+        for (var i = 1; i < args.Count; i++)
+        {
+            if (!db.TryGet(args[i], out var value, out var kind))
+            {
+                continue;
+            }
+
+            if (kind != ValueKind.String || !HyperLogLog.IsOne(value))
+            {
+                return reply.Refuse(kind != ValueKind.String ? RespError.WrongType : NotOne);
+            }
+
+            found = new Found(found.Keys + 1, found.IsAnyDense || !HyperLogLog.IsSparse(value));
+            if (!HyperLogLog.TryMerge(value, registers))
+            {
+                return reply.Refuse(Damaged);
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>How many of a command's keys there are, and whether one of them has the dense form.</summary>
+    private readonly record struct Found(int Keys, bool IsAnyDense);
+}

@@ -1,0 +1,87 @@
+namespace KvNode.Commands.Types.Strings;
+
+/// <summary>A piece of the subsequence that stands in both strings without a gap: where it begins in each, and its length.</summary>
+internal readonly record struct CommonRange(int First, int Second, int Length);
+
+/// <summary>The longest common subsequence of two strings; of several that are equally long, the one that Redis finds.</summary>
+/// <remarks>Time is the product of the lengths. It keeps one bit for each pair of positions, where Redis keeps four bytes.</remarks>
+internal static class LongestCommonSubsequence
+{
+    /// <summary>The length alone, which needs no memory to speak of.</summary>
+    public static int Length(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second) => Fill(first, second, default);
+
+    /// <summary>The pieces of the subsequence, from the last to the first.</summary>
+    public static List<CommonRange> Find(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    {
+        var words = (int)((((long)first.Length * second.Length) + 63) / 64);
+        var goesUp = BufferPool.Rent<ulong>(words);
+        goesUp.AsSpan(0, words).Clear();
+        _ = Fill(first, second, goesUp);
+        var ranges = new List<CommonRange>();
+        var (i, j, length) = (first.Length, second.Length, 0);
+        while (i > 0 && j > 0)
+        {
+            if (first[i - 1] == second[j - 1])
+            {
+                i--;
+                j--;
+                length++;
+                continue;
+            }
+
+            Add(ranges, i, j, ref length);
+            var cell = ((long)(i - 1) * second.Length) + j - 1;
+            if ((goesUp[cell >> 6] >> (int)(cell & 63) & 1) != 0)
+            {
+                i--;
+            }
+            else
+            {
+                j--;
+            }
+        }
+
+        Add(ranges, i, j, ref length);
+        BufferPool.Return(goesUp);
+        return ranges;
+    }
+
+    private static void Add(List<CommonRange> ranges, int first, int second, ref int length)
+    {
+        if (length > 0)
+        {
+            ranges.Add(new CommonRange(first, second, length));
+            length = 0;
+        }
+    }
+
+    /// <summary>Computes the lengths for all beginnings of both strings, row by row.</summary>
+    /// <param name="goesUp">Gets a bit for each pair of positions where leaving out the first string's byte keeps more than leaving out
+    /// the second's. Empty: nobody asks.</param>
+    private static int Fill(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, Span<ulong> goesUp)
+    {
+        var row = BufferPool.Rent<int>(second.Length + 1);
+        row.AsSpan(0, second.Length + 1).Clear();
+        var cell = 0L;
+        foreach (var a in first)
+        {
+            var (diagonal, left) = (0, 0);
+            for (var j = 0; j < second.Length; j++, cell++)
+            {
+                var up = row[j + 1];
+                if (up > left && !goesUp.IsEmpty)
+                {
+                    goesUp[(int)(cell >> 6)] |= 1UL << (int)(cell & 63);
+                }
+
+                left = a == second[j] ? diagonal + 1 : Math.Max(up, left);
+                diagonal = up;
+                row[j + 1] = left;
+            }
+        }
+
+        var length = row[second.Length];
+        BufferPool.Return(row);
+        return length;
+    }
+}

@@ -1,0 +1,142 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Strings;
+
+/// <summary>Strings by key.</summary>
+internal static class StringCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new ReadCommand("GET", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the string value of a key.", Get)
+        {
+            Syntax = "key",
+        },
+        new ReadCommand("MGET", -2, KeySpec.From(1), CommandFlags.Fast, "string",
+            "Returns the string values of several keys.", MultiGet)
+        {
+            Syntax = "key [key ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Tips = ["request_policy:multi_shard"],
+            Long = BeginMultiGet,
+        },
+        SetRow("MSET", KeyAccess.Update, "all_succeeded", "Sets several keys to their values in one atomic step.", MultiSet),
+        SetRow("MSETNX", KeyAccess.Insert, "agg_min", "Sets several keys to their values in one atomic step, if none of them exists.", MultiSetMissing),
+        new ReadCommand("STRLEN", 2, KeySpec.At(1), CommandFlags.Fast, "string",
+            "Returns the length of a key's string value in bytes.", StringLength)
+        {
+            Syntax = "key",
+            Since = "2.2.0",
+            KeyAccess = KeyAccess.ReadOnly,
+        },
+    ];
+
+    private static WriteCommand SetRow(string name, KeyAccess access, string policy, string summary, WriteHandler run) =>
+        new(name, -3, KeySpec.From(1, 2), CommandFlags.DenyOutOfSpace, "string", summary, run)
+        {
+            Syntax = "key value [key value ...]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = "1.0.1",
+            KeyAccess = KeyAccess.Overwrite | access,
+            IsBlind = _ => access == KeyAccess.Update,
+            Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
+            Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
+        };
+
+    private static void Get(ref ReadContext cx)
+    {
+        if (!cx.Db.TryGet(cx.Args[1], out var value, out var kind))
+        {
+            cx.Misses++;
+            cx.Reply.Null();
+            return;
+        }
+
+        cx.Hits++;
+        if (kind == ValueKind.String)
+        {
+            cx.Reply.Bulk(value);
+        }
+        else
+        {
+            cx.Reply.Error(RespError.WrongType);
+        }
+    }
+
+    private static void MultiGet(ref ReadContext cx)
+    {
+        cx.Reply.ArrayHeader(cx.Args.Count - 1);
+        for (var i = 1; i < cx.Args.Count; i++)
+        {
+            cx.CountLookup(Write(cx.Db, cx.Args[i], cx.Reply));
+        }
+    }
+
+    private static IEnumerator<Pause>? BeginMultiGet(ref ReadContext cx)
+    {
+        cx.Reply.ArrayHeader(cx.Args.Count - 1);
+        var keys = new byte[cx.Args.Count - 1][];
+        for (var i = 0; i < keys.Length; i++)
+        {
+            keys[i] = cx.Args[i + 1].ToArray();
+            cx.CountLookup(cx.Db.Exists(keys[i]));
+        }
+
+        return Write(cx.Db, keys, cx.Reply);
+    }
+
+    private static IEnumerator<Pause> Write(KeyspaceView db, byte[][] keys, RespWriter reply)
+    {
+        foreach (var key in keys)
+        {
+            _ = Write(db, key, reply);
+            yield return default;
+        }
+    }
+
+    /// <summary>As in Redis, a key that is not a string counts as no string, not as an error for all.</summary>
+    /// <returns>True when there is such a key.</returns>
+    private static bool Write(KeyspaceView db, ReadOnlySpan<byte> key, RespWriter reply)
+    {
+        var exists = db.TryGet(key, out var value, out var kind);
+        reply.BulkOrNull(exists && kind == ValueKind.String, value);
+
+        return exists;
+    }
+
+    private static void StringLength(ref ReadContext cx)
+    {
+        if (StoredStrings.TryGet(ref cx, out _, out var text))
+        {
+            cx.Reply.Integer(text.Length);
+        }
+    }
+
+    private static void MultiSet(ref WriteContext cx)
+    {
+        for (var i = 1; i + 1 < cx.Args.Count; i += 2)
+        {
+            cx.Db.SetString(cx.Args[i], cx.Args[i + 1]);
+        }
+
+        cx.Reply.Ok();
+    }
+
+    private static void MultiSetMissing(ref WriteContext cx)
+    {
+        for (var i = 1; i < cx.Args.Count; i += 2)
+        {
+            if (cx.Db.Exists(cx.Args[i]))
+            {
+                cx.Reply.Integer(0);
+                return;
+            }
+        }
+
+        for (var i = 1; i + 1 < cx.Args.Count; i += 2)
+        {
+            cx.Db.SetString(cx.Args[i], cx.Args[i + 1]);
+        }
+
+        cx.Reply.Integer(1);
+    }
+}

@@ -1,0 +1,217 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Strings;
+
+/// <summary>Whole strings: stored on a condition, with an expiry, or read and changed in one step.</summary>
+internal static class StringSetCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("SET", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "string",
+            "Sets the string value of a key, replacing whatever it held.", Set)
+        {
+            Syntax = "key value [NX | XX | IFEQ old-value | IFNE old-value | IFREV revision] [GET] " +
+                "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
+            KeyNotes = "RW and ACCESS due to the optional `GET` argument",
+            Check = OptionsFit,
+            IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
+        },
+        new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
+            "Sets the string value of a key that does not exist.", SetMissing)
+        {
+            Syntax = "key value",
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Insert,
+        },
+        SetExpiring("SETEX", "seconds", "2.0.0", "Sets the string value of a key, and lets it expire after so many seconds.", ExpiryUnit.Seconds),
+        SetExpiring("PSETEX", "milliseconds", "2.6.0", "Sets the string value of a key, and lets it expire after so many milliseconds.",
+            ExpiryUnit.Milliseconds),
+        new WriteCommand("GETSET", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
+            "Sets the string value of a key, and returns the old one.", GetAndSet)
+        {
+            Syntax = "key value",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+        },
+        new WriteCommand("GETDEL", 2, KeySpec.At(1), CommandFlags.Fast, "string",
+            "Returns the string value of a key, and deletes the key.", GetAndDelete)
+        {
+            Syntax = "key",
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+        },
+        new WriteCommand("GETEX", -2, KeySpec.At(1), CommandFlags.Fast, "string",
+            "Returns the string value of a key, and changes when the key expires.", GetAndExpire)
+        {
+            Syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
+            Since = "6.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            KeyNotes = "RW and UPDATE because it changes the TTL",
+            CopiesValue = true,
+            Check = ExpiryFits,
+        },
+    ];
+
+    private static WriteCommand SetExpiring(string name, string amount, string since, string summary, ExpiryUnit unit) =>
+        new(name, 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "string", summary, (ref cx) => SetExpiring(ref cx, unit))
+        {
+            Syntax = $"key {amount} value",
+            Since = since,
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            IsBlind = static _ => true,
+        };
+
+    private static void Set(ref WriteContext cx)
+    {
+        if (cx.Args.Count > 3)
+        {
+            SetWithOptions(ref cx);
+            return;
+        }
+
+        cx.Db.SetString(cx.Args[1], cx.Args[2]);
+        cx.Reply.Ok();
+    }
+
+    private static void SetWithOptions(ref WriteContext cx)
+    {
+        if (!SetOptions.TryParse(cx.Args, out var options))
+        {
+            cx.Reply.Error(RespError.Syntax);
+            return;
+        }
+
+        if (!TryExpiry(ref cx, options.Expiry, options.ExpiryAt, "set", out var expireAtMs))
+        {
+            return;
+        }
+
+        var key = cx.Args[1];
+        if (options.IsBlind)
+        {
+            cx.Db.SetString(key, cx.Args[2], expireAtMs);
+            cx.Reply.Ok();
+            return;
+        }
+
+        var exists = cx.Db.TryGet(key, out var old, out var kind);
+        if (options.AnswersOld && exists && kind != ValueKind.String)
+        {
+            cx.Reply.Error(RespError.WrongType);
+            return;
+        }
+
+        if (!options.Condition.TryTest(ref cx, exists, old, kind, out var isWanted))
+        {
+            return;
+        }
+
+        if (options.AnswersOld && exists)
+        {
+            cx.Reply.Bulk(old);
+        }
+        else if (options.AnswersOld || !isWanted)
+        {
+            cx.Reply.Null();
+        }
+        else
+        {
+            cx.Reply.Ok();
+        }
+
+        if (!isWanted)
+        {
+            return;
+        }
+
+        if (options.Expiry == ExpiryUnit.Unchanged && cx.Db.TryGetInfo(key, out var info))
+        {
+            expireAtMs = info.ExpireAtMs;
+        }
+
+        cx.Db.SetString(key, cx.Args[2], expireAtMs);
+    }
+
+    private static void SetMissing(ref WriteContext cx)
+    {
+        var isMissing = !cx.Db.Exists(cx.Args[1]);
+        if (isMissing)
+        {
+            cx.Db.SetString(cx.Args[1], cx.Args[2]);
+        }
+
+        cx.Reply.Integer(isMissing ? 1 : 0);
+    }
+
+    private static void SetExpiring(ref WriteContext cx, ExpiryUnit unit)
+    {
+        if (TryExpiry(ref cx, unit, 2, unit == ExpiryUnit.Seconds ? "setex" : "psetex", out var expireAtMs))
+        {
+            cx.Db.SetString(cx.Args[1], cx.Args[3], expireAtMs);
+            cx.Reply.Ok();
+        }
+    }
+
+    private static void GetAndSet(ref WriteContext cx)
+    {
+        if (StoredStrings.TryGet(ref cx, out var exists, out var old))
+        {
+            cx.Reply.BulkOrNull(exists, old);
+            cx.Db.SetString(cx.Args[1], cx.Args[2]);
+        }
+    }
+
+    private static void GetAndDelete(ref WriteContext cx)
+    {
+        if (StoredStrings.TryGet(ref cx, out var exists, out var old))
+        {
+            cx.Reply.BulkOrNull(exists, old);
+            _ = exists && cx.Db.Remove(cx.Args[1]);
+        }
+    }
+
+    private static void GetAndExpire(ref WriteContext cx)
+    {
+        if (!SetOptions.TryParseExpiry(cx.Args, out var options))
+        {
+            cx.Reply.Error(RespError.Syntax);
+            return;
+        }
+
+        // As in Redis, a wrong amount is an error only where there is a key.
+        var expireAtMs = 0L;
+        if (!StoredStrings.TryGet(ref cx, out var exists, out var old)
+            || (exists && !TryExpiry(ref cx, options.Expiry, options.ExpiryAt, "getex", out expireAtMs)))
+        {
+            return;
+        }
+
+        cx.Reply.BulkOrNull(exists, old);
+        if (exists && options.Expiry != ExpiryUnit.None)
+        {
+            _ = expireAtMs == 0 || expireAtMs > cx.NowMs ? cx.Db.SetExpiry(cx.Args[1], expireAtMs) : cx.Db.Remove(cx.Args[1]);
+        }
+    }
+
+    /// <summary>When the key is to expire; 0 = never. False after the error has been written.</summary>
+    private static bool TryExpiry(ref WriteContext cx, ExpiryUnit unit, int amountAt, string command, out long expireAtMs)
+    {
+        expireAtMs = 0;
+        if (unit is ExpiryUnit.None or ExpiryUnit.Unchanged or ExpiryUnit.Never)
+        {
+            return true;
+        }
+
+        if (!CommandNumbers.TryParse(cx.Args[amountAt], out var amount))
+        {
+            return cx.Reply.Refuse(RespError.NotInteger);
+        }
+
+        return (amount > 0 && ExpiryOptions.TryMoment(amount, unit, cx.NowMs, out expireAtMs)) || ExpiryOptions.Refuse(cx.Reply, command);
+    }
+
+    private static bool OptionsFit(CommandArgs args, RespWriter reply) =>
+        args.Count == 3 || SetOptions.TryParse(args, out _) || reply.Refuse(RespError.Syntax);
+
+    private static bool ExpiryFits(CommandArgs args, RespWriter reply) =>
+        args.Count == 2 || SetOptions.TryParseExpiry(args, out _) || reply.Refuse(RespError.Syntax);
+}

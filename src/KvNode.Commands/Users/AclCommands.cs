@@ -1,0 +1,392 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>ACL: the users of the cluster and their rights. Changes go through the log, so all nodes have the same users.</summary>
+internal static class AclCommands
+{
+    private const CommandFlags Anytime = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
+    private const CommandFlags Admin = Anytime | CommandFlags.Admin;
+    private const int PasswordBitsMax = 4096;
+    private const int PasswordBits = 256;
+    private const int EntriesShown = 10;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ContainerCommand("ACL", "server", "Users and their rights.")
+        {
+            Since = "6.0.0",
+            Subcommands = [.. Reads(), .. Writes(), .. Locals()],
+        },
+    ];
+
+    private static CommandSpec[] Reads() =>
+    [
+        Read("ACL|LIST", 2, "", "Lists the users, with the rules that make them.", static (ref cx) => List(ref cx, isNames: false)),
+        Read("ACL|USERS", 2, "", "Lists the names of the users.", static (ref cx) => List(ref cx, isNames: true)),
+        Read("ACL|GETUSER", 3, "username", "Returns the rules of a user.", GetUser),
+        Read("ACL|DRYRUN", -4, "username command [arg [arg ...]]", "Says whether a user may run a command, and does not run it.", DryRun),
+    ];
+
+    private static ReadCommand Read(string name, int arity, string syntax, string summary, ReadHandler run) =>
+        new(name, arity, KeySpec.None, Admin, "server", summary, run)
+        {
+            Syntax = syntax,
+            Since = name == "ACL|DRYRUN" ? "7.0.0" : "6.0.0",
+            Complexity = "O(N) where N is the number of users and rules.",
+            HiddenFlags = CommandFlags.ReadOnly,
+        };
+
+    private static CommandSpec[] Writes() =>
+    [
+        new WriteCommand("ACL|SETUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server", "Makes a user, or changes its rules.", SetUser)
+        {
+            Syntax = "username [rule [rule ...]]",
+            Complexity = "O(N) where N is the number of rules.",
+            HiddenFlags = CommandFlags.Write,
+            Check = RulesFit,
+            AppliesSlowly = true,
+            LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPasswords(args), user),
+        },
+        new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
+            "Deletes users, and closes their connections.", DeleteUsers)
+        {
+            Syntax = "username [username ...]",
+            HiddenFlags = CommandFlags.Write,
+            AppliesSlowly = true,
+            LogForm = static (args, user) => RunAsCommands.LogForm(args, form: null, user),
+        },
+    ];
+
+    private static CommandSpec[] Locals() =>
+    [
+        new LocalCommand("ACL|WHOAMI", 2, Anytime, "server", "Returns the name of this connection's user.",
+            static (ref cx) => cx.Reply.Bulk(Encoding.Latin1.GetBytes(cx.Client.User.Name))),
+        new LocalCommand("ACL|CAT", -2, Anytime, "server", "Lists the categories of commands, or the commands of one.", Categories)
+        {
+            Syntax = "[categoryname]",
+        },
+        new LocalCommand("ACL|GENPASS", -2, Anytime, "server", "Makes a random password.", MakePassword)
+        {
+            Syntax = "[bits]",
+        },
+        new LocalCommand("ACL|LOG", -2, Admin, "server", "Lists what this node has refused lately, or forgets it.", ShowLog)
+        {
+            Syntax = "[count | RESET]",
+            Complexity = "O(N) where N is the number of entries.",
+        },
+        new AsyncCommand("ACL|LOAD", 2, KeySpec.None, Admin, "server",
+            "Makes the users those of this node's --acl-file.", static cx => AclFileCommands.LoadAsync(cx))
+        {
+            Complexity = "O(N) where N is the number of users.",
+        },
+        new AsyncCommand("ACL|SAVE", 2, KeySpec.None, Admin, "server",
+            "Writes the users to this node's --acl-file. The cluster keeps them without it.", static cx => AclFileCommands.SaveAsync(cx))
+        {
+            Complexity = "O(N) where N is the number of users.",
+        },
+        CommandHelp.Row("ACL", "server", "6.0.0"),
+    ];
+
+    private static void List(ref ReadContext cx, bool isNames)
+    {
+        var users = cx.State.Users.All.ToArray();
+        cx.Reply.ArrayHeader(users.Length);
+        foreach (var user in users)
+        {
+            Bulk(cx.Reply, isNames ? user.Name : $"user {user.Name} {user.Rights.Description}");
+        }
+    }
+
+    private static void GetUser(ref ReadContext cx)
+    {
+        if (cx.State.Users.Find(cx.Args[2]) is not { Rights: var rights })
+        {
+            cx.Reply.Null();
+            return;
+        }
+
+        var flags = rights.Flags.ToArray();
+        cx.Reply.MapHeader(6);
+        Bulk(cx.Reply, "flags");
+        cx.Reply.SetHeader(flags.Length);
+        foreach (var flag in flags)
+        {
+            Bulk(cx.Reply, flag);
+        }
+
+        Bulk(cx.Reply, "passwords");
+        cx.Reply.ArrayHeader(rights.Passwords.Count);
+        foreach (var hash in rights.Passwords)
+        {
+            Bulk(cx.Reply, hash);
+        }
+
+        Describe(cx.Reply, rights.Selectors[0]);
+        Bulk(cx.Reply, "selectors");
+        cx.Reply.ArrayHeader(rights.Selectors.Count - 1);
+        foreach (var selector in rights.Selectors.Skip(1))
+        {
+            cx.Reply.MapHeader(3);
+            Describe(cx.Reply, selector);
+        }
+    }
+
+    private static void Describe(RespWriter reply, Selector selector)
+    {
+        Pair(reply, "commands"u8, selector.Commands.Description);
+        Pair(reply, "keys"u8, selector.KeyRules);
+        Pair(reply, "channels"u8, selector.ChannelRules);
+    }
+
+    private static void DryRun(ref ReadContext cx)
+    {
+        var command = cx.Args.From(3);
+        if (cx.State.Users.Find(cx.Args[2]) is not { } user)
+        {
+            RespError.Because(cx.Reply, $"User '{Text(cx.Args[2])}' not found");
+        }
+        else if (!CommandTable.Default.TryFind(command[0], out var row)
+            || (row.SubcommandNames is { } names && command.Count > 1 && !names.TryFind(command[1], out row)))
+        {
+            RespError.Because(cx.Reply, $"Command '{Text(command[0])}' not found");
+        }
+        else if (!row.ArityFits(command.Count))
+        {
+            RespError.WrongArity(cx.Reply, row.Name);
+        }
+        else if (user.Rights.Check(row, command, out var at) is not Denial.None and var denial)
+        {
+            Bulk(cx.Reply, denial == Denial.Command
+                ? $"This user has no permissions to run the '{row.DisplayName}' command"
+                : $"This user has no permissions to access the '{Text(command[at])}' {(denial == Denial.Key ? "key" : "channel")}");
+        }
+        else
+        {
+            cx.Reply.Ok();
+        }
+    }
+
+    private static bool RulesFit(CommandArgs args, RespWriter reply)
+    {
+        if (UserRights.ProblemOfName(Text(args[2])) is { } wrongName)
+        {
+            RespError.Because(reply, wrongName);
+            return false;
+        }
+
+        // Each rule is compared with all before it.
+        var bytes = 0L;
+        for (var i = 3; i < args.Count; i++)
+        {
+            bytes += args[i].Length;
+        }
+
+        if (bytes > Limits.UserBytesMax)
+        {
+            RespError.Because(reply, RuleProblem.TooLong);
+            return false;
+        }
+
+        if (!TryGetRules(args, ClusterLevel.OfThisProgram, reply, out var rules))
+        {
+            return false;
+        }
+
+        var rights = new UserRights(isStrict: true);
+        foreach (var rule in rules)
+        {
+            // The user may have the password that is to go.
+            if (rights.Apply(rule) is not (null or RuleProblem.NoSuchPassword) and var problem)
+            {
+                if (rule[0] is not ('+' or '-' or '('))
+                {
+                    // It is refused when it is applied: the rules that the user has may give another reason. Unknown commands are not.
+                    return true;
+                }
+
+                RespError.Because(reply, RuleProblem.Of(rule, problem));
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static bool TryGetRules(CommandArgs args, int level, RespWriter reply, out List<string> rules)
+    {
+        var problem = UserRights.JoinSelectors(args.CopyFrom(3).Select(Encoding.Latin1.GetString), level, out rules);
+        if (problem is not null)
+        {
+            RespError.Because(reply, problem + ".");
+        }
+
+        return problem is null;
+    }
+
+    /// <summary>The log is no place for passwords: it has their hashes.</summary>
+    private static byte[]? WithoutPasswords(CommandArgs args)
+    {
+        using var writer = new RespWriter();
+        writer.ArrayHeader(args.Count);
+        for (var i = 0; i < args.Count; i++)
+        {
+            var sign = i > 2 && args[i] is [(byte)'>' or (byte)'<', ..] ? args[i][0] : 0;
+            writer.Bulk(sign == 0 ? args[i] : Encoding.ASCII.GetBytes((sign == '>' ? "#" : "!") + UserRights.Hash(args[i][1..])));
+        }
+
+        return writer.Written.ToArray();
+    }
+
+    private static void SetUser(ref WriteContext cx)
+    {
+        if (!TryGetRules(cx.Args, cx.Level, cx.Reply, out var rules))
+        {
+            return;
+        }
+
+        if (cx.State.Users.TryChange(cx.Db, cx.Args[2], rules, cx.Level) is { } problem)
+        {
+            RespError.Because(cx.Reply, problem);
+        }
+        else
+        {
+            cx.Reply.Ok();
+        }
+    }
+
+    private static void DeleteUsers(ref WriteContext cx)
+    {
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            if (Text(cx.Args[i]) == User.DefaultName)
+            {
+                cx.Reply.Error("ERR The 'default' user cannot be removed"u8);
+                return;
+            }
+        }
+
+        var deleted = 0;
+        for (var i = 2; i < cx.Args.Count; i++)
+        {
+            deleted += cx.State.Users.TryDelete(cx.Db, cx.Args[i]) ? 1 : 0;
+        }
+
+        cx.Reply.Integer(deleted);
+    }
+
+    private static void Categories(ref LocalContext cx)
+    {
+        if (cx.Args.Count > 3)
+        {
+            RespError.WrongSubcommandArity(cx.Reply, "ACL"u8, cx.Args[1]);
+            return;
+        }
+
+        if (cx.Args.Count == 2)
+        {
+            cx.Reply.ArrayHeader(CommandDescription.Categories.Count);
+            foreach (var (_, name) in CommandDescription.Categories)
+            {
+                Bulk(cx.Reply, name);
+            }
+
+            return;
+        }
+
+        if (CommandDescription.CategoryOf(cx.Args[2]) is not { } category)
+        {
+            RespError.Because(cx.Reply, $"Unknown category '{Text(cx.Args[2])}'");
+            return;
+        }
+
+        var names = CommandTable.Default.All.Where(row => row.AllCategories.HasFlag(category)).Select(static row => row.DisplayName).ToArray();
+        cx.Reply.ArrayHeader(names.Length);
+        foreach (var name in names)
+        {
+            Bulk(cx.Reply, name);
+        }
+    }
+
+    private static void MakePassword(ref LocalContext cx)
+    {
+        long bits = PasswordBits;
+        if (cx.Args.Count > 3)
+        {
+            RespError.WrongSubcommandArity(cx.Reply, "ACL"u8, cx.Args[1]);
+        }
+        else if (cx.Args.Count == 3 && !CommandNumbers.TryParse(cx.Args[2], out bits))
+        {
+            cx.Reply.Error(RespError.NotInteger);
+        }
+        else if (bits is <= 0 or > PasswordBitsMax)
+        {
+            cx.Reply.Error(RespError.Compose(
+                "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to "u8, PasswordBitsMax, default));
+        }
+        else
+        {
+            Bulk(cx.Reply, RandomNumberGenerator.GetHexString((int)(bits + 3) / 4, lowercase: true));
+        }
+    }
+
+    private static void ShowLog(ref LocalContext cx)
+    {
+        long count = EntriesShown;
+        if (cx.Args.Count > 3)
+        {
+            RespError.WrongSubcommandArity(cx.Reply, "ACL"u8, cx.Args[1]);
+            return;
+        }
+
+        if (cx.Args.Count == 3 && Ascii.EqualsIgnoreCase(cx.Args[2], "RESET"u8))
+        {
+            cx.Node.Users.Refusals.Clear();
+            cx.Reply.Ok();
+            return;
+        }
+
+        if (cx.Args.Count == 3 && !CommandNumbers.TryParse(cx.Args[2], out count))
+        {
+            cx.Reply.Error(RespError.NotInteger);
+            return;
+        }
+
+        var entries = cx.Node.Users.Refusals.Newest((int)Math.Clamp(count, 0, Limits.RefusalsMax));
+        cx.Reply.ArrayHeader(entries.Length);
+        foreach (var entry in entries)
+        {
+            Show(cx.Reply, entry);
+        }
+    }
+
+    private static void Show(RespWriter reply, AccessLog.Entry entry)
+    {
+        reply.MapHeader(7);
+        reply.Pair("count"u8, entry.Count);
+        Pair(reply, "reason"u8, entry.Reason == Denial.Login ? "auth" : entry.Reason.ToString().ToLowerInvariant());
+        Pair(reply, "context"u8, entry.Context);
+        Pair(reply, "object"u8, entry.Subject);
+        Pair(reply, "username"u8, entry.User);
+        Bulk(reply, "age-seconds");
+        var age = ((Environment.TickCount64 - entry.AtMs) / 1000.0).ToString(CultureInfo.InvariantCulture);
+        if (reply.Protocol == 3)
+        {
+            reply.Raw(Encoding.ASCII.GetBytes($",{age}\r\n"));
+        }
+        else
+        {
+            Bulk(reply, age);
+        }
+
+        Pair(reply, "client-info"u8, entry.Client);
+    }
+
+    private static string Text(ReadOnlySpan<byte> bytes) => Encoding.Latin1.GetString(bytes);
+
+    private static void Pair(RespWriter reply, ReadOnlySpan<byte> name, string text) => reply.Pair(name, Encoding.Latin1.GetBytes(text));
+
+    private static void Bulk(RespWriter reply, string text) => reply.Bulk(Encoding.Latin1.GetBytes(text));
+}

@@ -1,0 +1,80 @@
+using System.Text;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>Users in a file, as Redis has them: <c>user name rule rule</c>, one a line.</summary>
+/// <remarks>As in Redis, quotes mean nothing here, so a password or a pattern may contain them. A comment is a line that begins with
+/// <c>#</c>, or the rest of a line after the word <c>#</c>. A longer word that begins with <c>#</c> is the hash of a password.</remarks>
+internal static class AclFile
+{
+    /// <summary>Reads all users of a file, or none.</summary>
+    /// <inheritdoc cref="TextFile.Read" path="/exception"/>
+    public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, Limits.UserFileBytesMax));
+
+    /// <summary>Replaces the file in one step.</summary>
+    /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
+    public static void Write(string path, IReadOnlyList<ListedUser> users)
+    {
+        var text = Encoding.Latin1.GetBytes(string.Concat(users.Select(static user => $"user {user.Name} {user.Rights.Written}\n")));
+        CheckSame(path, text, users);
+        FileReplacement.Write(path, text);
+    }
+
+    /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>
+    private static void CheckSame(string path, byte[] text, IReadOnlyList<ListedUser> users)
+    {
+        if (text.Length > Limits.UserFileBytesMax)
+        {
+            throw new TextFileException($"{path}: the file would be larger than {Limits.UserFileBytesMax} bytes");
+        }
+
+        var file = TextFile.Parse(path, text);
+        foreach (var (line, user, read) in file.Lines.Zip(users, Parse(file)))
+        {
+            if (user.Name != read.Name || !user.Rights.IsSameAs(read.Rights))
+            {
+                throw line.Error($"a line cannot describe the user '{user.Name}'");
+            }
+        }
+    }
+
+    private static IReadOnlyList<ListedUser> Parse(TextFile file)
+    {
+        var users = new UserList();
+        foreach (var line in file.Lines.Where(static line => !line.IsBlankOrComment))
+        {
+            var words = WordsOf(line.Bytes.Span);
+            if (words.Count < 2 || !Ascii.EqualsIgnoreCase(words[0], "user"u8))
+            {
+                users.AddProblem($"{line.Source} should start with user keyword followed by the username");
+            }
+            else
+            {
+                users.Add(new UserLine(line.Source, words[1..CommentAt(words)]));
+            }
+        }
+
+        return users.Finish();
+    }
+
+    private static List<byte[]> WordsOf(ReadOnlySpan<byte> line)
+    {
+        var words = new List<byte[]>();
+        foreach (var word in line.SplitAny(" \t"u8))
+        {
+            if (!line[word].IsEmpty)
+            {
+                words.Add(line[word].ToArray());
+            }
+        }
+
+        return words;
+    }
+
+    /// <summary>A blank between <c>#</c> and a hash is a mistake, and must not hide the rules after it.</summary>
+    private static int CommentAt(List<byte[]> words)
+    {
+        var at = words.FindIndex(2, static word => word is [(byte)'#']);
+        return at < 0 || (at + 1 < words.Count && UserRights.IsHash("#" + Encoding.Latin1.GetString(words[at + 1]))) ? words.Count : at;
+    }
+}

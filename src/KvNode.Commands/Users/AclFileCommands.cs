@@ -1,0 +1,179 @@
+using System.Text;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>ACL LOAD and ACL SAVE. The node of the client reads the file, and one log entry changes all users.</summary>
+internal static class AclFileCommands
+{
+    private const string NoChange = " WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
+    private const int UsersAt = 2;
+
+    public static CommandSpec[] OfNodes { get; } =
+    [
+        new WriteCommand("ACL.REPLACE", -4, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
+            "Replaces all users, if the caller may still run ACL LOAD.", Replace)
+        {
+            Syntax = "caller username rules [username rules ...]",
+            HiddenFlags = CommandFlags.Write,
+            AppliesSlowly = true,
+            Level = ClusterLevel.Second,
+        },
+    ];
+
+    public static async ValueTask LoadAsync(AsyncContext cx)
+    {
+        if (PathOf(cx.Node) is not { Length: > 0 } path)
+        {
+            RespError.Because(cx.Reply, "this node was started without --acl-file. ACL SETUSER changes users, and the cluster keeps them");
+            return;
+        }
+
+        try
+        {
+            // The thread that serves all clients must not wait for a disk.
+            await LoadAsync(cx, path, await Task.Run(() => AclFile.Read(path)));
+        }
+        catch (TextFileException e)
+        {
+            Refuse(cx.Reply, e.Message + NoChange);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            Refuse(cx.Reply, $"Error loading ACLs, opening file '{path}': {e.Message}");
+        }
+    }
+
+    /// <summary>The cluster keeps its users by itself. But the next ACL LOAD would undo each change that the file lacks.</summary>
+    public static async ValueTask SaveAsync(AsyncContext cx)
+    {
+        if (PathOf(cx.Node) is not { Length: > 0 } path)
+        {
+            cx.Reply.Ok();
+            return;
+        }
+
+        // A follower that sends reads to the leader saves the users that it has: cluster clients ask every node.
+        if (await cx.RunAsync("EXISTS"u8.ToArray(), []) is [(byte)'-', ..] failure
+            && !failure.AsSpan().StartsWith("-MOVED "u8) && !failure.AsSpan().StartsWith("-TRY "u8))
+        {
+            cx.Reply.Raw(failure);
+            return;
+        }
+
+        var users = cx.Node.Users;
+        try
+        {
+            await Task.Run(() => AclFile.Write(path, [.. users.All.Select(static user => new ListedUser(user.Name, user.Rights))]));
+            cx.Reply.Ok();
+        }
+        catch (Exception e) when (FileReplacement.IsForbidden(e))
+        {
+            // A read-only file is the operator's choice, and the users are durable all the same.
+            users.Warn($"ACL SAVE leaves '{path}' as it is, so ACL LOAD would undo later changes: {e.Message}");
+            cx.Reply.Ok();
+        }
+        catch (Exception e) when (e is IOException or TextFileException)
+        {
+            Refuse(cx.Reply, $"There was an error trying to save the ACLs, but the cluster keeps its users: {e.Message}");
+        }
+    }
+
+    private static async ValueTask LoadAsync(AsyncContext cx, string path, IReadOnlyList<ListedUser> listed)
+    {
+        if (listed.Count == 0)
+        {
+            throw new TextFileException($"{path}: the file names no user, so nobody would need a password.");
+        }
+
+        // As in Redis, a file without the user default gives that user all rights.
+        var hasDefault = listed.Any(static user => user.Name == User.DefaultName);
+        ListedUser[] users = hasDefault ? [.. listed] : [.. listed, new(User.DefaultName, UserRights.From(["reset", .. UserRights.OfDefault().Rules]))];
+        if (users.Sum(static user => user.Bytes) > Limits.UsersBytesMax)
+        {
+            throw new TextFileException($"{path}: {RuleProblem.TooLong}.");
+        }
+
+        var commands = cx.Node.Status.Level >= ClusterLevel.Second ? [ReplaceCommand(cx.Connection.User, users)] : await ChangesAsync(cx, users);
+        if (commands is null)
+        {
+            return;
+        }
+
+        if (commands.Count > 0 && await cx.Connection.WriteAsNodeAsync(commands) is { } failure)
+        {
+            cx.Reply.Raw(failure);
+            return;
+        }
+
+        if (!hasDefault)
+        {
+            cx.Node.Users.Warn(NoDefault(path));
+        }
+
+        cx.Reply.Ok();
+    }
+
+    /// <summary>The warning about a file that leaves the node open.</summary>
+    public static string NoDefault(string file) => $"'{file}' has no line for the user default, so clients need no password and have all rights";
+
+    private static byte[][] ReplaceCommand(User caller, ListedUser[] users) =>
+    [
+        "ACL.REPLACE"u8.ToArray(), Encoding.Latin1.GetBytes(caller.Name),
+        .. users.SelectMany(static user => (byte[][])[Encoding.Latin1.GetBytes(user.Name), user.Record]),
+    ];
+
+    /// <summary>The same change in commands that a cluster at level 1 knows. They follow from the users that this node has now.</summary>
+    /// <returns>Null after the reply says why there are none.</returns>
+    private static async ValueTask<List<byte[][]>?> ChangesAsync(AsyncContext cx, ListedUser[] users)
+    {
+        return await cx.CatchUpAsync() && MayLoad(cx.Connection.User, cx.Reply) ? await Task.Run(Changes) : null;
+
+        List<byte[][]> Changes()
+        {
+            var old = cx.Node.Users.All.ToDictionary(static user => user.Name, static user => new ListedUser(user.Name, user.Rights), StringComparer.Ordinal);
+            var deletions = old.Keys.Except(users.Select(static user => user.Name), StringComparer.Ordinal)
+                .Select(static name => (byte[][])["ACL"u8.ToArray(), "DELUSER"u8.ToArray(), Encoding.Latin1.GetBytes(name)]);
+
+            // Users that shrink come first, so that no command in between meets the limit of all users' rules.
+            var changes = users
+                .Where(user => !old.TryGetValue(user.Name, out var before) || !before.Record.AsSpan().SequenceEqual(user.Record))
+                .OrderBy(user => user.Bytes - (old.GetValueOrDefault(user.Name)?.Bytes ?? 0));
+            return [.. deletions, .. changes.Select(static user => user.Command)];
+        }
+    }
+
+    private static void Replace(ref WriteContext cx)
+    {
+        if (!MayLoad(cx.State.Users.Find(cx.Args[1]) ?? User.Nobody, cx.Reply))
+        {
+            return;
+        }
+
+        var records = new List<(string Name, byte[] Record)>();
+        for (var i = UsersAt; i + 1 < cx.Args.Count; i += 2)
+        {
+            records.Add((Encoding.Latin1.GetString(cx.Args[i]), cx.Args[i + 1].ToArray()));
+        }
+
+        cx.State.Users.Replace(cx.Db, records);
+        cx.Reply.Ok();
+    }
+
+    /// <summary>The gate has asked too, but its node may not know yet that the caller has lost the right.</summary>
+    private static bool MayLoad(User caller, RespWriter reply)
+    {
+        var args = CommandReader.Parse(CommandArgs.Encode(["ACL"u8.ToArray(), "LOAD"u8.ToArray()]));
+        _ = CommandTable.Default.TryFindForClients(args, out var load);
+        var mayLoad = caller.Rights.MayRun(load!, args);
+        if (!mayLoad)
+        {
+            Refusals.Write(reply, Denial.Command, load!);
+        }
+
+        return mayLoad;
+    }
+
+    private static string? PathOf(INodeControl node) => node.Settings.FirstOrDefault(static setting => setting.Key == "aclfile").Value;
+
+    private static void Refuse(RespWriter reply, string reason) => reply.Error(Encoding.UTF8.GetBytes("ERR " + reason.ReplaceLineEndings(" ")));
+}

@@ -1,0 +1,53 @@
+using System.Collections.Frozen;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>Commands and ACL categories that Redis 8.8, Valkey 9.1 or their modules have, and KvNode may not.</summary>
+/// <remarks>A rule may name them. Any other unknown name is an error, because a mistyped <c>-flushal</c> would forbid nothing.</remarks>
+internal static class ForeignCommands
+{
+    private static readonly FrozenSet<string> Commands = Names("""
+        failover pfdebug pfselftest restore-asking clusterscan trimslots delifeq digest increx msetex
+        hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
+        xackdel xcfgset xdelex xidmprecord xnack
+        vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
+        arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
+        """);
+
+    private static readonly FrozenSet<string> WithSubcommands = Names("""
+        client|capa client|import-source command|getkeysandflags module|load module|loadex module|unload script|debug script|show
+        cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|myshardid
+        cluster|slot-stats cluster|syncslots
+        commandlog commandlog|get commandlog|help commandlog|len commandlog|reset
+        hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
+        sentinel|config sentinel|debug sentinel|get-primary-addr-by-name sentinel|info-cache sentinel|is-master-down-by-addr
+        sentinel|is-primary-down-by-addr sentinel|pending-scripts sentinel|primaries sentinel|primary sentinel|simulate-failure
+        """);
+
+    private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo json search tdigest timeseries topk");
+
+    // The part before the dot, as in JSON.GET. KvNode has no command of these modules, so a mistyped one does no harm.
+    private static readonly FrozenSet<string> Modules = Names("_ft bf cf cms ft json search tdigest timeseries topk ts");
+
+    /// <param name="name">A rule without its sign: <c>hexpire</c>, <c>client|capa</c> or <c>@array</c>.</param>
+    /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>
+    public static bool Contains(string name, bool isAllowed)
+    {
+        if (name.StartsWith('@'))
+        {
+            return Categories.Contains(name[1..]);
+        }
+
+        return WithSubcommands.Contains(name) || name.Split('|') switch
+        {
+            [var command] => Commands.Contains(command) || IsOfModule(command),
+            [var command, { Length: > 0 }] => (isAllowed && Commands.Contains(command)) || IsOfModule(command),
+            _ => false,
+        };
+    }
+
+    private static bool IsOfModule(string command) => command.Split('.', 2) is [var module, { Length: > 0 }] && Modules.Contains(module);
+
+    private static FrozenSet<string> Names(string text) =>
+        text.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).ToFrozenSet(StringComparer.OrdinalIgnoreCase);
+}

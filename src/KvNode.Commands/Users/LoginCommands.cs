@@ -1,0 +1,58 @@
+namespace KvNode.Commands.Users;
+
+/// <summary>AUTH, and what HELLO does of it.</summary>
+internal static class LoginCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new AsyncCommand("AUTH", -2, KeySpec.None,
+            CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast | CommandFlags.NoScript | CommandFlags.NoAuth | CommandFlags.AllowBusy,
+            "connection", "Logs in.", LoginAsync)
+        {
+            Syntax = "[username] password",
+            Complexity = "O(N) where N is the number of passwords of the user.",
+            CatchesUp = static _ => true,
+        },
+    ];
+
+    /// <summary>Makes the connection that of a user. A wrong password costs time.</summary>
+    public static async ValueTask<bool> TryLoginAsync(AsyncContext cx, byte[] name, byte[] password) =>
+        await IsAcceptedAsync(cx, name, password) || cx.Reply.Refuse(RespError.WrongPassword);
+
+    /// <summary>The same without an error in the reply.</summary>
+    public static async ValueTask<bool> IsAcceptedAsync(AsyncContext cx, byte[] name, byte[] password)
+    {
+        if (cx.Connection.TryLogin(name, password))
+        {
+            return true;
+        }
+
+        await Task.Delay(Limits.FailedLoginMilliseconds, cx.Gone);
+
+        // This node may be behind, and the user new. It is not once it has read what is newest.
+        _ = await cx.RunAsync("EXISTS"u8.ToArray(), []);
+        if (cx.Connection.TryLogin(name, password))
+        {
+            return true;
+        }
+
+        cx.Connection.NoteFailedLogin(cx.Args[0], name);
+        return false;
+    }
+
+    private static async ValueTask LoginAsync(AsyncContext cx)
+    {
+        if (cx.Args.Length > 3)
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (cx.Args.Length == 2 && cx.Node.Users.Default.Rights.HasNoPassword)
+        {
+            cx.Reply.Error(RespError.AuthWithoutPassword);
+        }
+        else if (await TryLoginAsync(cx, cx.Args.Length == 2 ? "default"u8.ToArray() : cx.Args[1], cx.Args[^1]))
+        {
+            cx.Reply.Ok();
+        }
+    }
+}

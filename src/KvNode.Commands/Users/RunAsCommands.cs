@@ -1,0 +1,118 @@
+using System.Text;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>Scripts run commands with the rights of their user, on every node. In the log and among reads, <c>AS user</c> stands before the
+/// script of a user that is not <c>default</c>, and before each client's command that changes rights or settings. No client can send these
+/// commands.</summary>
+internal static class RunAsCommands
+{
+    private const int CommandAt = 2;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("AS", -3, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
+            "Runs a script with the rights of a user.", Run)
+        {
+            Syntax = "username command [arg [arg ...]]",
+            HiddenFlags = CommandFlags.Write,
+            Work = ScriptCosts.Work,
+        },
+        new WriteCommand("NOSPACE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
+            "Runs a script whose commands cannot take more space.", RunWithoutSpace)
+        {
+            Syntax = "command [arg [arg ...]]",
+            HiddenFlags = CommandFlags.Write,
+            Work = ScriptCosts.Work,
+        },
+        new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
+            "Runs a script that only reads with the rights of a user.", Run)
+        {
+            Syntax = "username command [arg [arg ...]]",
+        },
+    ];
+
+    /// <summary>The form in which a script of this user stands in the log; null: as the client sent it.</summary>
+    public static byte[]? LogForm(CommandArgs args, User user) => user.Name == User.DefaultName ? null : Write("AS"u8, args, user);
+
+    /// <summary>The same for a command that changes rights. The client's node may not know yet that the user has lost its own.</summary>
+    /// <param name="form">Enters the log in place of the arguments; null: they do.</param>
+    public static byte[]? LogForm(CommandArgs args, byte[]? form, User user) =>
+        ReferenceEquals(user, User.OfNode) ? form : Write("AS"u8, form is null ? args : CommandReader.Parse(form), user);
+
+    /// <inheritdoc cref="LogForm(CommandArgs, User)"/>
+    public static byte[]? ReadForm(CommandArgs args, User user) => user.Name == User.DefaultName ? null : Write("AS_RO"u8, args, user);
+
+    /// <summary>The form of a script when the store has outgrown <c>maxmemory</c>. All nodes must refuse the same of its commands.</summary>
+    public static byte[] WithoutSpace(CommandArgs args) => args.Behind(0, "NOSPACE"u8.ToArray());
+
+    private static byte[] Write(ReadOnlySpan<byte> name, CommandArgs args, User user) =>
+        args.Behind(0, name.ToArray(), Encoding.Latin1.GetBytes(user.Name));
+
+    /// <summary>The command that the client has sent: its user's name may stand before it.</summary>
+    public static CommandSpec SentBy(CommandSpec command, ref CommandArgs args)
+    {
+        while (command.Name is "AS" or "AS_RO" or "NOSPACE")
+        {
+            args = args.From(command.Name == "NOSPACE" ? 1 : CommandAt);
+            command = command is ReadCommand ? FindRead(args) : Find(args);
+        }
+
+        return command;
+    }
+
+    private static void Run(ref WriteContext cx)
+    {
+        var args = cx.Args.From(CommandAt);
+        var command = Find(args);
+        var user = cx.State.Users.Find(cx.Args[1]) ?? User.Nobody;
+        if (user.Rights.Check(command, args, out _) is var denial and not Denial.None)
+        {
+            Refusals.Write(cx.Reply, denial, command);
+            return;
+        }
+
+        Run(ref cx, command, args, user, cx.HasNoSpace);
+    }
+
+    private static void RunWithoutSpace(ref WriteContext cx)
+    {
+        var args = cx.Args.From(1);
+        Run(ref cx, Find(args), args, cx.User, hasNoSpace: true);
+    }
+
+    /// <exception cref="InvalidDataException">Another version of the program has made the entry.</exception>
+    private static WriteCommand Find(CommandArgs args) =>
+        CommandTable.Default.TryFindRow(args, out var row) && row is WriteCommand { AppliesSlowly: true } or WriteCommand { Name: "AS" } && row.ArityFits(args.Count)
+            ? (WriteCommand)row
+            : throw new InvalidDataException("a log entry holds a script that this program does not know; it is too old for this log");
+
+    private static ReadCommand FindRead(CommandArgs args)
+    {
+        var isKnown = CommandTable.Default.TryFindRow(args, out var row);
+        Invariant.Check(isKnown, "a read that was accepted is still known");
+        return (ReadCommand)row!;
+    }
+
+    private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, User? user, bool hasNoSpace)
+    {
+        command.Stats.Calls++;
+        var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace };
+        command.Run(ref inner);
+    }
+
+    private static void Run(ref ReadContext cx)
+    {
+        var args = cx.Args.From(CommandAt);
+        var command = FindRead(args);
+        _ = Interlocked.Increment(ref command.Stats.Calls);
+        var inner = new ReadContext(args, cx.Db, cx.Reply, cx.Cursors)
+        {
+            ClusterMs = cx.ClusterMs,
+            State = cx.State,
+            ScriptBudget = cx.ScriptBudget,
+            User = cx.State.Users.Find(cx.Args[1]) ?? User.Nobody,
+        };
+        command.Run(ref inner);
+    }
+}

@@ -1,0 +1,38 @@
+namespace KvNode.Commands.Users;
+
+/// <summary>A user as connections know it. Its rights may change at any time. Any thread.</summary>
+internal sealed class User(string name, UserRights rights)
+{
+    private volatile UserRights _rights = rights;
+
+    public const string DefaultName = "default";
+
+    /// <summary>One that has no rights.</summary>
+    public static User Nobody { get; } = new("", new UserRights());
+
+    /// <summary>The node itself, as the log knows it.</summary>
+    public static User OfNode { get; } = new(DefaultName, new UserRights());
+
+    /// <summary>One character for each byte.</summary>
+    public string Name { get; } = name;
+
+    public UserRights Rights => _rights;
+
+    /// <summary>It may do everything: nothing else has to be asked before a command.</summary>
+    public bool IsUnrestricted { get; private set; } = rights.IsUnrestricted;
+
+    /// <summary>Its connections end.</summary>
+    public bool IsDeleted { get; private set; }
+
+    public void Change(UserRights rights)
+    {
+        _rights = rights;
+        IsUnrestricted = rights.IsUnrestricted;
+    }
+
+    public void Delete()
+    {
+        IsDeleted = true;
+        Change(new UserRights());
+    }
+}

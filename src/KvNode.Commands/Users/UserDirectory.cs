@@ -1,0 +1,187 @@
+using System.Collections.Immutable;
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>All users of the cluster, as the log has made them up to now. The apply thread changes them; any thread reads.</summary>
+/// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>:
+/// <code>
+/// 'u' name  -> the user's rules, each with a line feed behind it
+/// </code>
+/// The user <c>default</c> has a record once its rules have changed.</remarks>
+internal sealed class UserDirectory
+{
+    private const byte Kind = (byte)'u';
+
+    private volatile ImmutableSortedDictionary<string, User> _users = ImmutableSortedDictionary.Create<string, User>(StringComparer.Ordinal);
+    private long _bytes;
+    private volatile bool _isPending;
+
+    public UserDirectory()
+    {
+        Default = new User(User.DefaultName, UserRights.OfDefault());
+        _users = _users.Add(Default.Name, Default);
+    }
+
+    /// <summary>A user's rights have changed, or it is deleted. The apply thread; must not block.</summary>
+    public event Action<User>? Changed;
+
+    /// <summary>A line about users for this node's log. Any thread.</summary>
+    public event Action<string>? Warned;
+
+    /// <summary>The key of the user <c>default</c> in the system's database.</summary>
+    public static ReadOnlySpan<byte> KeyOfDefault => "udefault"u8;
+
+    /// <summary>The user of connections that have not logged in.</summary>
+    public User Default { get; }
+
+    /// <summary>The refusals of this node.</summary>
+    public AccessLog Refusals { get; } = new();
+
+    /// <summary>In the order of their names.</summary>
+    public IEnumerable<User> All => _users.Values;
+
+    /// <summary>Of the names and rules in the store. The limit refuses by it, so it is equal on all nodes, also after a restart.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
+
+    /// <summary>This node's flags restrict the user <c>default</c>, and its users do not yet. Nobody can log in. Not replicated.</summary>
+    public bool IsPending
+    {
+        get => _isPending;
+        set => _isPending = value;
+    }
+
+    /// <summary>The rules as the store keeps them.</summary>
+    public static byte[] RecordOf(UserRights rights) => Encoding.Latin1.GetBytes(string.Join('\n', rights.Rules));
+
+    /// <summary>Whether a key of the system's database is that of a user.</summary>
+    public static bool IsUser(ReadOnlySpan<byte> key) => key is [Kind, ..];
+
+    public User? Find(ReadOnlySpan<byte> name) => _users.GetValueOrDefault(Encoding.Latin1.GetString(name));
+
+    public void Warn(string text) => Warned?.Invoke(text);
+
+    /// <summary>Takes the users of a store: at the start, and when a snapshot has replaced the state.</summary>
+    public void Load(KeyspaceView view)
+    {
+        var found = new HashSet<string>(StringComparer.Ordinal) { User.DefaultName };
+        var ofDefault = UserRights.OfDefault();
+        _bytes = 0;
+        using (var system = new SystemDatabase(view))
+        using (var records = view.Scan(new KeyRange { Start = [Kind], End = [Kind + 1], HasEnd = true }))
+        {
+            while (records.MoveNext())
+            {
+                var name = Encoding.Latin1.GetString(records.Key[1..]);
+                var rights = RightsOf(records.Value);
+                _bytes += records.Key.Length + records.Value.Length;
+                _ = found.Add(name);
+                ofDefault = name == User.DefaultName ? rights : ofDefault;
+                Set(name, rights);
+            }
+        }
+
+        Set(User.DefaultName, ofDefault);
+        foreach (var (name, _) in _users)
+        {
+            if (!found.Contains(name))
+            {
+                Delete(name);
+            }
+        }
+    }
+
+    /// <summary>Changes a user, or makes one, if all rules are right.</summary>
+    /// <returns>The problem; null when it is done.</returns>
+    public string? TryChange(WriteView view, ReadOnlySpan<byte> name, IEnumerable<string> rules, int level = ClusterLevel.First)
+    {
+        var user = Find(name);
+        var rights = UserRights.From(user?.Rights.Rules ?? [], level);
+        foreach (var rule in rules)
+        {
+            if (rights.Apply(rule) is { } problem)
+            {
+                return RuleProblem.Of(rule, problem);
+            }
+        }
+
+        var text = RecordOf(rights);
+        using var system = new SystemDatabase(view);
+        byte[] key = [Kind, .. name];
+        var bytes = _bytes + text.Length - (view.TryGet(key, out var before, out _) ? before.Length : -key.Length);
+        if (text.Length > Limits.UserBytesMax || bytes > Limits.UsersBytesMax)
+        {
+            return RuleProblem.TooLong;
+        }
+
+        _bytes = bytes;
+        view.SetString(key, text);
+
+        // As a restart would make it: all nodes show the same.
+        Set(Encoding.Latin1.GetString(name), UserRights.From(rights.Rules));
+        return null;
+    }
+
+    /// <summary>Deletes all other users. A user whose record stays the same is not touched.</summary>
+    /// <param name="records">The caller has checked them, and their size.</param>
+    public void Replace(WriteView view, IReadOnlyList<(string Name, byte[] Record)> records)
+    {
+        var kept = records.Select(static user => user.Name).Append(User.DefaultName).ToHashSet(StringComparer.Ordinal);
+        foreach (var name in _users.Keys.Where(name => !kept.Contains(name)))
+        {
+            _ = TryDelete(view, Encoding.Latin1.GetBytes(name));
+        }
+
+        using var system = new SystemDatabase(view);
+        foreach (var (name, record) in records)
+        {
+            byte[] key = [Kind, .. Encoding.Latin1.GetBytes(name)];
+            var isKnown = view.TryGet(key, out var before, out _);
+            if (!isKnown || !before.SequenceEqual(record))
+            {
+                _bytes += record.Length - (isKnown ? before.Length : -key.Length);
+                view.SetString(key, record);
+                Set(name, RightsOf(record));
+            }
+        }
+    }
+
+    public bool TryDelete(WriteView view, ReadOnlySpan<byte> name)
+    {
+        using var system = new SystemDatabase(view);
+        byte[] key = [Kind, .. name];
+        if (!view.TryGet(key, out var stored, out _))
+        {
+            return false;
+        }
+
+        _bytes -= stored.Length + key.Length;
+        _ = view.Remove(key);
+        Delete(Encoding.Latin1.GetString(name));
+        return true;
+    }
+
+    private static UserRights RightsOf(ReadOnlySpan<byte> record) => UserRights.From(Encoding.Latin1.GetString(record).Split('\n'));
+
+    private void Set(string name, UserRights rights)
+    {
+        if (_users.TryGetValue(name, out var user))
+        {
+            user.Change(rights);
+            Changed?.Invoke(user);
+        }
+        else
+        {
+            _users = _users.Add(name, new User(name, rights));
+        }
+    }
+
+    private void Delete(string name)
+    {
+        var user = _users[name];
+        _users = _users.Remove(name);
+        user.Delete();
+        Changed?.Invoke(user);
+    }
+}

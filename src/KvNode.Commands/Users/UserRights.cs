@@ -1,0 +1,262 @@
+using System.Buffers;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace KvNode.Commands.Users;
+
+/// <summary>The rights and the passwords of a user. Rules make it; it never changes once a <see cref="User"/> has it.</summary>
+/// <param name="isStrict">Commands that this program does not know are errors. The log may hold some that only a later version
+/// knows, and all nodes must make the same of it.</param>
+/// <param name="level">The cluster level that decides which rules there are.</param>
+/// <remarks>Names, patterns and rules are text here, one character for each byte.</remarks>
+internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel.OfThisProgram)
+{
+    private const string Sanitizes = "sanitize-payload";
+    private const string SkipsSanitizing = "skip-sanitize-payload";
+
+    private static readonly SearchValues<char> Blanks = SearchValues.Create(" \t\n\v\f\r\0");
+    private static readonly SearchValues<char> HexDigits = SearchValues.Create("0123456789abcdef");
+
+    private readonly List<string> _passwords = [];
+    private string _sanitizing = "";
+
+    /// <summary>One may log in.</summary>
+    public bool IsOn { get; private set; }
+
+    /// <summary>Any password will do.</summary>
+    public bool HasNoPassword { get; private set; }
+
+    /// <summary>A client can be this user without knowing a password.</summary>
+    public bool IsOpen => IsOn && HasNoPassword;
+
+    /// <summary>The hashes, in the order in which they came.</summary>
+    public IReadOnlyList<string> Passwords => _passwords;
+
+    /// <summary>The first one has the rules that stand alone.</summary>
+    public List<Selector> Selectors { get; } = [new(isStrict, level)];
+
+    public bool IsUnrestricted => Selectors.Exists(static selector => selector.IsUnrestricted);
+
+    /// <summary>A script pays so many steps for each argument of a command, because all patterns may be compared with it.</summary>
+    public int StepsPerKey => Selectors.Sum(static selector => 1 + selector.Patterns);
+
+    /// <summary>As ACL GETUSER shows them.</summary>
+    public IEnumerable<string> Flags => new[] { IsOn ? "on" : "off", HasNoPassword ? "nopass" : "", _sanitizing }.Where(static flag => flag.Length > 0);
+
+    /// <summary>All of it, as ACL LIST shows it.</summary>
+    public string Description => Describe(static selector => selector.Description);
+
+    /// <summary>All of it, as ACL SAVE writes it.</summary>
+    public string Written => Describe(static selector => selector.Written);
+
+    /// <summary>Both allow the same commands, keys and channels, whatever the passwords are.</summary>
+    public bool HasReachOf(UserRights other) => ReferenceEquals(this, other)
+        || Selectors.Select(static selector => selector.Description).SequenceEqual(other.Selectors.Select(static selector => selector.Description), StringComparer.Ordinal);
+
+    /// <summary>Both accept the same logins, and allow the same.</summary>
+    public bool IsSameAs(UserRights other) => IsOn == other.IsOn && HasNoPassword == other.HasNoPassword
+        && _passwords.SequenceEqual(other._passwords, StringComparer.Ordinal) && HasReachOf(other);
+
+    /// <summary>The rules that make the user anew.</summary>
+    public IEnumerable<string> Rules =>
+    [
+        .. Flags, .. _passwords.Select(static hash => "#" + hash), .. Selectors[0].Rules,
+        .. Selectors.Skip(1).Select(static selector => $"({string.Join(' ', selector.Rules)})"),
+    ];
+
+    /// <summary>The user that there is before anybody has said anything: everybody is it, and may do all.</summary>
+    public static UserRights OfDefault() => From(["on", "nopass", "~*", "&*", "+@all"]);
+
+    /// <summary>Takes rules that were right when they were made.</summary>
+    public static UserRights From(IEnumerable<string> rules, int level = ClusterLevel.OfThisProgram)
+    {
+        var rights = new UserRights(isStrict: false, level);
+        foreach (var rule in rules)
+        {
+            _ = rights.Apply(rule);
+        }
+
+        return rights;
+    }
+
+    /// <summary>Joins the rules of a selector, which may be several words.</summary>
+    /// <returns>The problem, or null.</returns>
+    public static string? JoinSelectors(IEnumerable<string> words, int level, out List<string> rules)
+    {
+        rules = [];
+        List<string>? selector = null;
+        foreach (var word in words)
+        {
+            // At level 1 a second parenthesis drops the words of a selector that is still open.
+            if (word is ['(', .., not ')'] or "(" && (selector is null || level < ClusterLevel.Second))
+            {
+                selector = [];
+            }
+
+            (selector ?? rules).Add(word);
+            if (selector is not null && word.EndsWith(')'))
+            {
+                rules.Add(string.Join(' ', selector));
+                selector = null;
+            }
+        }
+
+        return selector is null ? null : $"Unmatched parenthesis in acl selector starting at '{selector[0]}'";
+    }
+
+    /// <returns>The reason why no user can have this name, or null.</returns>
+    public static string? ProblemOfName(string name) =>
+        HasBlanks(name) ? "Usernames can't contain spaces or null characters"
+        : name.Length > Limits.UserNameBytesMax ? $"a username has at most {Limits.UserNameBytesMax} bytes"
+        : null;
+
+    /// <summary>Redis has none in names and patterns, so that all rules fit in a line.</summary>
+    public static bool HasBlanks(string text) => text.AsSpan().ContainsAny(Blanks);
+
+    /// <summary>The SHA-256 of a password, as rules have it.</summary>
+    public static string Hash(ReadOnlySpan<byte> password) => Convert.ToHexStringLower(SHA256.HashData(password));
+
+    /// <summary>The rule for a value of <c>requirepass</c>. The value may be that rule already, because CONFIG GET shows it so.</summary>
+    public static string PasswordRule(ReadOnlySpan<byte> password) =>
+        Encoding.Latin1.GetString(password) is var text && (text is "" || (text[0] == '#' && IsHash(text))) ? text : "#" + Hash(password);
+
+    /// <summary>Whether a rule names a password by its hash.</summary>
+    public static bool IsHash(string rule) =>
+        rule.Length == 1 + (2 * SHA256.HashSizeInBytes) && rule[0] is ('#' or '!') && !rule.AsSpan(1).ContainsAnyExcept(HexDigits);
+
+    /// <summary>Takes as long for each password.</summary>
+    public bool Accepts(ReadOnlySpan<byte> password)
+    {
+        var hash = Encoding.ASCII.GetBytes(Hash(password));
+        var isKnown = HasNoPassword;
+        foreach (var own in _passwords)
+        {
+            isKnown |= CryptographicOperations.FixedTimeEquals(hash, Encoding.ASCII.GetBytes(own));
+        }
+
+        return isKnown && IsOn;
+    }
+
+    /// <summary>Takes a rule.</summary>
+    /// <returns>A <see cref="RuleProblem"/>, or null.</returns>
+    public string? Apply(string rule)
+    {
+        if (rule.Length == 0)
+        {
+            return null;
+        }
+
+        switch (rule.ToLowerInvariant())
+        {
+            case "on" or "off":
+                IsOn = rule.Length == 2;
+                return null;
+            case Sanitizes or SkipsSanitizing:
+                _sanitizing = rule.ToLowerInvariant();
+                return null;
+            case "nopass" or "resetpass":
+                HasNoPassword = rule[0] is 'n' or 'N';
+                _passwords.Clear();
+                return null;
+            case "clearselectors":
+                Selectors.RemoveRange(1, Selectors.Count - 1);
+                return null;
+            case "reset":
+                Reset();
+                return null;
+            default:
+                return rule[0] switch
+                {
+                    '>' or '#' or '<' or '!' => ApplyPassword(rule),
+                    '(' when rule[^1] == ')' => ApplySelector(rule[1..^1]),
+                    _ => Selectors[0].Apply(rule),
+                };
+        }
+    }
+
+    /// <summary>Whether the user may run a command with some keys or other. The arguments need not be complete.</summary>
+    public bool MayRun(CommandSpec command, CommandArgs args)
+    {
+        foreach (var selector in Selectors)
+        {
+            if (selector.Commands.Contains(command, args))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <param name="at">The key or the channel that is the reason.</param>
+    public Denial Check(CommandSpec command, CommandArgs args, out int at)
+    {
+        var reason = Denial.Command;
+        at = 0;
+        foreach (var selector in Selectors)
+        {
+            var denial = selector.Check(command, args, out var place);
+            if (denial == Denial.None)
+            {
+                return Denial.None;
+            }
+
+            if (denial > reason || (denial == reason && place > at))
+            {
+                (reason, at) = (denial, place);
+            }
+        }
+
+        return reason;
+    }
+
+    private string Describe(Func<Selector, string> textOf) => string.Join(
+        ' ', [.. Flags, .. _passwords.Select(static hash => "#" + hash), textOf(Selectors[0]), .. Selectors.Skip(1).Select(selector => $"({textOf(selector)})")]);
+
+    private void Reset()
+    {
+        foreach (var rule in (string[])["resetpass", "resetkeys", "resetchannels", "off", Sanitizes, "clearselectors", "-@all"])
+        {
+            _ = Apply(rule);
+        }
+    }
+
+    private string? ApplyPassword(string rule)
+    {
+        var isClear = rule[0] is '>' or '<';
+        if (!isClear && !IsHash(rule))
+        {
+            return RuleProblem.Hash;
+        }
+
+        var hash = isClear ? Hash(Encoding.Latin1.GetBytes(rule[1..])) : rule[1..];
+
+        if (rule[0] is '<' or '!')
+        {
+            return _passwords.Remove(hash) ? null : RuleProblem.NoSuchPassword;
+        }
+
+        HasNoPassword = false;
+        if (!_passwords.Contains(hash))
+        {
+            _passwords.Add(hash);
+        }
+
+        return null;
+    }
+
+    private string? ApplySelector(string rules)
+    {
+        var selector = new Selector(isStrict, level);
+        foreach (var rule in rules.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (selector.Apply(rule) is { } problem)
+            {
+                return problem;
+            }
+        }
+
+        Selectors.Add(selector);
+        return null;
+    }
+}

@@ -1,0 +1,442 @@
+using System.Buffers.Binary;
+using System.Globalization;
+
+namespace KvNode.Protocol.Rdb;
+
+/// <summary>
+/// Redis's file of all keys, one after the other, in bounded memory: a long collection comes in pieces. The bytes may come from anybody.
+/// <code>
+/// REDIS and 4 digits, or VALKEY and 3: the version | part ... | FF | CRC-64 8, from version 5 on; 0: not computed
+/// part  = FA name value | FE database | FB keys expiring | F4 slot keys expiring | F5 library
+///       | FC milliseconds 8 | FD seconds 4 | F8 idle | F9 frequency 1      of the next key
+///       | type 1 | key | value
+/// </code>
+/// </summary>
+internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
+{
+    private const int VersionWithChecksum = 5;
+
+    private readonly RespWriter _key = new();
+    private readonly RespWriter _value = new();
+    private readonly RespWriter _body = new();
+    private readonly RespWriter _raw = new();
+    private readonly RdbScratch _scratch = new();
+    private int _version;
+    private byte _type;
+    private long _unitsLeft;
+
+    /// <summary>Values that this program does not have come as they are. Otherwise they are an error.</summary>
+    public bool CopiesUnknown { get; init; }
+
+    /// <summary>Decides about the key or library in hand; null: all are wanted.</summary>
+    public Func<RdbFile, bool>? Wants { get; init; }
+
+    /// <summary>Data of modules, beside their values, that was passed over.</summary>
+    public int ModuleNotes { get; private set; }
+
+    /// <summary>The database of the key in hand.</summary>
+    public int Database { get; private set; }
+
+    /// <summary>The key; empty for a library of functions.</summary>
+    public ReadOnlySpan<byte> Key => _key.Written;
+
+    /// <summary>Type and value as in a payload of DUMP, without its footer; for a library its source.</summary>
+    public ReadOnlySpan<byte> Value => _value.Written;
+
+    public bool IsLibrary { get; private set; }
+
+    /// <summary>The value came as it is, because this program does not have its type.</summary>
+    public bool IsUnknown => !IsLibrary && _type is 7 or 24 or 25;
+
+    /// <summary>These are further elements of the key before.</summary>
+    public bool IsFurtherPiece { get; private set; }
+
+    /// <summary>Further elements of this key follow.</summary>
+    public bool HasFurtherPieces => _unitsLeft > 0;
+
+    /// <summary>Milliseconds since 1970; 0: never.</summary>
+    public long ExpireAtMs { get; private set; }
+
+    /// <summary>The database that the stream after the file speaks of first.</summary>
+    public int StreamDatabase { get; private set; }
+
+    /// <summary>The length of the name with which such a file begins; 0: these bytes begin otherwise.</summary>
+    public static int NameBytesOf(ReadOnlySpan<byte> head) => head.StartsWith("REDIS"u8) ? 5 : head.StartsWith("VALKEY"u8) ? 6 : 0;
+
+    public void Dispose()
+    {
+        _key.Dispose();
+        _value.Dispose();
+        _body.Dispose();
+        _raw.Dispose();
+        _scratch.Dispose();
+    }
+
+    /// <summary>Reads the beginning.</summary>
+    /// <exception cref="RdbFormatException">It is no such file, or of an unknown version.</exception>
+    public void Open()
+    {
+        Span<byte> head = stackalloc byte[9];
+        input.BeginChecksum();
+        input.Read(head);
+        if (NameBytesOf(head) is not (> 0 and var name) || !int.TryParse(head[name..], NumberStyles.None, CultureInfo.InvariantCulture, out _version))
+        {
+            throw new RdbFormatException("these are not the keys of a Redis");
+        }
+
+        if (_version < 1 || !RdbPayload.Knows(_version, ClusterLevel.OfThisProgram))
+        {
+            throw new RdbFormatException($"the keys are in version {_version} of Redis's format, which is not known");
+        }
+    }
+
+    /// <summary>Goes to the next key, the next piece of a long one, or the next library; false at the end.</summary>
+    /// <exception cref="RdbFormatException">The bytes are wrong, or hold what this program does not have.</exception>
+    public bool MoveNext()
+    {
+        while (ReadNext())
+        {
+            if (Wants?.Invoke(this) != false)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool ReadNext()
+    {
+        IsFurtherPiece = _unitsLeft > 0;
+        if (IsFurtherPiece)
+        {
+            ReadPiece();
+            return true;
+        }
+
+        (ExpireAtMs, IsLibrary) = (0, false);
+        while (true)
+        {
+            var part = input.ReadByte();
+            switch (part)
+            {
+                case 0xFF:
+                    CheckEnd();
+                    return false;
+                case 0xFE:
+                    Database = (int)Math.Min(ReadLength(), int.MaxValue);
+                    break;
+                case 0xFD:
+                    ExpireAtMs = 1000 * (long)input.ReadLittleEndian(sizeof(uint));
+                    break;
+                case 0xFC:
+                    ExpireAtMs = (long)input.ReadLittleEndian(sizeof(ulong));
+                    break;
+                case 0xFB:
+                    Skip(numbers: 2);
+                    break;
+                case 0xF4:
+                    Skip(numbers: 3);
+                    break;
+                case 0xF8:
+                    Skip(numbers: 1);
+                    break;
+                case 0xF9:
+                    _ = input.ReadByte();
+                    break;
+                case 0xFA:
+                    ReadNote();
+                    break;
+                case 0xF5:
+                    IsLibrary = true;
+                    _key.Reset();
+                    ReadText(_value);
+                    return true;
+                case 0xF7 when CopiesUnknown:
+                    _value.Reset();
+                    CopyModule(_value);
+                    ModuleNotes++;
+                    break;
+                case 0xF6 or 0xF7:
+                    throw new RdbFormatException("they hold data of a module");
+                default:
+                    _type = part;
+                    ReadText(_key);
+                    ReadValue();
+                    return true;
+            }
+        }
+    }
+
+    private void Skip(int numbers)
+    {
+        for (; numbers > 0; numbers--)
+        {
+            _ = ReadLength();
+        }
+    }
+
+    private void CheckEnd()
+    {
+        var expected = input.EndChecksum();
+        if (_version >= VersionWithChecksum && input.ReadLittleEndian(sizeof(ulong)) is not 0 and var checksum && checksum != expected)
+        {
+            throw new RdbFormatException("their checksum is wrong");
+        }
+    }
+
+    private void ReadNote()
+    {
+        ReadText(_key);
+        ReadText(_value);
+        if (_key.Written.SequenceEqual("repl-stream-db"u8) && int.TryParse(_value.Written, NumberStyles.None, CultureInfo.InvariantCulture, out var database))
+        {
+            StreamDatabase = database;
+        }
+    }
+
+    private void ReadValue()
+    {
+        _value.Reset();
+        switch (_type)
+        {
+            case 0 or 9 or 10 or 11 or 12 or 13 or 16 or 17 or 20:
+                _value.Raw([_type]);
+                CopyString(_value);
+                break;
+            case 1 or 2 or 3 or 4 or 5 or 14 or 18:
+                _unitsLeft = ReadLength();
+                ReadPiece();
+                break;
+            case 15 or 19 or 21 or 26 or 27:
+                _value.Raw([Math.Min(_type, RdbStreamWriter.Type)]);
+                CopyStream();
+                break;
+            case 7 or 24 or 25 when CopiesUnknown:
+                _value.Raw([_type]);
+                CopyUnknown();
+                break;
+            default:
+                throw new RdbFormatException(_type is 6 or 7 ? "they hold values of a module" : $"they hold values of type {_type}, which is not known");
+        }
+    }
+
+    /// <summary>Copies elements of a collection until they are enough, with their number before them.</summary>
+    private void ReadPiece()
+    {
+        _body.Reset();
+        var units = 0L;
+        for (; _unitsLeft > 0 && _body.Length < pieceBytes; units++, _unitsLeft--)
+        {
+            CopyUnit();
+        }
+
+        _value.Reset();
+        _value.Raw([_type]);
+        RdbWriter.WriteLength(_value, units);
+        _value.Raw(_body.Written);
+    }
+
+    private void CopyUnit()
+    {
+        if (_type == 18)
+        {
+            _ = CopyLength(_body);
+        }
+
+        CopyString(_body);
+        switch (_type)
+        {
+            case 3:
+                var length = input.ReadByte();
+                _body.Raw([length]);
+                input.CopyTo(_body, length >= 253 ? 0 : length);
+                break;
+            case 4:
+                CopyString(_body);
+                break;
+            case 5:
+                input.CopyTo(_body, sizeof(double));
+                break;
+        }
+    }
+
+    private void CopyStream()
+    {
+        for (var nodes = CopyLength(_value); nodes > 0; nodes--)
+        {
+            CopyString(_value);
+            CopyString(_value);
+        }
+
+        // Length and last id; since version 19 the first id, the greatest deleted one, and the entries ever added.
+        CopyLengths(_type == 15 ? 3 : 8);
+        for (var groups = CopyLength(_value); groups > 0; groups--)
+        {
+            CopyString(_value);
+            CopyLengths(_type == 15 ? 2 : 3);
+            for (var pending = CopyLength(_value); pending > 0; pending--)
+            {
+                input.CopyTo(_value, 24);
+                _ = CopyLength(_value);
+            }
+
+            for (var consumers = CopyLength(_value); consumers > 0; consumers--)
+            {
+                CopyString(_value);
+                input.CopyTo(_value, sizeof(long));
+                if (_type >= 21)
+                {
+                    // Redis 7.0 does not know when a consumer was active last.
+                    _ = input.ReadLittleEndian(sizeof(long));
+                }
+
+                input.CopyTo(_value, 16 * CopyLength(_value));
+            }
+
+            if (_type == 27 && ReadLength() > 0)
+            {
+                throw new RdbFormatException("a stream has pending entries without a consumer (XNACK), which cannot be copied");
+            }
+        }
+
+        if (_type >= 26)
+        {
+            SkipIdempotence();
+        }
+    }
+
+    /// <summary>Passes over what Redis 8.6 keeps for XADD with IDMP: two settings, the producers, and two counters.</summary>
+    private void SkipIdempotence()
+    {
+        Skip(numbers: 2);
+        if (ReadLength() > 0)
+        {
+            throw new RdbFormatException("a stream remembers messages of producers (XADD with IDMP), which cannot be copied");
+        }
+
+        Skip(numbers: 2);
+    }
+
+    /// <summary>Copies a value of a module, or a hash whose fields expire.</summary>
+    private void CopyUnknown()
+    {
+        if (_type == 7)
+        {
+            CopyModule(_value);
+            return;
+        }
+
+        input.CopyTo(_value, sizeof(long));
+        if (_type == 25)
+        {
+            CopyString(_value);
+            return;
+        }
+
+        for (var fields = CopyLength(_value); fields > 0; fields--)
+        {
+            _ = CopyLength(_value);
+            CopyString(_value);
+            CopyString(_value);
+        }
+    }
+
+    /// <summary>Copies the module's id, and parts until the one that ends them. Each says of which kind it is.</summary>
+    private void CopyModule(RespWriter target)
+    {
+        _ = CopyLength(target);
+        while (CopyLength(target) is not 0 and var kind)
+        {
+            switch (kind)
+            {
+                case 1 or 2:
+                    _ = CopyLength(target);
+                    break;
+                case 3 or 4:
+                    input.CopyTo(target, kind == 3 ? sizeof(float) : sizeof(double));
+                    break;
+                case 5:
+                    CopyString(target);
+                    break;
+                default:
+                    throw new RdbFormatException("data of a module is damaged");
+            }
+        }
+    }
+
+    private void CopyLengths(int count)
+    {
+        for (; count > 0; count--)
+        {
+            _ = CopyLength(_value);
+        }
+    }
+
+    private void ReadText(RespWriter target)
+    {
+        _raw.Reset();
+        CopyString(_raw);
+        if (!new RdbReader(_raw.Written).TryReadString(_scratch, out var text))
+        {
+            throw new RdbFormatException("a string is damaged");
+        }
+
+        target.Reset();
+        target.Raw(text);
+    }
+
+    /// <summary>Copies a string in whatever form it has.</summary>
+    private void CopyString(RespWriter target)
+    {
+        input.Fill();
+        var first = input.Buffered[0];
+        if (first < 0xC0)
+        {
+            input.CopyTo(target, CopyLength(target));
+            return;
+        }
+
+        input.CopyTo(target, 1);
+        switch (first)
+        {
+            case 0xC0 or 0xC1 or 0xC2:
+                input.CopyTo(target, 1 << (first & 3));
+                break;
+            case 0xC3:
+                var packed = CopyLength(target);
+                _ = CopyLength(target);
+                input.CopyTo(target, packed);
+                break;
+            default:
+                throw new RdbFormatException("a string is in a form that is not known");
+        }
+    }
+
+    private long ReadLength()
+    {
+        _raw.Reset();
+        return CopyLength(_raw);
+    }
+
+    private long CopyLength(RespWriter target)
+    {
+        var first = input.ReadByte();
+        target.Raw([first]);
+        if (first < 0x40)
+        {
+            return first;
+        }
+
+        var further = first < 0x80 ? 1 : first == 0x80 ? sizeof(uint) : first == 0x81 ? sizeof(ulong) : throw new RdbFormatException("a length is damaged");
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        bytes.Clear();
+        input.Read(bytes[^further..]);
+        target.Raw(bytes[^further..]);
+        var number = BinaryPrimitives.ReadInt64BigEndian(bytes);
+        return first < 0x80 ? ((first & 0x3F) * 256) + number : number >= 0 ? number : long.MaxValue;
+    }
+}
+
+/// <summary>The bytes are not what a Redis writes, or hold what this program does not have.</summary>
+internal sealed class RdbFormatException(string message) : Exception(message);

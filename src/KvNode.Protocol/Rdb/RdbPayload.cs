@@ -1,0 +1,49 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+
+namespace KvNode.Protocol.Rdb;
+
+/// <summary>The bytes that DUMP returns and RESTORE takes: a value, the version of its format, and a checksum.</summary>
+/// <remarks><code>
+/// type 1 | value | version 2, little-endian | CRC-64 "Jones" 8 of all before it, little-endian
+/// </code></remarks>
+internal static class RdbPayload
+{
+    /// <summary>Every Redis since 2.6 and every codis-server reads this version.</summary>
+    public const int Version = 6;
+
+    // Of Redis 8.6, Redis 8.8 and Valkey 9. They differ from earlier ones only by further types.
+    private const int VersionMax = 13;
+    private const int NewestVersion = 14;
+    private const int ValkeyVersion = 80;
+    private const int FooterBytes = sizeof(ushort) + sizeof(ulong);
+
+    public static readonly Crc64ParameterSet Jones = Crc64ParameterSet.Create(
+        polynomial: 0xAD93_D235_94C9_35A9, initialValue: 0, finalXorValue: 0, reflectValues: true);
+
+    /// <summary>The type and the value, if the version is known and the checksum right. FUNCTION DUMP may return neither.</summary>
+    /// <param name="level">The cluster level, which says which versions are known.</param>
+    public static bool TryOpen(ReadOnlySpan<byte> payload, out ReadOnlySpan<byte> value, int level = ClusterLevel.First)
+    {
+        value = payload.Length >= FooterBytes ? payload[..^FooterBytes] : default;
+        return payload.Length >= FooterBytes
+            && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), level)
+            && BinaryPrimitives.ReadUInt64LittleEndian(payload[^sizeof(ulong)..]) == Checksum(payload[..^sizeof(ulong)]);
+    }
+
+    /// <summary>Whether the program reads this version of the format, in a payload or in a file.</summary>
+    public static bool Knows(int version, int level) =>
+        version <= VersionMax || (version is NewestVersion or ValkeyVersion && level >= ClusterLevel.Second);
+
+    /// <summary>Adds version and checksum to a type and its value.</summary>
+    public static void Close(RespWriter payload)
+    {
+        Span<byte> footer = stackalloc byte[FooterBytes];
+        BinaryPrimitives.WriteUInt16LittleEndian(footer, Version);
+        payload.Raw(footer[..sizeof(ushort)]);
+        BinaryPrimitives.WriteUInt64LittleEndian(footer, Checksum(payload.Written));
+        payload.Raw(footer[..sizeof(ulong)]);
+    }
+
+    public static ulong Checksum(ReadOnlySpan<byte> bytes) => Crc64.HashToUInt64(Jones, bytes);
+}

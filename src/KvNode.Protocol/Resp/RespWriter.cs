@@ -1,0 +1,335 @@
+using System.Buffers.Text;
+using System.Runtime.CompilerServices;
+using System.Text;
+
+namespace KvNode.Protocol.Resp;
+
+/// <summary>
+/// Gathers replies in one growing buffer, in RESP2 or, after HELLO 3, in RESP3.
+/// </summary>
+/// <remarks>
+/// One thread at a time. The buffer comes from <see cref="BufferPool"/> and goes back on <see cref="Dispose"/>; one that grew
+/// past <see cref="KeepBytesMax"/> is given back at the next <see cref="Reset"/>.
+/// </remarks>
+/// <param name="firstBytes">Size of the first buffer.</param>
+internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.InitialBytes) : IDisposable
+{
+    public const int KeepBytesMax = 256 * 1024;
+
+    private const int InitialBytes = 4096;
+
+    private byte[] _buffer = [];
+    private int _length;
+
+    // The reply to a write begins here; -1: it is no write's.
+    private int _writeAt = -1;
+    private bool _isLost;
+
+    /// <summary>2 or 3: what the connection negotiated.</summary>
+    public int Protocol { get; set; } = protocol;
+
+    /// <summary>The writer throws <see cref="ReplyTooLargeException"/> rather than grow beyond.</summary>
+    public int BytesMax { get; set; } = Limits.ReplyBytesMax;
+
+    /// <summary>A handler throws the same rather than write a reply of more items: short ones take longer than their bytes.</summary>
+    public int ItemsMax { get; set; } = int.MaxValue;
+
+    /// <summary>Bytes gathered so far.</summary>
+    public int Length => _length;
+
+    /// <summary>Errors written since the writer was made.</summary>
+    public int Errors { get; private set; }
+
+    /// <summary>The client that gets the replies; null: nobody does, or another writer passes them on.</summary>
+    public IErrorCounter? Client { get; set; }
+
+    public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
+
+    /// <summary>Forgets what was gathered.</summary>
+    public void Reset()
+    {
+        _length = 0;
+        if (_buffer.Length > KeepBytesMax)
+        {
+            Dispose();
+        }
+    }
+
+    /// <summary>Takes back everything after <paramref name="length"/>: a handler that must answer an error instead.</summary>
+    public void Truncate(int length) => _length = Math.Min(length, _length);
+
+    /// <summary>A write's reply follows. If it is too long, the writer loses it and does not throw, because the write must not end in the
+    /// middle of its effects.</summary>
+    public void BeginWrite() => _writeAt = _length;
+
+    /// <returns>False when the reply was lost. Nothing is left of it.</returns>
+    public bool TryEndWrite()
+    {
+        var isLost = _isLost;
+        _length = isLost ? _writeAt : _length;
+        (_writeAt, _isLost) = (-1, false);
+        return !isLost;
+    }
+
+    public void Dispose()
+    {
+        if (_buffer.Length > 0)
+        {
+            BufferPool.Return(_buffer);
+            _buffer = [];
+        }
+
+        _length = 0;
+    }
+
+    /// <summary><c>+text\r\n</c></summary>
+    public void SimpleString(ReadOnlySpan<byte> text) => Line((byte)'+', text);
+
+    public void Ok() => Raw("+OK\r\n"u8);
+
+    /// <summary><c>-text\r\n</c>; the text begins with its code (<c>ERR</c>, <c>MISCONF</c>, ...) and holds no line break.</summary>
+    public void Error(ReadOnlySpan<byte> text)
+    {
+        Errors++;
+        Client?.CountError(text);
+        Line((byte)'-', text);
+    }
+
+    /// <summary>Writes an error, and returns false: so a check can end with it.</summary>
+    public bool Refuse(ReadOnlySpan<byte> text)
+    {
+        Error(text);
+        return false;
+    }
+
+    /// <summary><c>:n\r\n</c></summary>
+    public void Integer(long value) => Number((byte)':', value);
+
+    /// <summary><c>$len\r\npayload\r\n</c></summary>
+    public void Bulk(ReadOnlySpan<byte> payload)
+    {
+        Number((byte)'$', payload.Length);
+        var span = Reserve(payload.Length + 2);
+        payload.CopyTo(span);
+        span[payload.Length] = (byte)'\r';
+        span[payload.Length + 1] = (byte)'\n';
+        _length += payload.Length + 2;
+    }
+
+    /// <summary>A member of a map: its name, and its value.</summary>
+    public void Pair(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        Bulk(name);
+        Bulk(value);
+    }
+
+    public void Pair(ReadOnlySpan<byte> name, string value) => Pair(name, Encoding.UTF8.GetBytes(value));
+
+    public void Pair(ReadOnlySpan<byte> name, long value)
+    {
+        Bulk(name);
+        Integer(value);
+    }
+
+    /// <summary>A value that may be absent.</summary>
+    public void BulkOrNull(bool exists, ReadOnlySpan<byte> payload)
+    {
+        if (exists)
+        {
+            Bulk(payload);
+        }
+        else
+        {
+            Null();
+        }
+    }
+
+    /// <summary>A number with a fraction: <c>,text</c> in RESP3, a bulk string in RESP2.</summary>
+    public void Double(double value)
+    {
+        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
+        Double(text[..RespDouble.Format(value, text)]);
+    }
+
+    /// <summary>The same for a number that is printed in another way.</summary>
+    public void Double(ReadOnlySpan<byte> text)
+    {
+        if (Protocol == 3)
+        {
+            Line((byte)',', text);
+        }
+        else
+        {
+            Bulk(text);
+        }
+    }
+
+    /// <summary>No value: <c>$-1</c> in RESP2, <c>_</c> in RESP3.</summary>
+    public void Null() => Raw(Protocol == 3 ? "_\r\n"u8 : "$-1\r\n"u8);
+
+    /// <summary>No array: <c>*-1</c> in RESP2, <c>_</c> in RESP3.</summary>
+    public void NullArray() => Raw(Protocol == 3 ? "_\r\n"u8 : "*-1\r\n"u8);
+
+    /// <summary><c>*count\r\n</c>; that many replies follow.</summary>
+    public void ArrayHeader(long count) => Number((byte)'*', count);
+
+    /// <summary>Writes the header of an array whose replies are there already, because nobody knew their number.</summary>
+    /// <param name="start">The length before the first of them.</param>
+    public void InsertArrayHeader(int start, long count)
+    {
+        var end = _length;
+        ArrayHeader(count);
+        MoveBack(end, start);
+    }
+
+    /// <summary>Moves the last few bytes to an earlier place, before what stands there.</summary>
+    /// <param name="from">The length before they were written: 64 bytes ago at most.</param>
+    public void MoveBack(int from, int to)
+    {
+        if (_isLost)
+        {
+            return;
+        }
+
+        Span<byte> moved = stackalloc byte[64];
+        var written = _buffer.AsSpan(from, _length - from);
+        written.CopyTo(moved);
+        _buffer.AsSpan(to, from - to).CopyTo(_buffer.AsSpan(to + written.Length));
+        moved[..written.Length].CopyTo(_buffer.AsSpan(to));
+    }
+
+    /// <summary>A map of that many pairs: <c>%pairs</c> in RESP3, a flat array of twice as many in RESP2.</summary>
+    public void MapHeader(long pairs) => Number((byte)(Protocol == 3 ? '%' : '*'), Protocol == 3 ? pairs : pairs * 2);
+
+    /// <summary>A set: <c>~count</c> in RESP3, an array in RESP2.</summary>
+    public void SetHeader(long count) => Number((byte)(Protocol == 3 ? '~' : '*'), count);
+
+    /// <summary>A message that answers no command: <c>&gt;count</c> in RESP3, an array in RESP2.</summary>
+    public void PushHeader(long count) => Number((byte)(Protocol == 3 ? '>' : '*'), count);
+
+    /// <summary>Text for people: <c>=len\r\ntxt:...</c> in RESP3, a bulk string in RESP2.</summary>
+    public void VerbatimText(ReadOnlySpan<byte> text)
+    {
+        if (Protocol != 3)
+        {
+            Bulk(text);
+            return;
+        }
+
+        Number((byte)'=', text.Length + 4);
+        Raw("txt:"u8);
+        Raw(text);
+        Raw("\r\n"u8);
+    }
+
+    /// <summary>A command: an array of strings.</summary>
+    public void Command(params ReadOnlySpan<byte[]> words)
+    {
+        ArrayHeader(words.Length);
+        foreach (var word in words)
+        {
+            Bulk(word);
+        }
+    }
+
+    /// <inheritdoc cref="Command(ReadOnlySpan{byte[]})"/>
+    public void Command(ReadOnlySpan<byte> name, ReadOnlySpan<byte> argument)
+    {
+        ArrayHeader(2);
+        Bulk(name);
+        Bulk(argument);
+    }
+
+    /// <summary>The command that selects a database.</summary>
+    public void Select(int database)
+    {
+        Span<byte> digits = stackalloc byte[11];
+        _ = Utf8Formatter.TryFormat(database, digits, out var length);
+        Command("SELECT"u8, digits[..length]);
+    }
+
+    /// <summary>Bytes that are already RESP.</summary>
+    public void Raw(ReadOnlySpan<byte> bytes)
+    {
+        bytes.CopyTo(Reserve(bytes.Length));
+        _length += bytes.Length;
+    }
+
+    private void Line(byte type, ReadOnlySpan<byte> text)
+    {
+        var span = Reserve(text.Length + 3);
+        span[0] = type;
+        text.CopyTo(span[1..]);
+        span[text.Length + 1] = (byte)'\r';
+        span[text.Length + 2] = (byte)'\n';
+        _length += text.Length + 3;
+    }
+
+    private void Number(byte type, long value)
+    {
+        var span = Reserve(24);
+        span[0] = type;
+        if ((ulong)value < 10)
+        {
+            span[1] = (byte)('0' + value);
+            span[2] = (byte)'\r';
+            span[3] = (byte)'\n';
+            _length += 4;
+            return;
+        }
+
+        Utf8Formatter.TryFormat(value, span[1..], out var digits);
+        span[digits + 1] = (byte)'\r';
+        span[digits + 2] = (byte)'\n';
+        _length += digits + 3;
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private Span<byte> Reserve(int bytes)
+    {
+        if (_buffer.Length - _length < bytes)
+        {
+            Grow(bytes);
+        }
+
+        return _buffer.AsSpan(_length);
+    }
+
+    private void Grow(int bytes)
+    {
+        if ((long)_length + bytes > BytesMax)
+        {
+            if (_writeAt < 0)
+            {
+                throw new ReplyTooLargeException(BytesMax);
+            }
+
+            _isLost = true;
+            _length = _writeAt;
+            if (_buffer.Length - _length >= bytes)
+            {
+                return;
+            }
+        }
+
+        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(BytesMax, Limits.ReplyBytesMax), Array.MaxLength));
+        var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, (long)_length + bytes));
+        _buffer.AsSpan(0, _length).CopyTo(larger);
+        if (_buffer.Length > 0)
+        {
+            BufferPool.Return(_buffer);
+        }
+
+        _buffer = larger;
+    }
+}
+
+/// <summary>Replies outgrew <see cref="RespWriter.BytesMax"/>.</summary>
+internal sealed class ReplyTooLargeException(int bytesMax) : IOException($"a reply is longer than {bytesMax} bytes");
+
+/// <summary>A client whose errors are counted.</summary>
+internal interface IErrorCounter
+{
+    /// <param name="text">The error without its <c>-</c>.</param>
+    void CountError(ReadOnlySpan<byte> text);
+}

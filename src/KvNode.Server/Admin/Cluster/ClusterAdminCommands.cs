@@ -1,0 +1,47 @@
+using System.Text;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>CLUSTER's subcommands that change a Redis Cluster. Each refuses, and says how KvNode does it.</summary>
+internal static class ClusterAdminCommands
+{
+    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
+
+    private const string SlotsStay = "All slots belong to the leader, and all nodes have all keys. There is nothing to move.";
+    private const string EpochIsTerm = "The epoch is the term of the cluster. It rises when a leader is elected.";
+
+    /// <summary>Subcommands for the container CLUSTER.</summary>
+    public static CommandSpec[] Subcommands { get; } =
+    [
+        Refuse("ADDSLOTS", -3, "slot [slot ...]", SlotsStay),
+        Refuse("ADDSLOTSRANGE", -4, "start-slot end-slot [start-slot end-slot ...]", SlotsStay, since: "7.0.0"),
+        Refuse("DELSLOTS", -3, "slot [slot ...]", SlotsStay),
+        Refuse("DELSLOTSRANGE", -4, "start-slot end-slot [start-slot end-slot ...]", SlotsStay, since: "7.0.0"),
+        Refuse("FLUSHSLOTS", 2, "", SlotsStay),
+        Refuse("SETSLOT", -4, "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", SlotsStay),
+        Refuse("BUMPEPOCH", 2, "", EpochIsTerm, tip: "nondeterministic_output"),
+        Refuse("SET-CONFIG-EPOCH", 3, "config-epoch", EpochIsTerm),
+        Refuse("FAILOVER", -2, "[FORCE | TAKEOVER]", "RAFT TRANSFER makes another node the leader. If the leader fails, the others elect one."),
+        Refuse("MEET", -4, "ip port [cluster-bus-port]", "An empty node joins when it starts with --join. RAFT SERVER ADD adds one that waits."),
+        Refuse("FORGET", 3, "node-id", "RAFT SERVER REMOVE removes a node from the cluster."),
+        Refuse("REPLICATE", 3, "node-id", "All nodes follow the leader already."),
+        Refuse("RESET", -2, "[HARD | SOFT]", "RAFT SERVER REMOVE removes a node. It can join again with a new directory.",
+            flags: CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale),
+        new LocalCommand("CLUSTER|SAVECONFIG", 2, Admin, "cluster", "Does nothing: the members are on disk already.",
+            ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Ok())),
+    ];
+
+    private static LocalCommand Refuse(
+        string name, int arity, string syntax, string advice, string since = "3.0.0", string? tip = null, CommandFlags flags = Admin)
+    {
+        var error = Encoding.ASCII.GetBytes($"ERR {advice}");
+        return new LocalCommand(
+            $"CLUSTER|{name}", arity, flags, "cluster", $"Refuses. {advice}",
+            ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Error(error)))
+        {
+            Syntax = syntax,
+            Since = since,
+            Tips = tip is null ? [] : [tip],
+        };
+    }
+}

@@ -1,0 +1,25 @@
+#if NEXT_CLUSTER_LEVEL
+namespace KvNode.Server.Admin;
+
+/// <summary>Commands that the next version might add. They are only in a build with <c>-p:NextClusterLevel=true</c>,
+/// with which the tests upgrade a cluster.</summary>
+internal static class NextLevelCommands
+{
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("SETLEVEL", 2, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "string",
+            "Sets a key to the cluster level at which the command runs.", SetLevel)
+        {
+            Syntax = "key",
+            Level = ClusterLevel.OfThisProgram,
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+        },
+    ];
+
+    private static void SetLevel(ref WriteContext cx)
+    {
+        cx.Db.SetString(cx.Args[1], [(byte)('0' + cx.Level)]);
+        cx.Reply.Ok();
+    }
+}
+#endif

@@ -1,0 +1,234 @@
+using System.Globalization;
+using System.Text;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>As much of Redis Sentinel as its clients need to find the leader. Every node answers at its ordinary port: the nodes watch each
+/// other anyway. Commands that would change a Sentinel refuse, and say how KvNode does it.</summary>
+internal static class SentinelCommands
+{
+    private const string FlagsAreSettings = "KvNode has no Sentinels to set up: the nodes of the cluster watch each other.";
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ContainerCommand("SENTINEL", "sentinel", "The cluster as Redis Sentinel's clients see one.")
+        {
+            Since = "2.8.4",
+            Subcommands = Subcommands(),
+        },
+    ];
+
+    private static CommandSpec[] Subcommands() =>
+    [
+        Named("GET-MASTER-ADDR-BY-NAME", "Returns host and port of the leader, whatever name the client gives the cluster.", Address),
+        new LocalCommand("SENTINEL|MASTERS", 2, CommandFlags.Stale, "sentinel", "Describes the leader, under the name mymaster.", Masters),
+        Named("MASTER", "Describes the leader.", static (ref cx) => DescribeMaster(ref cx, Encoding.ASCII.GetString(cx.Args[2]))),
+        Named("REPLICAS", "Describes the other nodes as replicas.", Replicas),
+        Named("SLAVES", "Describes the other nodes as replicas.", Replicas),
+        Named("SENTINELS", "Describes the other nodes as Sentinels.", Sentinels),
+        Named("CKQUORUM", "Tells whether enough nodes can be reached to elect a leader.", CheckQuorum),
+        new LocalCommand("SENTINEL|MYID", 2, CommandFlags.Stale, "sentinel", "Returns this node's id.",
+            static (ref LocalContext cx) => cx.Reply.Bulk(Encoding.ASCII.GetBytes(ClusterCommands.IdOf(cx.Node.Status.NodeId))))
+        {
+            Since = "6.2.0",
+        },
+        new LocalCommand("SENTINEL|RESET", 3, CommandFlags.Stale, "sentinel", "Does nothing, and returns 1: nodes forget by themselves.",
+            static (ref LocalContext cx) => cx.Reply.Integer(1))
+        {
+            Syntax = "pattern",
+        },
+        new LocalCommand("SENTINEL|FLUSHCONFIG", 2, CommandFlags.Stale, "sentinel", "Does nothing: the members are on disk already.",
+            static (ref LocalContext cx) => cx.Reply.Ok()),
+        Refuse("FAILOVER", 3, "master-name", "RAFT TRANSFER makes another node the leader."),
+        Refuse("MONITOR", 6, "name ip port quorum", FlagsAreSettings),
+        Refuse("REMOVE", 3, "master-name", FlagsAreSettings),
+        Refuse("SET", -5, "master-name option value [option value ...]", FlagsAreSettings),
+        CommandHelp.Row("SENTINEL", "sentinel", "6.2.0"),
+    ];
+
+    /// <summary>A subcommand about the cluster, whose name may be any word. A node that finds no leader knows no cluster.</summary>
+    private static LocalCommand Named(string name, string summary, LocalHandler run) =>
+        new($"SENTINEL|{name}", 3, CommandFlags.Stale, "sentinel", summary, (ref LocalContext cx) =>
+        {
+            if (cx.Node.Sentinel.KnowsMaster && cx.Node.Sentinel.TryAddName(cx.Args[2]))
+            {
+                run(ref cx);
+            }
+            else if (name == "GET-MASTER-ADDR-BY-NAME")
+            {
+                cx.Reply.NullArray();
+            }
+            else
+            {
+                cx.Reply.Error("ERR No such master with that name"u8);
+            }
+        })
+        {
+            Syntax = "master-name",
+            Since = "2.8.4",
+        };
+
+    private static LocalCommand Refuse(string name, int arity, string syntax, string advice)
+    {
+        var error = Encoding.ASCII.GetBytes($"ERR {advice}");
+        return new LocalCommand(
+            $"SENTINEL|{name}", arity, CommandFlags.Admin | CommandFlags.Stale, "sentinel", $"Refuses. {advice}",
+            (ref LocalContext cx) => cx.Reply.Error(error))
+        {
+            Syntax = syntax,
+            Since = "2.8.4",
+        };
+    }
+
+    private static void Address(ref LocalContext cx)
+    {
+        var (host, port) = ClusterCommands.Split(cx.Node.Sentinel.LeaderAddress!);
+        cx.Reply.ArrayHeader(2);
+        cx.Reply.Bulk(Encoding.UTF8.GetBytes(host));
+        cx.Reply.Bulk(Encoding.ASCII.GetBytes(port.ToString(CultureInfo.InvariantCulture)));
+    }
+
+    private static void Masters(ref LocalContext cx)
+    {
+        // RedisInsight takes every server that answers for a Sentinel, and then shows no keys. It names all its connections.
+        if (cx.Client.Info.Name.StartsWith("redisinsight", StringComparison.OrdinalIgnoreCase))
+        {
+            RespError.UnknownCommand(cx.Reply, cx.Args);
+            return;
+        }
+
+        cx.Reply.ArrayHeader(cx.Node.Sentinel.LeaderAddress is null ? 0 : 1);
+        DescribeMaster(ref cx, SentinelNews.DefaultName);
+    }
+
+    private static void DescribeMaster(ref LocalContext cx, string name)
+    {
+        if (cx.Node.Sentinel.LeaderAddress is not { } address)
+        {
+            return;
+        }
+
+        var status = cx.Node.Status;
+        var others = OthersThan(address, status);
+        var member = status.Members.FirstOrDefault(member => member.Address == address);
+        Describe(
+            cx.Reply,
+            name,
+            address,
+            member.Id,
+            status.LeaderAddress is null ? "s_down,o_down,master,disconnected" : "master",
+            [
+                ("info-refresh", "0"),
+                ("role-reported", "master"),
+                ("role-reported-time", "0"),
+                ("config-epoch", Text(status.Term)),
+                ("num-slaves", Text(others.Count)),
+                ("num-other-sentinels", Text(status.Members.Count - 1)),
+                ("quorum", Text(MajorityOf(status))),
+                ("failover-timeout", "0"),
+                ("parallel-syncs", Text(others.Count)),
+            ]);
+    }
+
+    private static void Replicas(ref LocalContext cx)
+    {
+        var status = cx.Node.Status;
+        var leader = cx.Node.Sentinel.LeaderAddress!;
+        var (host, port) = ClusterCommands.Split(leader);
+        var replicas = OthersThan(leader, status);
+        cx.Reply.ArrayHeader(replicas.Count);
+        foreach (var replica in replicas)
+        {
+            Describe(
+                cx.Reply,
+                replica.Address,
+                replica.Address,
+                replica.Id,
+                FlagsOf(replica, status, "slave"),
+                [
+                    ("info-refresh", "0"),
+                    ("role-reported", "slave"),
+                    ("role-reported-time", "0"),
+                    ("master-link-down-time", "0"),
+                    ("master-link-status", status.LeaderAddress is not null && ClusterCommands.IsReachable(replica, status) ? "ok" : "err"),
+                    ("master-host", host),
+                    ("master-port", Text(port)),
+                    ("slave-priority", replica.Voter ? "100" : "0"),
+                    ("slave-repl-offset", Text(replica.Match ?? 0)),
+                    ("replica-announced", "1"),
+                ]);
+        }
+    }
+
+    private static void Sentinels(ref LocalContext cx)
+    {
+        var status = cx.Node.Status;
+        cx.Reply.ArrayHeader(status.Members.Count - 1);
+        foreach (var member in status.Members)
+        {
+            if (member.Id != status.NodeId)
+            {
+                Describe(
+                    cx.Reply,
+                    ClusterCommands.IdOf(member.Id),
+                    member.Address,
+                    member.Id,
+                    FlagsOf(member, status, "sentinel"),
+                    [("last-hello-message", "0"), ("voted-leader", "?"), ("voted-leader-epoch", "0")]);
+            }
+        }
+    }
+
+    private static void CheckQuorum(ref LocalContext cx)
+    {
+        var status = cx.Node.Status;
+        var usable = status.Members.Count(member => member.Voter && ClusterCommands.IsReachable(member, status));
+        if (usable >= MajorityOf(status))
+        {
+            cx.Reply.SimpleString(Encoding.ASCII.GetBytes($"OK {usable} usable Sentinels. Quorum and failover authorization can be reached"));
+        }
+        else
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes(
+                $"NOQUORUM {usable} usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover"));
+        }
+    }
+
+    private static int MajorityOf(NodeStatus status) => (status.Members.Count(static member => member.Voter) / 2) + 1;
+
+    private static List<RaftMember> OthersThan(string address, NodeStatus status) =>
+        [.. status.Members.Where(member => member.Address != address).OrderBy(static member => member.Address, StringComparer.Ordinal)];
+
+    private static string FlagsOf(RaftMember member, NodeStatus status, string kind) =>
+        ClusterCommands.IsReachable(member, status) ? kind : $"s_down,{kind},disconnected";
+
+    /// <summary>Names and values in Sentinel's order. All values are texts. The nodes do not measure the times, so these are 0.</summary>
+    private static void Describe(
+        RespWriter reply, string name, string address, ulong id, string flags, ReadOnlySpan<(string Name, string Value)> more)
+    {
+        var (host, port) = ClusterCommands.Split(address);
+        ReadOnlySpan<(string Name, string Value)> pairs =
+        [
+            ("name", name),
+            ("ip", host),
+            ("port", Text(port)),
+            ("runid", ClusterCommands.IdOf(id)),
+            ("flags", flags),
+            ("link-pending-commands", "0"),
+            ("link-refcount", "1"),
+            ("last-ping-sent", "0"),
+            ("last-ok-ping-reply", "0"),
+            ("last-ping-reply", "0"),
+            ("down-after-milliseconds", "0"),
+            .. more,
+        ];
+        reply.MapHeader(pairs.Length);
+        foreach (var (field, value) in pairs)
+        {
+            reply.Pair(Encoding.ASCII.GetBytes(field), value);
+        }
+    }
+
+    private static string Text(IFormattable number) => number.ToString(format: null, CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,48 @@
+namespace KvNode.Server.Admin;
+
+/// <summary>The wait of a blocking command. CLIENT UNBLOCK can end it.</summary>
+internal sealed class ClientWait : IDisposable
+{
+    private readonly ClientInfo _client;
+    private readonly CancellationTokenSource _ended = new();
+    private readonly CancellationTokenRegistration _gone;
+    private int _isOver;
+
+    public ClientWait(ClientInfo client)
+    {
+        _client = client;
+        _gone = client.Ended.UnsafeRegister(static ended => ((CancellationTokenSource)ended!).Cancel(), _ended);
+        client.Wait = this;
+    }
+
+    /// <summary>Set when CLIENT UNBLOCK has ended the wait, and when the client is gone.</summary>
+    public CancellationToken Ended => _ended.Token;
+
+    /// <summary>The client gets the error UNBLOCKED. Otherwise the command answers as if its time had run out.</summary>
+    public bool IsError { get; private set; }
+
+    /// <summary>Ends the wait. Any thread.</summary>
+    /// <returns>False when it is over already.</returns>
+    public bool TryUnblock(bool isError)
+    {
+        if (Interlocked.Exchange(ref _isOver, 1) != 0)
+        {
+            return false;
+        }
+
+        IsError = isError;
+        _ended.Cancel();
+        return true;
+    }
+
+    /// <summary>The command goes on: it answers.</summary>
+    public void Dispose()
+    {
+        _client.Wait = null;
+        _gone.Dispose();
+        if (Interlocked.Exchange(ref _isOver, 1) == 0)
+        {
+            _ended.Dispose();
+        }
+    }
+}

@@ -1,0 +1,231 @@
+using System.Text;
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>Commands that concern one connection only.</summary>
+internal static class ConnectionCommands
+{
+    private const CommandFlags Anytime = CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast;
+
+    /// <summary>Allowed before authentication and while the server is busy.</summary>
+    private const CommandFlags Handshake =
+        Anytime | CommandFlags.NoScript | CommandFlags.NoAuth | CommandFlags.AllowBusy;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new LocalCommand("PING", -1, CommandFlags.Fast, "connection", "Answers PONG, or the message.", Ping)
+        {
+            Syntax = "[message]",
+            Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
+            Check = static (args, reply) => args.Count <= 2 || RespError.WrongArity(reply, "ping"u8),
+            IsIndependent = true,
+            IsForSubscribers = true,
+        },
+        new LocalCommand("ECHO", 2, Anytime, "connection", "Returns the message.", static (ref cx) => cx.Reply.Bulk(cx.Args[1]))
+        {
+            Syntax = "message",
+            IsIndependent = true,
+        },
+        new LocalCommand("QUIT", -1, Handshake, "connection",
+            "Closes the connection after everything asked before has been answered.", Quit)
+        {
+            IsNeverQueued = true,
+            IsForSubscribers = true,
+        },
+        new LocalCommand("RESET", 1, Handshake, "connection", "Makes this connection as it was when it began.", Reset)
+        {
+            Since = "6.2.0",
+            IsForSubscribers = true,
+            IsNeverQueued = true,
+        },
+        new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
+        {
+            Syntax = "index",
+            IsIndependent = true,
+        },
+        new LocalCommand("READONLY", 1, Anytime, "cluster",
+            "Lets this connection read from this node's own state, which may be old. In cluster mode the leader ignores it.",
+            (ref LocalContext cx) => SetReadOnly(ref cx, true))
+        {
+            Since = "3.0.0",
+            Acl = AclCategories.Connection,
+        },
+        new LocalCommand("READWRITE", 1, Anytime, "cluster",
+            "Ends READONLY: this connection reads at the node's level again.",
+            (ref LocalContext cx) => SetReadOnly(ref cx, false))
+        {
+            Since = "3.0.0",
+            Acl = AclCategories.Connection,
+        },
+        new AsyncCommand("HELLO", -1, KeySpec.None, Handshake, "connection",
+            "Chooses the protocol version, names the connection, and tells who answers.", HelloAsync)
+        {
+            Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
+            Since = "6.0.0",
+            CatchesUp = static args => args.HasWord(from: 2, "AUTH"u8),
+        },
+    ];
+
+    private static void Ping(ref LocalContext cx)
+    {
+        if (cx.Reply.Protocol == 2 && cx.Client.IsSubscriber)
+        {
+            // It has the shape of a message.
+            cx.Reply.ArrayHeader(2);
+            cx.Reply.Bulk("pong"u8);
+            cx.Reply.Bulk(cx.Args.Count == 1 ? default : cx.Args[1]);
+        }
+        else if (cx.Args.Count == 1)
+        {
+            cx.Reply.SimpleString("PONG"u8);
+        }
+        else
+        {
+            cx.Reply.Bulk(cx.Args[1]);
+        }
+    }
+
+    private static void Quit(ref LocalContext cx)
+    {
+        cx.Reply.Ok();
+        cx.Client.CloseAfterReply();
+    }
+
+    private static void Reset(ref LocalContext cx)
+    {
+        var client = cx.Client;
+        if (client.IsSubscriber)
+        {
+            client.Subscriptions.Clear();
+        }
+
+        client.EndMonitor();
+        client.Info.EndTracking();
+        client.SetReplies(ReplyMode.On);
+        client.Info.Name = "";
+        client.SelectDatabase(0);
+        client.SetReadOnly(false);
+        client.SetProtocol(2);
+        client.DiscardTransaction();
+        client.Logout();
+        cx.Reply.Protocol = 2;
+        cx.Reply.SimpleString("RESET"u8);
+    }
+
+    private static void SetReadOnly(ref LocalContext cx, bool readOnly)
+    {
+        cx.Client.SetReadOnly(readOnly);
+        cx.Reply.Ok();
+    }
+
+    /// <summary>Whether SELECT would select a database for this argument, and which.</summary>
+    public static bool NamesDatabase(ReadOnlySpan<byte> argument, bool isClusterMode, out int database)
+    {
+        var isNumber = CommandNumbers.TryParse(argument, out var index);
+        database = (int)index;
+        return isNumber && index is >= 0 and < StoreLimits.Databases && (index == 0 || !isClusterMode);
+    }
+
+    private static void Select(ref LocalContext cx)
+    {
+        if (NamesDatabase(cx.Args[1], cx.Node.IsClusterMode, out var database))
+        {
+            cx.Client.SelectDatabase(database);
+            cx.Reply.Ok();
+            return;
+        }
+
+        cx.Reply.Error(
+            !CommandNumbers.TryParse(cx.Args[1], out _) ? RespError.NotInteger
+            : cx.Node.IsClusterMode ? RespError.SelectInClusterMode
+            : RespError.DbIndexOutOfRange);
+    }
+
+    private static async ValueTask HelloAsync(AsyncContext cx)
+    {
+        var version = 0L;
+        if (cx.Args.Length > 1 && !CommandNumbers.TryParse(cx.Args[1], out version))
+        {
+            cx.Reply.Error(RespError.ProtocolNotInteger);
+            return;
+        }
+
+        if (cx.Args.Length > 1 && version is not (2 or 3))
+        {
+            cx.Reply.Error(RespError.ProtocolUnsupported);
+            return;
+        }
+
+        if (!TryHelloOptions(cx, out var userAt, out var nameAt)
+            || (userAt > 0 && !await LoginCommands.TryLoginAsync(cx, cx.Args[userAt], cx.Args[userAt + 1])))
+        {
+            return;
+        }
+
+        if (!cx.Connection.IsLoggedIn)
+        {
+            cx.Reply.Error(RespError.HelloNeedsAuth);
+            return;
+        }
+
+        if (nameAt > 0)
+        {
+            cx.Connection.Info.Name = Encoding.ASCII.GetString(cx.Args[nameAt]);
+        }
+
+        if (version != 0)
+        {
+            cx.Connection.SetProtocol((int)version);
+            cx.Reply.Protocol = (int)version;
+        }
+
+        Introduce(cx);
+    }
+
+    /// <summary>Reads the options and changes nothing; false after the error has been written.</summary>
+    private static bool TryHelloOptions(AsyncContext cx, out int userAt, out int nameAt)
+    {
+        userAt = 0;
+        nameAt = 0;
+        for (var i = 2; i < cx.Args.Length; i++)
+        {
+            var more = cx.Args.Length - 1 - i;
+            if (Ascii.EqualsIgnoreCase(cx.Args[i], "AUTH"u8) && more >= 2)
+            {
+                userAt = i + 1;
+                i += 2;
+            }
+            else if (Ascii.EqualsIgnoreCase(cx.Args[i], "SETNAME"u8) && more >= 1)
+            {
+                nameAt = ++i;
+                if (!ClientCommands.IsName(cx.Args[nameAt]))
+                {
+                    return cx.Reply.Refuse(RespError.ClientName);
+                }
+            }
+            else
+            {
+                RespError.HelloOption(cx.Reply, cx.Args[i]);
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static void Introduce(AsyncContext cx)
+    {
+        var reply = cx.Reply;
+        reply.MapHeader(7);
+        reply.Pair("server"u8, "redis"u8);
+        reply.Pair("version"u8, ProductVersion.Redis);
+        reply.Pair("proto"u8, cx.Connection.Info.Protocol);
+        reply.Pair("id"u8, cx.Connection.Info.Id);
+        reply.Pair("mode"u8, cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
+        reply.Pair("role"u8, cx.Node.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
+        reply.Bulk("modules"u8);
+        reply.ArrayHeader(0);
+    }
+}

@@ -1,0 +1,93 @@
+using System.Numerics;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>How long the calls of one command took. Each bucket is a sixteenth of a power of two wide, so a percentile is exact to
+/// 6 percent.</summary>
+/// <remarks>Any thread. Only timed calls are added, each with the number of calls that it stands for.</remarks>
+internal sealed class CallTimes
+{
+    private const int FractionBits = 4;
+    private const int FirstPower = 8;
+    private const int LastPower = 42;
+
+    private readonly long[] _buckets = new long[(LastPower - FirstPower + 1) << FractionBits];
+
+    public void Add(long nanoseconds, long calls) => Interlocked.Add(ref _buckets[BucketOf(nanoseconds)], calls);
+
+    public void Clear()
+    {
+        foreach (ref var bucket in _buckets.AsSpan())
+        {
+            _ = Interlocked.Exchange(ref bucket, 0);
+        }
+    }
+
+    /// <summary>Microseconds that so many percent of the calls did not exceed.</summary>
+    public double Percentile(double percent)
+    {
+        var total = Total();
+        var wanted = Math.Ceiling(total * percent / 100);
+        var calls = 0L;
+        for (var i = 0; i < _buckets.Length; i++)
+        {
+            calls += Volatile.Read(ref _buckets[i]);
+            if (calls > 0 && calls >= wanted)
+            {
+                return EndOf(i) / 1000.0;
+            }
+        }
+
+        return 0;
+    }
+
+    /// <summary>For each power of two in microseconds, the calls that took at most so long. Powers without calls of their own are left
+    /// out.</summary>
+    /// <param name="callsInAll">The number of all calls, to which the timed ones are scaled.</param>
+    public List<(long Microseconds, long Calls)> Cumulate(long callsInAll)
+    {
+        var total = Math.Max(1, Total());
+        var result = new List<(long, long)>();
+        var (calls, told) = (0L, 0L);
+        for (var i = 0; i < _buckets.Length; i++)
+        {
+            calls += Volatile.Read(ref _buckets[i]);
+            var end = (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, EndOf(i) / 1000));
+            var isLast = i == _buckets.Length - 1 || (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, EndOf(i + 1) / 1000)) > end;
+            if (isLast && calls > told)
+            {
+                result.Add((end, (long)((double)calls / total * callsInAll)));
+                told = calls;
+            }
+        }
+
+        return result;
+    }
+
+    private long Total()
+    {
+        var total = 0L;
+        for (var i = 0; i < _buckets.Length; i++)
+        {
+            total += Volatile.Read(ref _buckets[i]);
+        }
+
+        return total;
+    }
+
+    private static int BucketOf(long nanoseconds)
+    {
+        var value = (ulong)Math.Clamp(nanoseconds, 1L << FirstPower, (1L << (LastPower + 1)) - 1);
+        var power = BitOperations.Log2(value);
+        var fraction = (int)(value >> (power - FractionBits)) & ((1 << FractionBits) - 1);
+        return ((power - FirstPower) << FractionBits) + fraction;
+    }
+
+    /// <summary>The nanoseconds at which a bucket ends.</summary>
+    private static long EndOf(int bucket)
+    {
+        var power = FirstPower + (bucket >> FractionBits);
+        var fraction = bucket & ((1 << FractionBits) - 1);
+        return (1L << power) + ((fraction + 1L) << (power - FractionBits));
+    }
+}

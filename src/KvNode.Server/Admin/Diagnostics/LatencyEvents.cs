@@ -1,0 +1,99 @@
+namespace KvNode.Server.Admin;
+
+/// <summary>Events that took long on this node, for LATENCY: of each kind, the greatest time of each second.</summary>
+/// <remarks>Any thread. Nothing is noted while <see cref="MillisecondsMin"/> is 0.</remarks>
+internal sealed class LatencyEvents
+{
+    /// <summary>Seconds that are remembered of each event, as in Redis.</summary>
+    private const int SamplesMax = 160;
+
+    private readonly Lock _lock = new();
+    private readonly SortedDictionary<string, Event> _events = new(StringComparer.Ordinal);
+
+    /// <summary>Events that take at least so long are noted; 0: none.</summary>
+    public long MillisecondsMin { get; set; }
+
+    public void Offer(string name, long milliseconds)
+    {
+        if (MillisecondsMin == 0 || milliseconds < MillisecondsMin)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            if (!_events.TryGetValue(name, out var known))
+            {
+                _events.Add(name, known = new Event(name));
+            }
+
+            known.Add(DateTimeOffset.UtcNow.ToUnixTimeSeconds(), milliseconds);
+        }
+    }
+
+    /// <summary>The samples of an event, oldest first; empty when there is none.</summary>
+    public Sample[] History(string name)
+    {
+        lock (_lock)
+        {
+            return _events.TryGetValue(name, out var known) ? [.. known.Samples] : [];
+        }
+    }
+
+    /// <summary>For each event its newest sample and the greatest time ever.</summary>
+    public (string Name, Sample Latest, long Greatest)[] Latest()
+    {
+        lock (_lock)
+        {
+            return [.. _events.Values.Select(static each => (each.Name, each.Samples.Last(), each.Greatest))];
+        }
+    }
+
+    /// <returns>How many events were forgotten.</returns>
+    public int Clear(IReadOnlyCollection<string> names)
+    {
+        lock (_lock)
+        {
+            var before = _events.Count;
+            if (names.Count == 0)
+            {
+                _events.Clear();
+            }
+
+            foreach (var name in names)
+            {
+                _ = _events.Remove(name);
+            }
+
+            return before - _events.Count;
+        }
+    }
+
+    /// <param name="Time">Seconds since 1970.</param>
+    public readonly record struct Sample(long Time, long Milliseconds);
+
+    private sealed class Event(string name)
+    {
+        public string Name { get; } = name;
+
+        public LinkedList<Sample> Samples { get; } = new();
+
+        public long Greatest { get; private set; }
+
+        public void Add(long time, long milliseconds)
+        {
+            Greatest = Math.Max(Greatest, milliseconds);
+            if (Samples.Last is { } last && last.Value.Time == time)
+            {
+                last.Value = new Sample(time, Math.Max(last.Value.Milliseconds, milliseconds));
+                return;
+            }
+
+            Samples.AddLast(new Sample(time, milliseconds));
+            if (Samples.Count > SamplesMax)
+            {
+                Samples.RemoveFirst();
+            }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Globalization;
+using System.Text;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The connection of a client that has said MONITOR.</summary>
+internal interface IMonitor
+{
+    /// <summary>Sends a line. A client that does not take them is cut off. Any thread; must not block.</summary>
+    void Push(ReadOnlySpan<byte> line);
+}
+
+/// <summary>Shows the commands of this node's clients to those that have said MONITOR.</summary>
+/// <remarks>Any thread. All monitors get the lines in one order.</remarks>
+internal sealed class Monitors
+{
+    /// <summary>Longer arguments are cut: a line must not cost more than its command.</summary>
+    private const int ArgumentBytesMax = 4096;
+    private const int ArgumentsMax = 1024;
+
+    private static ReadOnlySpan<byte> HexDigits => "0123456789abcdef"u8;
+
+    private readonly Lock _lock = new();
+    private IMonitor[] _all = [];
+
+    public bool Any => Volatile.Read(ref _all).Length > 0;
+
+    public void Add(IMonitor monitor)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _all, [.. _all, monitor]);
+        }
+    }
+
+    public void Remove(IMonitor monitor)
+    {
+        lock (_lock)
+        {
+            Volatile.Write(ref _all, Array.FindAll(_all, each => !ReferenceEquals(each, monitor)));
+        }
+    }
+
+    /// <summary>The words of a command as a line shows them, or null: Redis does not show commands of administrators.</summary>
+    public static byte[]? Describe(CommandSpec command, CommandArgs args)
+    {
+        // Redis shows a script by itself, and so its row says that nobody else should.
+        var isScript = command.Acl.HasFlag(AclCategories.Scripting);
+        if (command.Flags.HasFlag(CommandFlags.Admin) || (command.Flags.HasFlag(CommandFlags.SkipMonitor) && !isScript))
+        {
+            return null;
+        }
+
+        using var text = new RespWriter();
+        for (var i = 0; i < Math.Min(args.Count, ArgumentsMax); i++)
+        {
+            text.Raw(" \""u8);
+            Quote(text, SecretWords.Holds(command, args, i) ? SecretWords.Shown : args[i]);
+            text.Raw("\""u8);
+        }
+
+        return text.Written.ToArray();
+    }
+
+    /// <param name="words">From <see cref="Describe"/>.</param>
+    public void Show(ClientInfo client, ReadOnlySpan<byte> words)
+    {
+        lock (_lock)
+        {
+            var microseconds = (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+            var (seconds, rest) = Math.DivRem(microseconds, 1_000_000);
+            var head = string.Create(CultureInfo.InvariantCulture, $"+{seconds}.{rest:D6} [{client.Database} {client.RemoteAddress}]");
+            byte[] line = [.. Encoding.UTF8.GetBytes(head), .. words, .. "\r\n"u8];
+            foreach (var monitor in _all)
+            {
+                monitor.Push(line);
+            }
+        }
+    }
+
+    private static void Quote(RespWriter text, ReadOnlySpan<byte> word)
+    {
+        foreach (var letter in word[..Math.Min(word.Length, ArgumentBytesMax)])
+        {
+            switch (letter)
+            {
+                case (byte)'\\' or (byte)'"':
+                    text.Raw([(byte)'\\', letter]);
+                    break;
+                case >= (byte)' ' and <= (byte)'~':
+                    text.Raw([letter]);
+                    break;
+                case 7 or 8 or 9 or 10 or 13:
+                    text.Raw([(byte)'\\', "abtn..r"u8[letter - 7]]);
+                    break;
+                default:
+                    text.Raw([(byte)'\\', (byte)'x', HexDigits[letter >> 4], HexDigits[letter & 15]]);
+                    break;
+            }
+        }
+
+        if (word.Length > ArgumentBytesMax)
+        {
+            text.Raw(RespError.Compose("... ("u8, word.Length - ArgumentBytesMax, " more bytes)"u8));
+        }
+    }
+}

@@ -1,0 +1,92 @@
+using System.Diagnostics;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>Redis's commands for its files. Here every acknowledged write is on disk already, so SAVE writes a backup.</summary>
+internal static class PersistenceCommands
+{
+    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoAsyncLoading;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new AsyncCommand("SAVE", 1, KeySpec.None, Admin | CommandFlags.NoMulti, "server",
+            "Writes a backup of this node's state, and answers when it is complete.",
+            static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Node)))
+        {
+            Complexity = "O(N) where N is the number of keys.",
+            CatchesUp = static _ => true,
+        },
+        new LocalCommand("BGSAVE", -1, Admin, "server", "Begins to write a backup of this node's state.", SaveLater)
+        {
+            Syntax = "[SCHEDULE]",
+            Complexity = "O(N) where N is the number of keys.",
+            CatchesUp = static _ => true,
+        },
+        new LocalCommand("BGREWRITEAOF", 1, Admin, "server", "Begins to drop the log that the store covers.", ShrinkLater)
+        {
+            Complexity = "O(N) where N is the number of keys not yet flushed.",
+        },
+        new LocalCommand("LASTSAVE", 1, CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, "server",
+            "Returns when the last backup was made, in seconds since 1970; without one, when the node started.",
+            (ref LocalContext cx) => cx.Reply.Integer(Interlocked.Read(ref cx.Node.Stats.LastSave)))
+        {
+            Acl = AclCategories.Admin | AclCategories.Dangerous,
+            Tips = ["nondeterministic_output"],
+        },
+    ];
+
+    private static void SaveLater(ref LocalContext cx)
+    {
+        if (cx.Args.Count > 2 || (cx.Args.Count == 2 && !System.Text.Ascii.EqualsIgnoreCase(cx.Args[1], "SCHEDULE"u8)))
+        {
+            cx.Reply.Error(RespError.Syntax);
+            return;
+        }
+
+        var stats = cx.Node.Stats;
+        if (Interlocked.Exchange(ref stats.IsSaving, 1) != 0)
+        {
+            cx.Reply.Error("ERR Background save already in progress"u8);
+            return;
+        }
+
+        _ = SaveInBackgroundAsync(cx.Node);
+        cx.Reply.SimpleString("Background saving started"u8);
+    }
+
+    private static async Task SaveInBackgroundAsync(INodeControl node)
+    {
+        await Task.Yield();
+        try
+        {
+            _ = await WriteBackupAsync(node);
+        }
+        finally
+        {
+            _ = Interlocked.Exchange(ref node.Stats.IsSaving, 0);
+        }
+    }
+
+    /// <summary>Writes a backup, whichever command asks for it, and notes for INFO what became of it.</summary>
+    internal static async ValueTask<AdminOutcome> WriteBackupAsync(INodeControl node)
+    {
+        var began = Stopwatch.GetTimestamp();
+        var outcome = await node.SnapshotAsync();
+        Volatile.Write(ref node.Stats.HasSaveFailed, !outcome.Ok);
+        if (outcome.Ok)
+        {
+            _ = Interlocked.Exchange(ref node.Stats.LastSaveSeconds, (long)Stopwatch.GetElapsedTime(began).TotalSeconds);
+            _ = Interlocked.Exchange(ref node.Stats.LastSave, DateTimeOffset.UtcNow.ToUnixTimeSeconds());
+        }
+
+        return outcome;
+    }
+
+    private static void ShrinkLater(ref LocalContext cx)
+    {
+        // A failure shows in INFO: the disk is full, and the log stays as it is.
+        _ = cx.Node.ShrinkLogAsync().AsTask();
+        cx.Reply.SimpleString("Background append only file rewriting started"u8);
+    }
+}

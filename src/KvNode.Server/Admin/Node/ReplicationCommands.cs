@@ -1,0 +1,236 @@
+using System.Text;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>Redis's commands for a primary and its replicas: here the leader and the other members.</summary>
+internal static class ReplicationCommands
+{
+    /// <summary>WAIT looks again after so many milliseconds, at first after one.</summary>
+    private const int PauseMillisecondsMax = 16;
+
+    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new LocalCommand("ROLE", 1, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, "server",
+            "Tells whether this node leads, and how far the others are.", Role)
+        {
+            Since = "2.8.12",
+            Acl = AclCategories.Admin | AclCategories.Dangerous,
+        },
+        new AsyncCommand("WAIT", 3, KeySpec.None, CommandFlags.NoScript, "generic",
+            "Waits until so many other nodes have on disk what was written before, and returns their number.", WaitAsync)
+        {
+            Syntax = "numreplicas timeout",
+            Since = "3.0.0",
+            Acl = AclCategories.Connection,
+            Tips = ["request_policy:all_shards", "response_policy:agg_min"],
+        },
+        new AsyncCommand("WAITAOF", 4, KeySpec.None, CommandFlags.NoScript, "generic",
+            "As WAIT; it also says whether the writes are on this node's disk.", WaitForDisksAsync)
+        {
+            Syntax = "numlocal numreplicas timeout",
+            Since = "7.2.0",
+            Acl = AclCategories.Connection,
+            Tips = ["request_policy:all_shards", "response_policy:agg_min"],
+        },
+        Follow("REPLICAOF", "5.0.0"),
+        Follow("SLAVEOF", "1.0.0"),
+    ];
+
+    private static AsyncCommand Follow(string name, string since) =>
+        new(name, 3, KeySpec.None, Admin, "server", "Replaces all keys by those of another Redis, and follows it. NO ONE ends that, or makes this node the leader.", FollowAsync)
+        {
+            Syntax = "host port",
+            Since = since,
+            CatchesUp = static _ => true,
+        };
+
+    private static void Role(ref LocalContext cx)
+    {
+        var status = cx.Node.Status;
+        var stream = cx.Node.Replicas.Backlog;
+        if (status.Role != RaftRole.Leader)
+        {
+            var (host, port) = ClusterCommands.Split(status.LeaderAddress ?? "");
+            cx.Reply.ArrayHeader(5);
+            cx.Reply.Bulk("slave"u8);
+            cx.Reply.Bulk(Encoding.UTF8.GetBytes(host));
+            cx.Reply.Integer(port);
+            cx.Reply.Bulk(status.LeaderAddress is null ? "connect"u8 : "connected"u8);
+            cx.Reply.Integer(stream?.End ?? (long)status.AppliedIndex);
+            return;
+        }
+
+        var reachable = status.Members.Where(member => member.Id != status.NodeId && member.Role is not null).ToArray();
+        cx.Reply.ArrayHeader(3);
+        cx.Reply.Bulk("master"u8);
+        cx.Reply.Integer(stream?.End ?? (long)status.CommitIndex);
+        var replicas = cx.Node.Replicas.Replicas.All;
+        cx.Reply.ArrayHeader(reachable.Length + replicas.Count);
+        foreach (var member in reachable)
+        {
+            var (host, port) = ClusterCommands.Split(member.Address);
+            Replica(cx.Reply, host, port, InfoReport.OffsetOf(cx.Node, member));
+        }
+
+        foreach (var replica in replicas)
+        {
+            Replica(cx.Reply, InfoReport.HostOf(replica), replica.Port, replica.Offset);
+        }
+    }
+
+    private static void Replica(RespWriter reply, string host, int port, long offset)
+    {
+        reply.ArrayHeader(3);
+        reply.Bulk(Encoding.UTF8.GetBytes(host));
+        reply.Bulk(CommandNumbers.Text(port));
+        reply.Bulk(CommandNumbers.Text(offset));
+    }
+
+    /// <summary>The whole cluster follows another server. Codis's dashboard and others also make a group of its members with it.</summary>
+    private static async ValueTask FollowAsync(AsyncContext cx)
+    {
+        if (!SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
+        {
+            return;
+        }
+
+        if (SentinelOrders.NamesNobody(cx.Args[1], cx.Args[2]))
+        {
+            await FollowNobodyAsync(cx);
+        }
+        else if (SentinelOrders.NamesMember(cx.Node, cx.Args[1], cx.Args[2]))
+        {
+            // It does so by itself.
+            cx.Reply.Ok();
+        }
+        else if (SentinelOrders.IsSentinel(cx.Client))
+        {
+            await FollowNewMasterAsync(cx);
+        }
+        else
+        {
+            cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]));
+        }
+    }
+
+    /// <summary>This node may not know yet that an operator has made the switch, so the log decides.</summary>
+    private static async ValueTask FollowNewMasterAsync(AsyncContext cx)
+    {
+        byte[][] order = ["RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]];
+        var answer = await cx.RunAsync([.. order, "XX"u8.ToArray()]);
+        if (!answer.AsSpan(1).StartsWith(RespError.Syntax))
+        {
+            cx.Reply.Raw(answer);
+        }
+        else if (SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
+        {
+            // The first cluster level has no XX. This node has applied all that stood before its attempt.
+            cx.Reply.Raw(await cx.RunAsync(order));
+        }
+    }
+
+    private static async ValueTask FollowNobodyAsync(AsyncContext cx)
+    {
+        var status = cx.Node.Status;
+        if (cx.Node.Source.Current is not null && !SentinelOrders.IsSentinel(cx.Client))
+        {
+            cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "UNFOLLOW"u8.ToArray()));
+            return;
+        }
+
+        var outcome = status.Role == RaftRole.Leader ? new AdminOutcome(true, "") : await cx.Node.TransferLeadershipAsync($"{status.NodeId:x16}");
+        MemberCommands.Answer(cx.Reply, outcome);
+    }
+
+    private static async ValueTask WaitAsync(AsyncContext cx)
+    {
+        if (!CommandNumbers.TryParse(cx.Args[1], out var wanted))
+        {
+            cx.Reply.Error(RespError.NotInteger);
+        }
+        else if (TryReadTimeout(cx.Args[2], cx.Reply, out var timeout) && await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
+        {
+            cx.Reply.Integer(replicas);
+        }
+    }
+
+    private static async ValueTask WaitForDisksAsync(AsyncContext cx)
+    {
+        if (!CommandNumbers.TryParse(cx.Args[1], out var local) || local is < 0 or > 1)
+        {
+            cx.Reply.Error("ERR value is out of range, must between 0 and 1"u8);
+        }
+        else if (!CommandNumbers.TryParse(cx.Args[2], out var wanted) || wanted < 0)
+        {
+            cx.Reply.Error("ERR value is out of range, must be positive"u8);
+        }
+        else if (TryReadTimeout(cx.Args[3], cx.Reply, out var timeout))
+        {
+            var written = cx.Node.Status.AppliedIndex;
+            if (await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
+            {
+                cx.Reply.ArrayHeader(2);
+                cx.Reply.Integer(cx.Node.Status.DurableIndex >= written ? 1 : 0);
+                cx.Reply.Integer(replicas);
+            }
+        }
+    }
+
+    private static bool TryReadTimeout(byte[] text, RespWriter reply, out long milliseconds)
+    {
+        if (!CommandNumbers.TryParse(text, out milliseconds))
+        {
+            return reply.Refuse(RespError.TimeoutNotInteger);
+        }
+
+        return milliseconds >= 0 || reply.Refuse(RespError.TimeoutNegative);
+    }
+
+    /// <returns>The number of other nodes that have everything; null after CLIENT UNBLOCK has made an error of the reply.</returns>
+    private static async ValueTask<int?> WaitForReplicasAsync(AsyncContext cx, long wanted, long timeout)
+    {
+        // Everything that this client has written is applied here: it had its reply.
+        var written = cx.Node.Status.AppliedIndex;
+        var offset = cx.Node.Replicas.Backlog?.End ?? long.MaxValue;
+        var replicas = CountReplicas(cx.Node, written, offset);
+        if (replicas >= wanted || cx.IsWithinTransaction)
+        {
+            return replicas;
+        }
+
+        using var wait = cx.BeginWait();
+        var end = timeout == 0 ? long.MaxValue : Environment.TickCount64 + Math.Min(timeout, int.MaxValue);
+        for (var pause = 1; replicas < wanted && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested; pause = Math.Min(2 * pause, PauseMillisecondsMax))
+        {
+            await Task.Delay(pause, wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            replicas = CountReplicas(cx.Node, written, offset);
+        }
+
+        if (wait.IsError)
+        {
+            cx.Reply.Error(RespError.Unblocked);
+            return null;
+        }
+
+        if (cx.Client.Ended.IsCancellationRequested)
+        {
+            // Most such clients have gone, and others may have written since: what stands behind the command must not run.
+            cx.Connection.CloseAfterReply();
+        }
+
+        return replicas;
+    }
+
+    /// <param name="index">The last entry of the log that they must have.</param>
+    /// <param name="offset">The same place in the stream of this node's plain Redis replicas.</param>
+    private static int CountReplicas(INodeControl node, ulong index, long offset) =>
+        CountMembers(node.Status, index) + node.Replicas.Replicas.CountAt(offset);
+
+    /// <summary>The leader knows how far each node is. Another one knows only that a majority has what is committed.</summary>
+    private static int CountMembers(NodeStatus status, ulong index) => status.Role == RaftRole.Leader
+        ? status.Members.Count(member => member.Id != status.NodeId && member.Match >= index)
+        : status.Members.Count(static member => member.Voter) / 2;
+}

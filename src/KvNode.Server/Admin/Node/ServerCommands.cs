@@ -1,0 +1,78 @@
+using System.Text;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The server as a whole.</summary>
+internal static class ServerCommands
+{
+    private const CommandFlags Anytime = CommandFlags.Loading | CommandFlags.Stale;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new LocalCommand("INFO", -1, Anytime | CommandFlags.Slow, "server", "Returns the server's facts and counters as text.", Info)
+        {
+            Syntax = "[section [section ...]]",
+            Acl = AclCategories.Dangerous,
+            Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
+        },
+        new ReadCommand("TIME", 1, KeySpec.None, Anytime | CommandFlags.Fast, "server",
+            "Returns the cluster's time: seconds since 1970, and microseconds.", Time)
+        {
+            Since = "2.6.0",
+            HiddenFlags = CommandFlags.ReadOnly,
+            Tips = ["nondeterministic_output"],
+        },
+        new LocalCommand("SHUTDOWN", -1,
+            Anytime | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoMulti | CommandFlags.AllowBusy,
+            "server", "Closes the stores cleanly and stops this node.", Shutdown)
+        {
+            Syntax = "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+            Complexity = "O(N) where N is the number of keys not yet flushed.",
+        },
+    ];
+
+    private static void Time(ref ReadContext cx)
+    {
+        var (seconds, milliseconds) = Math.DivRem(cx.NowMs, 1000);
+        cx.Reply.ArrayHeader(2);
+        cx.Reply.Bulk(CommandNumbers.Text(seconds));
+        cx.Reply.Bulk(CommandNumbers.Text(1000 * milliseconds));
+    }
+
+    private static void Info(ref LocalContext cx) =>
+        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args))));
+
+    private static void Shutdown(ref LocalContext cx)
+    {
+        bool save = false, noSave = false, abort = false, other = false;
+        for (var i = 1; i < cx.Args.Count; i++)
+        {
+            var word = cx.Args[i];
+            save |= Ascii.EqualsIgnoreCase(word, "SAVE"u8);
+            noSave |= Ascii.EqualsIgnoreCase(word, "NOSAVE"u8);
+            abort |= Ascii.EqualsIgnoreCase(word, "ABORT"u8);
+            other |= !IsShutdownWord(word);
+        }
+
+        if (other || (save && noSave) || (abort && cx.Args.Count > 2))
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (abort)
+        {
+            cx.Reply.Error("ERR No shutdown in progress."u8);
+        }
+        else
+        {
+            // Everything acknowledged is on disk already, so SAVE and NOSAVE, NOW and FORCE are all the same clean
+            // stop. As in Redis there is no reply: the client sees the connection close.
+            cx.Node.RequestShutdown();
+            cx.Client.CloseAfterReply();
+        }
+    }
+
+    private static bool IsShutdownWord(ReadOnlySpan<byte> word) =>
+        Ascii.EqualsIgnoreCase(word, "SAVE"u8) || Ascii.EqualsIgnoreCase(word, "NOSAVE"u8)
+        || Ascii.EqualsIgnoreCase(word, "NOW"u8) || Ascii.EqualsIgnoreCase(word, "FORCE"u8)
+        || Ascii.EqualsIgnoreCase(word, "ABORT"u8);
+}

@@ -1,0 +1,152 @@
+using System.Diagnostics;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>Server-wide counters; written with Interlocked, read at any time.</summary>
+internal sealed class ServerStats
+{
+    public long ConnectionsReceived;
+    public long ConnectionsRejected;
+
+    /// <summary>Connections that protected mode has refused, and that no log line has counted yet.</summary>
+    public long ConnectionsDenied;
+    public long CommandsProcessed;
+    public long NetInputBytes;
+    public long NetOutputBytes;
+    public long KeyspaceHits;
+    public long KeyspaceMisses;
+    public long ClientsClosedByLimit;
+
+    /// <summary>Clients that were disconnected because all together held too much memory.</summary>
+    public long ClientsEvicted;
+    public long ClientsClosedIdle;
+
+    public long EvictedKeys;
+
+    /// <summary>Copies for plain replicas.</summary>
+    public long FullSyncs;
+
+    /// <summary>Replicas that went on without one.</summary>
+    public long PartialSyncs;
+
+    /// <summary>Replicas that wanted to, and needed a copy.</summary>
+    public long PartialSyncsRefused;
+
+    /// <summary>When SAVE, BGSAVE or RAFTSNAPSHOT succeeded last, in seconds since 1970; at first when the node started.</summary>
+    public long LastSave = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+
+    /// <summary>How long the last of them took; -1 before the first.</summary>
+    public long LastSaveSeconds = -1;
+
+    /// <summary>1 while BGSAVE is under way.</summary>
+    public int IsSaving;
+
+    public bool HasSaveFailed;
+
+    /// <summary>Somebody was connected within the last second.</summary>
+    public volatile bool HasClients;
+
+    private long _dataPeakBytes;
+    private volatile ClusterSettings _settings = ClusterSettings.Default;
+    private Sample _sample = new(Stopwatch.GetTimestamp(), 0, 0, 0);
+
+    /// <summary>The settings of the cluster that were applied last.</summary>
+    public ClusterSettings Settings => _settings;
+
+    public ErrorCounts Errors { get; } = new();
+
+    public SlowLog SlowLog { get; } = new();
+
+    public LatencyEvents Latency { get; } = new();
+
+    /// <summary>Commands of the last second.</summary>
+    public double CommandsPerSecond { get; private set; }
+
+    public double InputBytesPerSecond { get; private set; }
+
+    public double OutputBytesPerSecond { get; private set; }
+
+    /// <summary>The memory that the process may use, who says so, and the most that the node takes by its formula.</summary>
+    public (long LimitBytes, string Source, long BoundBytes) Memory { get; set; } = (0, "machine", 0);
+
+    /// <summary>The most that <see cref="MeasureHeap"/> has found.</summary>
+    public long HeapPeakBytes { get; private set; }
+
+    /// <summary>Remembers the size of the data.</summary>
+    /// <returns>The greatest so far.</returns>
+    public long NoteDataset(long bytes) => _dataPeakBytes = Math.Max(_dataPeakBytes, bytes);
+
+    /// <summary>Bytes of the managed heap.</summary>
+    public long MeasureHeap()
+    {
+        var heap = GC.GetTotalMemory(forceFullCollection: false);
+        HeapPeakBytes = Math.Max(HeapPeakBytes, heap);
+        return heap;
+    }
+
+    /// <summary>Computes the rates. Once a second.</summary>
+    public void Measure()
+    {
+        _ = MeasureHeap();
+        var now = new Sample(
+            Stopwatch.GetTimestamp(), Interlocked.Read(ref CommandsProcessed), Interlocked.Read(ref NetInputBytes), Interlocked.Read(ref NetOutputBytes));
+        var seconds = Math.Max(0.001, Stopwatch.GetElapsedTime(_sample.Time, now.Time).TotalSeconds);
+
+        // CONFIG RESETSTAT may have come between.
+        CommandsPerSecond = Math.Max(0, now.Commands - _sample.Commands) / seconds;
+        InputBytesPerSecond = Math.Max(0, now.Input - _sample.Input) / seconds;
+        OutputBytesPerSecond = Math.Max(0, now.Output - _sample.Output) / seconds;
+        _sample = now;
+    }
+
+    /// <summary>Notes a timed command where it took long.</summary>
+    public void NoteTime(CommandSpec command, CommandArgs args, TimeSpan time, ClientInfo client)
+    {
+        SlowLog.Offer(command, args, (long)time.TotalMicroseconds, client);
+        Latency.Offer(
+            command.Flags.HasFlag(CommandFlags.Fast) ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
+    }
+
+    /// <summary>Keys that had expired when the statistics began.</summary>
+    public long ExpiredBefore { get; private set; }
+
+    /// <summary>Takes the thresholds of the cluster's settings over.</summary>
+    public void Apply(ClusterSettings settings)
+    {
+        if (settings.SlowLogMicroseconds != SlowLog.MicrosecondsMin)
+        {
+            // A command in 64 is not enough to find one that is not even slow.
+            CommandStats.TimesAll = settings.SlowLogMicroseconds is >= 0 and < 1000;
+            CommandTable.Default.LookCloser();
+        }
+
+        SlowLog.MicrosecondsMin = settings.SlowLogMicroseconds;
+        SlowLog.LengthMax = settings.SlowLogLength;
+        Latency.MillisecondsMin = settings.LatencyMilliseconds;
+        _settings = settings;
+    }
+
+    /// <summary>Begins to count anew. The slow log stays.</summary>
+    public void Clear(long expiredKeys)
+    {
+        ExpiredBefore = expiredKeys;
+        _ = Interlocked.Exchange(ref EvictedKeys, 0);
+        _ = Interlocked.Exchange(ref FullSyncs, 0);
+        _ = Interlocked.Exchange(ref PartialSyncs, 0);
+        _ = Interlocked.Exchange(ref PartialSyncsRefused, 0);
+        _ = Interlocked.Exchange(ref ConnectionsReceived, 0);
+        _ = Interlocked.Exchange(ref ConnectionsRejected, 0);
+        _ = Interlocked.Exchange(ref CommandsProcessed, 0);
+        _ = Interlocked.Exchange(ref NetInputBytes, 0);
+        _ = Interlocked.Exchange(ref NetOutputBytes, 0);
+        _ = Interlocked.Exchange(ref KeyspaceHits, 0);
+        _ = Interlocked.Exchange(ref KeyspaceMisses, 0);
+        _ = Interlocked.Exchange(ref ClientsClosedByLimit, 0);
+        _ = Interlocked.Exchange(ref ClientsEvicted, 0);
+        _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
+        HeapPeakBytes = 0;
+        Errors.Clear();
+    }
+
+    private readonly record struct Sample(long Time, long Commands, long Input, long Output);
+}

@@ -1,0 +1,387 @@
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>
+/// One log entry in the making: the writes of all connections in the order they came, and the reads that stand between
+/// them, which are not logged but run at their place when the entry is applied.
+/// </summary>
+/// <remarks>
+/// <para>Filled under the proposer's lock until <see cref="Seal"/>; after that the engine and then the apply thread own
+/// it, until <see cref="Complete"/> hands the replies to the connections and the batch back to the proposer.</para>
+/// <para>A run is a stretch of consecutive operations of one connection. Replies of the whole batch are written into one
+/// buffer, run after run, so a connection gets its replies as one span and is flushed once.</para>
+/// </remarks>
+internal sealed class CommandBatch(Proposer owner) : Proposal
+{
+    private static readonly byte[] HeaderRoom = new byte[EntryHeader.Bytes];
+
+    // "SELECT n" for each database.
+    private static readonly byte[][] Selects = MakeSelects();
+
+    private byte[] _payload = [];
+    private int _payloadLength;
+    private byte[] _reads = [];
+    private int _readsLength;
+    private Run[] _runs = new Run[16];
+    private int _runCount;
+    private bool[] _isRead = new bool[64];
+    private int _operations;
+    private bool _isLong;
+    private bool _mayBeOvertaken;
+
+    // The databases that the writes and the reads speak of at their ends. Both begin in database 0.
+    private int _writesDatabase;
+    private int _readsDatabase;
+
+    /// <summary>Replies put aside, by run.</summary>
+    private readonly Queue<(int Run, byte[] Bytes, int Length)> _held = new();
+
+    /// <summary>For each connection whose reads have found an expired key: that run, and its later ones.</summary>
+    private readonly Dictionary<IReplySink, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>Set once the engine has taken the batch: nothing is added any more.</summary>
+    public bool Sealed { get; private set; }
+
+    /// <summary>Commands in the payload.</summary>
+    public int Writes { get; private set; }
+
+    public int PayloadBytes => _payloadLength;
+
+    /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
+    public int HeldBytes => _payloadLength + _readsLength;
+
+    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.CommandCost"/>.</summary>
+    public long Cost { get; private set; }
+
+    /// <summary>The replies of the whole batch; written by the apply thread.</summary>
+    public RespWriter Replies { get; } = new();
+
+    public ReadOnlySpan<Run> Runs => _runs.AsSpan(0, _runCount);
+
+    /// <summary>The SELECT before a command whose database differs from the one before.</summary>
+    public static ReadOnlySpan<byte> SelectOf(int database) => Selects[database];
+
+    /// <summary>Adds a write to the entry. Under the proposer's lock.</summary>
+    /// <param name="isLong">Applying it may take long.</param>
+    /// <param name="cost">Its cost beyond copying it.</param>
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
+    {
+        _isLong |= isLong;
+        Cost += cost;
+        MakeRoomForHeader();
+        Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
+        Append(ref _payload, ref _payloadLength, raw);
+        Writes++;
+        AddOperation(sink, read: false);
+    }
+
+    /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
+    /// <inheritdoc cref="AddWrite"/>
+    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    {
+        _mayBeOvertaken = true;
+        AddWrite(sink, raw, isLong, cost);
+    }
+
+    /// <summary>Adds a read to run after the writes added so far. Under the proposer's lock.</summary>
+    /// <param name="needsClock">It must see what has expired until now: the batch becomes an entry, which moves the state's
+    /// clock.</param>
+    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    {
+        if (needsClock)
+        {
+            MakeRoomForHeader();
+        }
+
+        Select(sink.Database, ref _readsDatabase, ref _reads, ref _readsLength);
+        Append(ref _reads, ref _readsLength, raw);
+        AddOperation(sink, read: true);
+    }
+
+    /// <summary>Adds reads that have run before, and becomes an entry. Under the proposer's lock.</summary>
+    public void AddAgain(IReplySink sink, OldReads reads)
+    {
+        MakeRoomForHeader();
+        if (!Array.Exists(Selects, select => reads.Raw.AsSpan().StartsWith(select)))
+        {
+            Select(reads.FirstDatabase, ref _readsDatabase, ref _reads, ref _readsLength);
+        }
+
+        Append(ref _reads, ref _readsLength, reads.Raw);
+        _readsDatabase = reads.LastDatabase;
+        AddOperation(sink, read: true);
+        for (var i = 1; i < reads.Count; i++)
+        {
+            AddOperation(sink, read: true, isOfRun: true);
+        }
+    }
+
+    /// <summary>The batch is no entry that moves the state's clock, and this run or an earlier one of its connection has found an expired key.
+    /// This node had not applied the key's time of expiry when the reads came.</summary>
+    /// <param name="expireAtMs">The run's <see cref="KeyspaceView.EarliestExpiryMs"/>.</param>
+    public bool IsOld(int run, long expireAtMs) => _payloadLength == 0
+        && ((expireAtMs != long.MaxValue && expireAtMs <= owner.TimeMs) || (_old.Count > 0 && _old.ContainsKey(_runs[run].Sink)));
+
+    /// <summary>Keeps the reads of a run that <see cref="IsOld"/>. Apply thread.</summary>
+    public void NoteOld(OldReads reads)
+    {
+        var sink = _runs[reads.Run].Sink;
+        if (!_old.TryGetValue(sink, out var runs))
+        {
+            _old[sink] = runs = [];
+        }
+
+        runs.Add(reads);
+    }
+
+    public override ReadOnlyMemory<byte> Seal() => owner.Seal(this);
+
+    /// <summary>It holds one large write, whose client waits for the answer.</summary>
+    public override bool MayBeOvertaken => _mayBeOvertaken;
+
+    public override bool ReadsAreLong => _readsLength > Limits.LongReadsBytes;
+
+    /// <summary>Closes the batch. Under the proposer's lock.</summary>
+    public ReadOnlyMemory<byte> Close()
+    {
+        Sealed = true;
+        if (_payloadLength > 0)
+        {
+            new EntryHeader(Writes, _isLong || ReadsAreLong).Write(_payload);
+        }
+
+        return _payload.AsMemory(0, _payloadLength);
+    }
+
+    /// <summary>True when operation <paramref name="index"/> of the batch is a read.</summary>
+    public bool IsRead(int index) => _isRead[index];
+
+    /// <summary>The raw RESP of the writes, one after another.</summary>
+    public ReadOnlySpan<byte> Commands => _payloadLength > 0 ? _payload.AsSpan(EntryHeader.Bytes.._payloadLength) : default;
+
+    /// <summary>The raw RESP of the reads, one after another.</summary>
+    public ReadOnlySpan<byte> Reads => _reads.AsSpan(0, _readsLength);
+
+    /// <summary>Notes where the replies of run <paramref name="index"/> end.</summary>
+    public void EndRun(int index) => _runs[index].ReplyEnd = Replies.Length;
+
+    /// <summary>
+    /// Puts what has been gathered so far aside until <see cref="Complete"/>, in pieces, and begins the buffer anew: it
+    /// stays small whatever the batch's reads return, and no connection can have more put aside than it may. Not to the
+    /// connections themselves: the batches before this one may not have been delivered yet.
+    /// </summary>
+    /// <param name="index">The run that is being answered.</param>
+    /// <returns>False when that run's connection is over.</returns>
+    public bool HandOver(int index)
+    {
+        var start = 0;
+        var open = true;
+        for (var i = 0; i <= index; i++)
+        {
+            ref var run = ref _runs[i];
+            var end = i < index ? run.ReplyEnd : Replies.Length;
+            open = run.Sink.Hold(end - start);
+            if (open && end > start)
+            {
+                var piece = BufferPool.Rent<byte>(end - start);
+                Replies.Written[start..end].CopyTo(piece);
+                _held.Enqueue((i, piece, end - start));
+            }
+
+            // A run's end moves with the start of the buffer: those before this one have nothing left in it.
+            start = end;
+            run.ReplyEnd = 0;
+        }
+
+        Replies.Reset();
+        return open;
+    }
+
+    public override void Complete(ProposalOutcome outcome)
+    {
+        owner.End(this, outcome);
+        if (outcome.Status != ProposalStatus.Committed)
+        {
+            Replies.Reset();
+            owner.Failures.Answer(this, outcome);
+        }
+
+        var start = 0;
+        for (var i = 0; i < _runCount; i++)
+        {
+            ref var run = ref _runs[i];
+            if (_old.Count > 0 && TryRepeat(i))
+            {
+                start = run.ReplyEnd;
+                continue;
+            }
+
+            while (_held.TryPeek(out var held) && held.Run == i)
+            {
+                run.Sink.Release(held.Bytes.AsSpan(0, held.Length));
+                BufferPool.Return(held.Bytes);
+                _ = _held.Dequeue();
+            }
+
+            var isPart = i + 1 < _runCount && ReferenceEquals(_runs[i + 1].Sink, run.Sink);
+            run.Sink.Deliver(Replies.Written[start..run.ReplyEnd], run.Operations, isPart);
+            start = run.ReplyEnd;
+        }
+
+        owner.Return(this);
+    }
+
+    /// <summary>Makes the batch as new, keeping buffers of ordinary size.</summary>
+    public void Reset()
+    {
+        Array.Clear(_runs, 0, _runCount);
+        _old.Clear();
+        _runCount = 0;
+        _operations = 0;
+        _readsLength = 0;
+        _payloadLength = 0;
+        _isLong = false;
+        _mayBeOvertaken = false;
+        _writesDatabase = 0;
+        _readsDatabase = 0;
+        Cost = 0;
+        Writes = 0;
+        Sealed = false;
+        Replies.Reset();
+        Shrink(ref _payload);
+        Shrink(ref _reads);
+    }
+
+    private static byte[][] MakeSelects()
+    {
+        var selects = new byte[StoreLimits.Databases][];
+        for (var i = 0; i < selects.Length; i++)
+        {
+            using var writer = new RespWriter();
+            writer.Select(i);
+            selects[i] = writer.Written.ToArray();
+        }
+
+        return selects;
+    }
+
+    /// <summary>All old runs of a connection go into the next entry together, and their replies are dropped. Replies that were put aside
+    /// cannot be.</summary>
+    private bool TryRepeat(int run)
+    {
+        var sink = _runs[run].Sink;
+        if (!_old.TryGetValue(sink, out var runs) || run < runs[0].Run)
+        {
+            return false;
+        }
+
+        if (run > runs[0].Run || (!HasHeld(sink, run) && owner.TryRepeat(sink, runs)))
+        {
+            return true;
+        }
+
+        _ = _old.Remove(sink);
+        return false;
+    }
+
+    private bool HasHeld(IReplySink sink, int firstRun)
+    {
+        foreach (var held in _held)
+        {
+            if (held.Run >= firstRun && ReferenceEquals(_runs[held.Run].Sink, sink))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    // Room for the header, which is written when the batch is closed.
+    private void MakeRoomForHeader()
+    {
+        if (_payloadLength == 0)
+        {
+            Append(ref _payload, ref _payloadLength, HeaderRoom);
+        }
+    }
+
+    private static void Select(int database, ref int selected, ref byte[] commands, ref int length)
+    {
+        if (database != selected)
+        {
+            Append(ref commands, ref length, Selects[database]);
+            selected = database;
+        }
+    }
+
+    private static void Shrink(ref byte[] buffer)
+    {
+        if (buffer.Length > Limits.EntryBytesSoft * 2)
+        {
+            BufferPool.Return(buffer);
+            buffer = [];
+        }
+    }
+
+    private static void Append(ref byte[] buffer, ref int length, ReadOnlySpan<byte> bytes)
+    {
+        if (buffer.Length - length < bytes.Length)
+        {
+            var wanted = Math.Max((long)length + bytes.Length, Math.Min(buffer.Length * 2L, Array.MaxLength));
+            var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, 4096));
+            buffer.AsSpan(0, length).CopyTo(larger);
+            if (buffer.Length > 0)
+            {
+                BufferPool.Return(buffer);
+            }
+
+            buffer = larger;
+        }
+
+        bytes.CopyTo(buffer.AsSpan(length));
+        length += bytes.Length;
+    }
+
+    /// <param name="isOfRun">No other reply has its place between the last operation and this one.</param>
+    private void AddOperation(IReplySink sink, bool read, bool isOfRun = false)
+    {
+        if (_operations == _isRead.Length)
+        {
+            Array.Resize(ref _isRead, _operations * 2);
+        }
+
+        _isRead[_operations++] = read;
+        if (isOfRun || (_runCount > 0 && ReferenceEquals(_runs[_runCount - 1].Sink, sink) && !sink.HasKept))
+        {
+            _runs[_runCount - 1].Operations++;
+            return;
+        }
+
+        if (_runCount == _runs.Length)
+        {
+            Array.Resize(ref _runs, _runCount * 2);
+        }
+
+        _runs[_runCount++] = new Run { Sink = sink, Operations = 1 };
+    }
+
+    /// <summary>Consecutive operations of one connection.</summary>
+    internal struct Run
+    {
+        public IReplySink Sink;
+        public int Operations;
+
+        /// <summary>End of the run's replies in <see cref="Replies"/>.</summary>
+        public int ReplyEnd;
+    }
+}
+
+/// <summary>Consecutive reads of one connection that must run again.</summary>
+/// <param name="Run">Their index in <see cref="CommandBatch.Runs"/>.</param>
+/// <param name="Raw">As in <see cref="CommandBatch.Reads"/>, with the SELECT before each read of another database.</param>
+/// <param name="FirstDatabase">The database that was selected before them.</param>
+/// <param name="LastDatabase">The database that is selected after them.</param>
+internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabase, int LastDatabase);

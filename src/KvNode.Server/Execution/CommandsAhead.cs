@@ -1,0 +1,124 @@
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>
+/// The commands of a batch, one after the other, each with its database selected. Up to 32 are parsed ahead, and the memory of
+/// their keys is fetched together: alone, each key costs several cache misses in a row.
+/// </summary>
+/// <remarks>One thread at a time.</remarks>
+internal sealed class CommandsAhead(CommandTable table)
+{
+    private const int AheadMax = KeyspaceView.ExpectedKeysMax;
+
+    // A command with more arguments ends what is parsed ahead, and is parsed alone.
+    private const int ArgumentsMax = 8;
+
+    private readonly Parsed[] _ahead = new Parsed[AheadMax];
+    private readonly ArgRange[] _ranges = new ArgRange[AheadMax * ArgumentsMax];
+    private ArgRange[] _longRanges = new ArgRange[16];
+    private readonly CommandSpec? _select = table.TryFind("SELECT"u8, out var select) ? select : null;
+    private int _next;
+    private int _count;
+
+    /// <summary>The database that the next command speaks of, unless a SELECT stands before it.</summary>
+    public int Database { get; set; }
+
+    /// <summary>For the scripts of the transaction that runs.</summary>
+    public SharedScriptBudget ScriptBudget { get; } = new();
+
+    /// <summary>Another batch: forgets what was parsed of the one before.</summary>
+    public void Begin()
+    {
+        _next = _count = 0;
+        Database = 0;
+    }
+
+    /// <summary>Takes the next command off the front of what is left of the batch, and selects its database in the view.</summary>
+    /// <returns>Null when it is malformed or unknown.</returns>
+    public CommandSpec? Next(ref ReadOnlySpan<byte> rest, KeyspaceView view, out CommandArgs args)
+    {
+        var spec = Take(ref rest, view, out args);
+        if (ReferenceEquals(spec, _select))
+        {
+            Database = DatabaseOf(args);
+            spec = Take(ref rest, view, out args);
+        }
+
+        if (view.Database != Database)
+        {
+            view.Database = Database;
+        }
+
+        return spec;
+    }
+
+    /// <summary>Parses one command, whatever its length, and the SELECT before it. Any thread, each with its own ranges.</summary>
+    /// <returns>Null when it is malformed or unknown.</returns>
+    public CommandSpec? Parse(ref ReadOnlySpan<byte> rest, ref ArgRange[] ranges, out CommandArgs args)
+    {
+        var spec = ParseOne(ref rest, ref ranges, out args);
+        if (!ReferenceEquals(spec, _select))
+        {
+            return spec;
+        }
+
+        _ = DatabaseOf(args);
+        return ParseOne(ref rest, ref ranges, out args);
+    }
+
+    private static int DatabaseOf(CommandArgs args) =>
+        args.Count == 2 && ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out var database)
+            ? database
+            : throw new InvalidDataException("a log entry selects a database that there is not");
+
+    private CommandSpec? Take(ref ReadOnlySpan<byte> rest, KeyspaceView view, out CommandArgs args)
+    {
+        if (_next == _count)
+        {
+            ParseAhead(rest, view);
+            if (_count == 0)
+            {
+                return ParseOne(ref rest, ref _longRanges, out args);
+            }
+        }
+
+        ref readonly var parsed = ref _ahead[_next];
+        args = new CommandArgs(rest[..parsed.Bytes], RangesOf(_next)[..parsed.Arguments]);
+        rest = rest[parsed.Bytes..];
+        _next++;
+        return parsed.Command;
+    }
+
+    private CommandSpec? ParseOne(ref ReadOnlySpan<byte> rest, ref ArgRange[] ranges, out CommandArgs args)
+    {
+        if (!CommandReader.TryParse(rest, ref ranges, out args, out var consumed))
+        {
+            return null;
+        }
+
+        rest = rest[consumed..];
+        return table.TryFindRow(args, out var command) ? command : null;
+    }
+
+    private Span<ArgRange> RangesOf(int ahead) => _ranges.AsSpan(ahead * ArgumentsMax, ArgumentsMax);
+
+    private void ParseAhead(ReadOnlySpan<byte> rest, KeyspaceView view)
+    {
+        _next = _count = 0;
+        while (_count < AheadMax && CommandReader.TryParse(rest, RangesOf(_count), out var args, out var consumed) &&
+            table.TryFindRow(args, out var command))
+        {
+            _ahead[_count++] = new Parsed(command, args.Count, consumed);
+            rest = rest[consumed..];
+            if (command.Keys.First is > 0 and var first && first < args.Count)
+            {
+                view.Expect(args[first]);
+            }
+        }
+
+        view.FetchExpected();
+    }
+
+    private readonly record struct Parsed(CommandSpec Command, int Arguments, int Bytes);
+}

@@ -1,0 +1,56 @@
+using System.Buffers.Binary;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>
+/// The first bytes of a batch's payload; the commands follow as RESP, one after another, as the clients sent them.
+/// </summary>
+/// <param name="Count">Commands that follow; a transaction is one.</param>
+/// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions), reserved u16 (0),
+/// command count u32.</remarks>
+internal readonly record struct EntryHeader(int Count, bool IsLong)
+{
+    public const int Bytes = 8;
+    public const byte Version = 1;
+
+    private const byte LongFlag = 1;
+    private const byte NoRevisionsFlag = 2;
+    private const byte AllFlags = LongFlag | NoRevisionsFlag;
+
+    /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
+    public bool HasNoRevisions { get; init; }
+
+    public void Write(Span<byte> target)
+    {
+        target[0] = Version;
+        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0));
+        BinaryPrimitives.WriteUInt16LittleEndian(target[2..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
+    }
+
+    /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
+    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || payload[1] != 0;
+
+    /// <exception cref="InvalidDataException">The payload was written by something else or by a newer version.</exception>
+    public static EntryHeader Read(ReadOnlySpan<byte> payload)
+    {
+        if (payload.Length < Bytes)
+        {
+            throw new InvalidDataException($"a log entry of {payload.Length} bytes is shorter than its header");
+        }
+
+        if (payload[0] != Version || payload[1] > AllFlags)
+        {
+            throw new InvalidDataException(
+                $"a log entry has version {payload[0]}, flags {payload[1]}: this program knows version {Version}, flags up to {AllFlags}");
+        }
+
+        return new EntryHeader(
+            checked((int)BinaryPrimitives.ReadUInt32LittleEndian(payload[4..])),
+            IsLong: (payload[1] & LongFlag) != 0)
+        {
+            HasNoRevisions = (payload[1] & NoRevisionsFlag) != 0,
+        };
+    }
+}

@@ -1,0 +1,391 @@
+using System.Diagnostics;
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>
+/// Runs commands against a view of the store and keeps their counters.
+/// </summary>
+/// <remarks>Reads may run on any thread, each with its own view and reply buffer; writes run on the apply thread.</remarks>
+/// <param name="clusterMs">The cluster's time as this node knows it, for any thread; null: only the state's clock is known.</param>
+internal sealed partial class Executor(CommandTable table, ServerStats stats, Func<long>? clusterMs = null)
+{
+    // The apply thread's.
+    private readonly CommandsAhead _writes = new(table);
+    private readonly CommandsAhead _reads = new(table);
+
+    // The engine's.
+    private ArgRange[] _checkRanges = new ArgRange[16];
+
+    public ServerStats Stats { get; } = stats;
+
+    public CommandTable Table => table;
+
+    /// <summary>The cluster's time as this node knows it.</summary>
+    public Func<long>? ClusterMs => clusterMs;
+
+    public ScanCursors Cursors { get; } = new();
+
+    /// <summary>Takes all that is published. The state machine releases it when clients can see the effect of the entry.</summary>
+    public Channels Channels => field ??= new Channels(State.Slots, State.Mirrors);
+
+    /// <summary>Given to all commands.</summary>
+    public ClusterState State { get; } = new(table);
+
+    /// <summary>Hears of what entries write; null until the node has clients.</summary>
+    public IAppliedKeys? AppliedKeys { get; set; }
+
+    /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
+    public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null)
+    {
+        var began = (Volatile.Read(ref command.Stats.Calls) & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
+        var errors = reply.Errors;
+        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget };
+        command.Run(ref cx);
+
+        // A read whose reply is too long for here runs again elsewhere: that one counts.
+        Note(command, cx);
+        if (began != 0 || errors != reply.Errors)
+        {
+            var sent = RunAsCommands.SentBy(command, ref args);
+            Account(sent, args, sent == command || sent.Stats.IsTimed ? began : 0, reply, errors);
+        }
+    }
+
+    /// <summary>Runs a read only to see which pages it needs. Nothing counts it, and nobody hears of it.</summary>
+    public void Rehearse(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter dropped)
+    {
+        var cx = new ReadContext(args, view, dropped, Cursors) { ClusterMs = clusterMs, State = State };
+        command.Run(ref cx);
+    }
+
+    /// <summary>Begins a reply that the caller goes on to write in pieces.</summary>
+    /// <returns>The rest; null: the reply is complete.</returns>
+    public IEnumerator<Pause>? Begin(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State };
+        var rest = command.Long!(ref cx);
+        Note(command, cx);
+        return rest;
+    }
+
+    /// <summary>A thread has run commands for so long. If a command among them may have been slow and was not timed, the next ones are
+    /// timed. Any thread.</summary>
+    public void EndStretch(long milliseconds)
+    {
+        if (milliseconds > 0 && Stats.SlowLog.MicrosecondsMin is >= 0 and var slow && milliseconds * 1000 >= slow)
+        {
+            table.LookCloser();
+        }
+    }
+
+    /// <summary>Counts a call that was timed or failed. Any thread.</summary>
+    /// <param name="began">Stopwatch's time before the call; 0: it was not timed.</param>
+    /// <param name="errors">The reply's errors before the call.</param>
+    public void Account(CommandSpec command, CommandArgs args, long began, RespWriter reply, int errors)
+    {
+        if (errors != reply.Errors)
+        {
+            _ = Interlocked.Increment(ref command.Stats.Failed);
+        }
+
+        if (began != 0)
+        {
+            var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began);
+            if (reply.Client is ClientInfo client)
+            {
+                Stats.NoteTime(command, args, time, client);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Applies one entry: its writes and, when it was proposed here, the reads that ride on it, in the order the
+    /// clients sent them. Apply thread only.
+    /// </summary>
+    /// <param name="stamp">The entry's cluster level, and the state's clock.</param>
+    public void Apply(ReadOnlySpan<byte> payload, CommandBatch? batch, WriteView view, RespWriter discard, EntryStamp stamp)
+    {
+        var header = EntryHeader.Read(payload);
+        State.Replicas.TimeMs = stamp.TimeMs;
+        MoveClock(view, stamp.TimeMs);
+        Channels.Events.Indexes.TakeExpired(view);
+        view.BeginCommands(header.HasNoRevisions);
+        _writes.Begin();
+        var rest = payload[EntryHeader.Bytes..];
+        if (batch is null)
+        {
+            var nobody = new Replies(discard);
+            for (var i = 0; i < header.Count; i++)
+            {
+                discard.Reset();
+                ApplyNext(ref rest, view, nobody, stamp.Level);
+            }
+        }
+        else
+        {
+            RunBatch(ref rest, batch, view, view, stamp.Level);
+        }
+
+        Invariant.Check(rest.IsEmpty, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
+        State.Replicas.EndEntry(view);
+    }
+
+    /// <summary>Moves the state's clock, and tells who wants to know of the keys that have expired. Apply thread.</summary>
+    public void MoveClock(WriteView view, long timeMs)
+    {
+        if (State.Source.Current is null)
+        {
+            // A source decides by itself when its keys expire, so the state's clock stands still.
+            view.AdvanceClock(timeMs);
+        }
+
+        var replicas = view.ValueWatcher is null ? null : State.Replicas;
+        if (replicas is { Expired.IsFull: false } || (replicas is null && view.KeyWatcher is not null))
+        {
+            var expired = Channels.Events.TakeExpired(view);
+            replicas?.Expired.Add(expired);
+        }
+    }
+
+    /// <summary>Answers a batch that holds only reads. Apply thread.</summary>
+    public void Read(CommandBatch batch, KeyspaceView view)
+    {
+        var noWrites = ReadOnlySpan<byte>.Empty;
+        view.ResetEarliestExpiry();
+        RunBatch(ref noWrites, batch, view, writes: null, level: 0);
+    }
+
+    /// <summary>The reason why another node's payload cannot be applied; null when it can. The engine's thread.</summary>
+    public string? Check(ReadOnlySpan<byte> payload)
+    {
+        try
+        {
+            var count = EntryHeader.Read(payload).Count;
+            var rest = payload[EntryHeader.Bytes..];
+            for (; count > 0; count--)
+            {
+                var spec = _writes.Parse(ref rest, ref _checkRanges, out var args);
+                if (spec is TransactionCommand)
+                {
+                    CheckTransaction(args, ref rest);
+                }
+                else
+                {
+                    _ = WriteOf(spec, args);
+                }
+            }
+
+            return rest.IsEmpty ? null : "a batch of writes holds more than the commands it counts";
+        }
+        catch (Exception e) when (e is InvalidDataException or OverflowException)
+        {
+            return e.Message;
+        }
+    }
+
+    private void CountLookups(int hits, int misses)
+    {
+        if (hits > 0)
+        {
+            Interlocked.Add(ref Stats.KeyspaceHits, hits);
+        }
+
+        if (misses > 0)
+        {
+            Interlocked.Add(ref Stats.KeyspaceMisses, misses);
+        }
+    }
+
+    /// <summary>Tells those who want to know that a command has read its keys.</summary>
+    private void Note(ReadCommand command, in ReadContext cx)
+    {
+        Interlocked.Increment(ref command.Stats.Calls);
+        CountLookups(cx.Hits, cx.Misses);
+        if (cx.Misses > 0 && Channels.Events.WantsMissed && cx.Reply.Client is not null)
+        {
+            TellMissed(command, cx.Args, cx.Db);
+        }
+
+        if (Channels.Tracking.IsOn && TrackedReads.CallerOf(cx.Reply) is { } caching)
+        {
+            TrackedReads.Note(caching, command, cx.Args, cx.Db);
+        }
+    }
+
+    private void TellMissed(ReadCommand command, CommandArgs args, KeyspaceView view)
+    {
+        foreach (var at in new KeyPositions(command, args))
+        {
+            if (!view.Exists(args[at]))
+            {
+                Channels.Events.Miss(view.Database, args[at]);
+            }
+        }
+    }
+
+    /// <param name="view">The state for the reads.</param>
+    /// <param name="writes">The same, to write to; null for a batch without writes.</param>
+    private void RunBatch(ref ReadOnlySpan<byte> rest, CommandBatch batch, KeyspaceView view, WriteView? writes, int level)
+    {
+        _reads.Begin();
+        var reads = batch.Reads;
+        var replies = batch.Replies;
+        var operation = 0;
+        for (var r = 0; r < batch.Runs.Length; r++)
+        {
+            var sink = batch.Runs[r].Sink;
+            replies.Protocol = sink.Protocol;
+            replies.Client = sink.Info;
+            var open = true;
+            var replyTo = new Replies(replies, batch, r);
+            var firstDatabase = _reads.Database;
+            var ofRun = reads;
+            for (var i = 0; i < batch.Runs[r].Operations; i++)
+            {
+                if (replies.Length > Limits.HeldReplyBytes)
+                {
+                    open = batch.HandOver(r);
+                }
+
+                if (!batch.IsRead(operation++))
+                {
+                    ApplyNext(ref rest, writes!, replyTo, level);
+                }
+                else if (open)
+                {
+                    RunRead(ref reads, view, replyTo);
+                }
+                else
+                {
+                    // The client is gone or was cut off: its further reads are not worth running.
+                    SkipRead(ref reads, view);
+                }
+            }
+
+            batch.EndRun(r);
+            if (batch.IsOld(r, view.EarliestExpiryMs))
+            {
+                batch.NoteOld(new OldReads(r, ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database));
+            }
+
+            view.ResetEarliestExpiry();
+        }
+    }
+
+    private void ApplyNext(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
+    {
+        var spec = _writes.Next(ref rest, view, out var args);
+        if (spec is TransactionCommand)
+        {
+            RunTransaction(_writes, args, ref rest, view, replies, level);
+        }
+        else
+        {
+            Write(WriteOf(spec, args), args, view, replies, level);
+        }
+    }
+
+    private void Write(
+        WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget? scriptBudget = null)
+    {
+        var reply = replies.Writer;
+        command.Stats.Calls++;
+        var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
+        var errors = reply.Errors;
+        view.BeginCommand();
+        if (State.Source.Refuses(command))
+        {
+            reply.Error(RespError.ReadOnlyReplica);
+            return;
+        }
+
+        var cx = new WriteContext(args, view, reply)
+        {
+            Level = level,
+            Channels = Channels,
+            State = State,
+            ScriptBudget = scriptBudget,
+            Stats = Stats,
+        };
+        if (view.KeyWatcher is not null)
+        {
+            Channels.Tracking.Writer = (reply.Client as ClientInfo)?.Tracking;
+        }
+
+        reply.BeginWrite();
+        view.IsWriting = true;
+        KeyEventTable.Run(command, ref cx);
+        view.IsWriting = false;
+        if (!reply.TryEndWrite())
+        {
+            replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {reply.BytesMax} bytes");
+        }
+
+        if (began != 0 || errors != reply.Errors)
+        {
+            var sent = RunAsCommands.SentBy(command, ref args);
+            Account(sent, args, sent.Stats.IsTimed ? began : 0, reply, errors);
+        }
+    }
+
+    /// <exception cref="InvalidDataException">It is no write command that this program knows.</exception>
+    private static WriteCommand WriteOf(CommandSpec? spec, in CommandArgs args) =>
+        spec is WriteCommand command && command.ArityFits(args.Count) ? command :
+            // Skipping what another version wrote would let this node's state differ from the log's.
+            throw new InvalidDataException(args.Count == 0
+                ? "a log entry holds a malformed command"
+                : "a log entry holds a command this program does not know; it is too old for this log");
+
+    private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies)
+    {
+        var spec = _reads.Next(ref reads, view, out var args);
+        if (spec is TransactionCommand)
+        {
+            RunTransaction(_reads, args, ref reads, view, replies, level: 0);
+            return;
+        }
+
+        Invariant.Check(spec is ReadCommand, "a read that was accepted is still known");
+        _ = TryRead(spec, args, view, replies);
+    }
+
+    /// <summary>Runs a read for a client that is cut off if the reply is too long.</summary>
+    private bool TryRead(CommandSpec spec, CommandArgs args, KeyspaceView view, in Replies replies, SharedScriptBudget? scriptBudget = null)
+    {
+        var mark = replies.Writer.Length;
+        try
+        {
+            if (spec is ReadCommand read)
+            {
+                Read(read, args, view, replies.Writer, scriptBudget);
+            }
+            else
+            {
+                _ = Interlocked.Increment(ref spec.Stats.Calls);
+                ((ChunkedCommand)spec).RunWithinStep(args, view, replies.Writer);
+            }
+
+            return true;
+        }
+        catch (ReplyTooLargeException e) when (replies.Batch is not null)
+        {
+            replies.Writer.Truncate(mark);
+            replies.Batch.Runs[replies.Run].Sink.CutOff(e.Message);
+            return false;
+        }
+    }
+
+    private void SkipRead(ref ReadOnlySpan<byte> reads, KeyspaceView view)
+    {
+        if (_reads.Next(ref reads, view, out var args) is TransactionCommand)
+        {
+            SkipCommands(_reads, TransactionHeader.ReadCount(args), ref reads, view);
+        }
+    }
+
+    /// <summary>The destination of replies.</summary>
+    /// <param name="Batch">The batch whose run they answer; null when there is none.</param>
+    private readonly record struct Replies(RespWriter Writer, CommandBatch? Batch = null, int Run = 0);
+}

@@ -1,0 +1,71 @@
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>Moves the state's clock as soon as a key expires, while somebody wants to hear of it at once. Otherwise the clock moves once a
+/// second.</summary>
+/// <remarks>The cluster's subscribers need the leader's alarm only. Clients that cache need that of their own node.</remarks>
+internal sealed class ExpiryAlarm : OwnReplies, IDisposable
+{
+    // The store calls when a key comes that expires earlier than all others.
+    private const int IdleMilliseconds = 100;
+
+    private readonly Store _store;
+    private readonly IConsensusEngine _engine;
+    private readonly Proposer _proposer;
+    private readonly Channels _channels;
+    private readonly Timer _timer;
+
+    public ExpiryAlarm(Store store, IConsensusEngine engine, Proposer proposer, Channels channels)
+    {
+        _store = store;
+        _engine = engine;
+        _proposer = proposer;
+        _channels = channels;
+        _timer = new Timer(static alarm => ((ExpiryAlarm)alarm!).Poll(), this, IdleMilliseconds, Timeout.Infinite);
+        store.OnEarlierExpiry(() => WaitFor(0));
+    }
+
+    /// <summary>The clock has moved. More keys may be due already.</summary>
+    protected override void Take(ReadOnlySpan<byte> replies, int operations) => WaitFor(replies.StartsWith(":"u8) ? 0 : IdleMilliseconds);
+
+    public void Dispose() => _timer.Dispose();
+
+    private void Poll()
+    {
+        if (_store.IsClockHeld || (!_channels.Tracking.IsOn && !(_channels.Events.WantsExpired && _engine.Status.Role == RaftRole.Leader)))
+        {
+            WaitFor(IdleMilliseconds);
+            return;
+        }
+
+        var next = _store.NextExpiryMs;
+        var left = next - _engine.TimeMs;
+        if (left > 0)
+        {
+            WaitFor((int)Math.Min(left, IdleMilliseconds));
+            if (_store.NextExpiryMs < next)
+            {
+                // The store has called meanwhile, and this has set the timer after it.
+                WaitFor(0);
+            }
+
+            return;
+        }
+
+        _proposer.MoveClock(this);
+    }
+
+    private void WaitFor(int milliseconds)
+    {
+        try
+        {
+            _ = _timer.Change(milliseconds, Timeout.Infinite);
+        }
+        catch (ObjectDisposedException)
+        {
+            // The node stops.
+        }
+    }
+}

@@ -1,0 +1,13 @@
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>Hears of the keys that entries write, for the clients that wait for them. Apply thread.</summary>
+internal interface IAppliedKeys : IWrittenKeys
+{
+    /// <summary>Nobody waits. Any thread.</summary>
+    bool IsIdle { get; }
+
+    /// <summary>Clients can see what was written.</summary>
+    void Release();
+}

@@ -1,0 +1,45 @@
+namespace KvNode.Server.Execution;
+
+/// <summary>Receives the replies to proposed operations: a connection.</summary>
+internal interface IReplySink
+{
+    /// <summary>The RESP version its replies are written in. Does not change while operations are outstanding.</summary>
+    int Protocol { get; }
+
+    /// <summary>The database that the operations speak of which are added next.</summary>
+    int Database { get; }
+
+    /// <summary>The client, for statistics.</summary>
+    ClientInfo? Info => null;
+
+    /// <summary>Other replies have their place behind the operations so far: the next ones must not be delivered with those.</summary>
+    bool HasKept { get; }
+
+    /// <summary>Its next reads have found an expired key. They may run again later if nothing else is outstanding behind them. The caller holds
+    /// the proposer's lock.</summary>
+    bool MayRepeat(int reads) => false;
+
+    /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
+    void CutOff(string reason);
+
+    /// <summary>The next reply is an error that sends the client to another node. With <c>--hang-up</c> the connection ends before it. Any thread.</summary>
+    void HangUp()
+    {
+    }
+
+    /// <summary>
+    /// Counts replies to outstanding operations that are kept for it, until <see cref="Release"/>: what they answer is not
+    /// published yet, and others may have to be delivered before. Apply thread; must not block.
+    /// </summary>
+    /// <returns>False when the connection is over, because it has gone or has more kept than it may: they need not be.</returns>
+    bool Hold(int bytes);
+
+    /// <summary>Replies that were kept, before the next <see cref="Deliver"/>. Apply thread; must not block.</summary>
+    /// <param name="replies">Valid during the call.</param>
+    void Release(ReadOnlySpan<byte> replies);
+
+    /// <summary>Replies to the next outstanding operations, in the order they were proposed. Apply thread; must not block.</summary>
+    /// <param name="replies">Valid during the call.</param>
+    /// <param name="isPart">The next call follows at once: they can be sent together.</param>
+    void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart);
+}

@@ -1,0 +1,223 @@
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using KvNode.Storage;
+using KvNode.Storage.Snapshots;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>The state the log builds: the only place where writes happen.</summary>
+/// <param name="membersIn">Reads the members' addresses in the engine's part of the state; null: <see cref="RaftEngine.MembersIn"/>.</param>
+internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOnlyMemory<byte>, IReadOnlyList<string>>? membersIn = null)
+    : IReplicatedStateMachine, IDisposable
+{
+    // Replies of entries that nobody on this node waits for.
+    private readonly RespWriter _discard = new();
+
+    // One for the engine's turns, one for the apply thread.
+    private readonly EntryWarmer _lookout = new(store, executor.Table);
+    private readonly EntryWarmer _warmer = new(store, executor.Table);
+
+    // Of the last applied entry.
+    private ulong _term;
+
+    /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
+    public EntryId SkippedEntry { get; init; }
+
+    public EntryId Durable
+    {
+        get
+        {
+            var durable = store.DurablePosition;
+            return new EntryId(durable.Term, durable.Index);
+        }
+    }
+
+    public ReadOnlyMemory<byte> EngineState => store.DurablePosition.EngineState;
+
+    public EntryId InstalledAt
+    {
+        get
+        {
+            var durable = store.DurablePosition;
+            return new EntryId(durable.InstalledTerm, durable.InstalledIndex);
+        }
+    }
+
+    public bool HasData
+    {
+        get
+        {
+            using var view = store.OpenView();
+            return view.Revision > 0;
+        }
+    }
+
+    public string? WriteRefusal => store.WriteRefusal;
+
+    public string? EntryRefusal => store.EntryRefusal;
+
+    public bool IsLong(ReadOnlySpan<byte> payload) =>
+        !payload.IsEmpty && (EntryHeader.MayBeLong(payload) || (store.HasColdPages && _lookout.MayWait(payload)));
+
+    public bool IsCold => store.HasColdPages;
+
+    public void Warm(ReadOnlySpan<ReadOnlyMemory<byte>> payloads) => _warmer.Warm(payloads);
+
+    public string? Check(ReadOnlySpan<byte> payload) => executor.Check(payload);
+
+    public bool ApplyMayWait => store.BatchMayWait;
+
+    public void Apply(ReadOnlySpan<CommittedEntry> entries, ReadOnlySpan<byte> engineState)
+    {
+        var view = store.BeginBatch();
+        var beganMs = Environment.TickCount64;
+        var waiting = executor.AppliedKeys is { IsIdle: false } keys ? keys : null;
+        view.WrittenKeys = waiting;
+        var tracking = executor.Channels.Tracking;
+        tracking.BeginBatch();
+        view.KeyWatcher = executor.Channels.Events.Watcher;
+        view.ValueWatcher = executor.State.Replicas.Watcher;
+        var hasWritten = false;
+        foreach (ref readonly var entry in entries)
+        {
+            if (entry.Kind == EntryKind.Normal)
+            {
+                var payload = entry.Id == SkippedEntry ? default : entry.Payload.Span;
+                var batch = entry.Proposal as CommandBatch;
+                if (!payload.IsEmpty)
+                {
+                    hasWritten = true;
+                    Apply(entry, batch, view);
+                }
+                else if (batch is not null)
+                {
+                    executor.Read(batch, view);
+                }
+                else
+                {
+                    hasWritten = true;
+                    executor.MoveClock(view, entry.Stamp.TimeMs);
+                }
+            }
+            else if (entry.Id.Term != _term)
+            {
+                // A leader begins with an entry that holds nothing. Later ones of this kind only move the clock.
+                executor.State.Mirrors.BeginLeader(view);
+            }
+
+            _term = entry.Id.Term;
+        }
+
+        executor.EndStretch(Environment.TickCount64 - beganMs);
+        var last = entries[^1];
+        var source = executor.State.Source.Current;
+        store.Publish(last.Id.Index, last.Id.Term, source is null ? last.Stamp.TimeMs : view.ClockMs, engineState);
+        HoldClock(source);
+        executor.Channels.Release();
+        executor.State.Replicas.Release();
+        tracking.Release(hasWritten);
+        WatchExpiry();
+        ReleaseKeys(hasHeard: waiting is not null);
+    }
+
+    /// <exception cref="EntryFailedException">The program is wrong. Every node ends here, and again at each start.</exception>
+    private void Apply(in CommittedEntry entry, CommandBatch? batch, WriteView view)
+    {
+        try
+        {
+            executor.Apply(entry.Payload.Span, batch, view, _discard, entry.Stamp);
+        }
+        catch (Exception e) when (EntryFailedException.IsDefect(e))
+        {
+            throw new EntryFailedException(entry.Id, e);
+        }
+    }
+
+    public void Read(ReadOnlySpan<Proposal> batches)
+    {
+        using var view = store.OpenView();
+        foreach (var proposal in batches)
+        {
+            if (proposal is CommandBatch batch)
+            {
+                executor.Read(batch, view);
+            }
+        }
+    }
+
+    public byte[] AnswerHost(ReadOnlySpan<byte> question) => executor.Cursors.Answer(question);
+
+    public void Dispose() => _discard.Dispose();
+
+    public bool ChangesWithTime => store.HoldsExpiring;
+
+    public bool HasClients => executor.Stats.HasClients;
+
+    public bool IsDue(long timeMs) => store.IsDue(timeMs);
+
+    public long StateBytes => store.Status.FileBytes;
+
+    public void Checkpoint() => store.Checkpoint();
+
+    public ISnapshotReader OpenSnapshot() => OpenSnapshot(isForPeer: false);
+
+    public ISnapshotReader OpenSnapshotForPeer() => OpenSnapshot(isForPeer: true);
+
+    public ISnapshotWriter CreateRestore(SnapshotMeta meta) => new StoreRestore(
+        StoreInstall.Begin(store, new InstallManifest
+        {
+            Index = meta.Position.Index,
+            Term = meta.Position.Term,
+            EngineState = meta.EngineState,
+        }),
+        NoteNewState);
+
+    private StoreSnapshot OpenSnapshot(bool isForPeer)
+    {
+        var view = store.OpenView(out var engineState);
+        return new StoreSnapshot(view, (membersIn ?? RaftEngine.MembersIn)(engineState), engineState, isForPeer);
+    }
+
+    private void NoteNewState()
+    {
+        LoadState();
+        executor.Channels.Tracking.ReleaseAll();
+        executor.Channels.Skipped?.Invoke();
+        ReleaseKeys(hasHeard: false);
+    }
+
+    /// <summary>The executor knows the users, the wanted events and the slot indexes by itself: it needs those of a state that it has not
+    /// made.</summary>
+    public void LoadState()
+    {
+        using var view = store.OpenView();
+        _term = store.DurablePosition.Term;
+        executor.State.Load(view);
+        HoldClock(executor.State.Source.Current);
+        executor.Channels.Events.Kinds = ClusterSettings.In(view).KeyEvents;
+        WatchExpiry();
+    }
+
+    /// <summary>The store names the keys that expire while somebody wants to hear of them. Any thread.</summary>
+    public void WatchExpiry() => store.WatchExpiry(
+        executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Replicas.Backlog is not null);
+
+    /// <summary>While the cluster follows a source, the state's clock stands still.</summary>
+    private void HoldClock(Source? source) => store.HoldClock(source is null ? null : executor.ClusterMs);
+
+    /// <param name="hasHeard">The waiting clients have heard of all keys of the batch. Otherwise its first client came meanwhile.</param>
+    private void ReleaseKeys(bool hasHeard)
+    {
+        if (executor.AppliedKeys is not { IsIdle: false } keys)
+        {
+            return;
+        }
+
+        if (!hasHeard)
+        {
+            keys.NoteAll();
+        }
+
+        keys.Release();
+    }
+}

@@ -1,0 +1,210 @@
+using KvNode.Raft;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>
+/// Gathers the writes of all connections into log entries.
+/// </summary>
+/// <remarks>
+/// There is at most one open batch. It is offered to the engine with its first write and stays open until the engine
+/// takes it, so whatever arrives while the previous entry is being synced shares the next one: group commit without a
+/// timer. A connection holds the lock for one turn (all commands of one received buffer), not per command.
+/// </remarks>
+internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
+{
+    private const int PooledBatchesMax = 16;
+
+    private readonly Lock _lock = new();
+    private readonly Stack<CommandBatch> _pool = new();
+    private CommandBatch? _open;
+    private long _bytesInFlight;
+    private long _costInFlight;
+    private long _largeBytesInFlight;
+    private volatile bool _wasRefused;
+
+    /// <summary>Answers what does not get executed.</summary>
+    public FailureReplies Failures { get; } = failures;
+
+    /// <summary>True when so much waits for the log that a connection must wait before it adds more.</summary>
+    /// <param name="receivedBytes">Bytes of the connection's next command that have arrived.</param>
+    public bool IsOverloaded(int receivedBytes) => receivedBytes < Limits.LargeCommandBytes
+        ? Volatile.Read(ref _bytesInFlight) > Limits.UncommittedBytesMax
+        : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
+
+    /// <summary>False when the writes in flight cost so much that further ones that cost anything must wait.</summary>
+    public bool HasRoomForCost => Interlocked.Read(ref _costInFlight) <= Limits.CostInFlightMax;
+
+    /// <summary>The leader did not take the last write, or will not take the next one, mostly because its disk is full. Batches that are refused fail as a
+    /// whole, so reads have others then, and each connection waits for its write.</summary>
+    public bool ExpectsRefusal => _wasRefused || engine.WriteRefusal is not null;
+
+    /// <inheritdoc cref="IConsensusEngine.TimeMs"/>
+    public long TimeMs => engine.TimeMs;
+
+    /// <summary>Begins a connection's turn: no other connection's operations come between. Pair with <see cref="EndTurn"/>.</summary>
+    public void BeginTurn() => _lock.Enter();
+
+    public void EndTurn() => _lock.Exit();
+
+    /// <summary>Adds a write that has a batch of its own, and may pass others. So the connection has nothing outstanding, and adds
+    /// nothing more until it is answered. Not within a turn: others need not wait while the bytes are copied.</summary>
+    /// <inheritdoc cref="AddWrite"/>
+    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    {
+        var batch = new CommandBatch(this);
+        batch.AddLargeWrite(sink, raw, isLong, cost);
+        Interlocked.Add(ref _costInFlight, cost);
+        Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes);
+        engine.Propose(batch);
+    }
+
+    /// <summary>Adds one write, large or not. Not within a turn. The connection adds nothing more until it is answered.</summary>
+    /// <inheritdoc cref="AddWrite"/>
+    public void AddLoneWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    {
+        if (raw.Length >= Limits.LargeCommandBytes)
+        {
+            AddLargeWrite(sink, raw, isLong, cost);
+            return;
+        }
+
+        BeginTurn();
+        AddWrite(sink, raw, isLong, cost);
+        EndTurn();
+    }
+
+    /// <summary>Adds a write. Within a turn.</summary>
+    /// <param name="isLong">Applying it may take long.</param>
+    /// <param name="cost">Its cost beyond copying it, see <see cref="Commands.CommandCost"/>.</param>
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
+    {
+        if (cost > 0)
+        {
+            Interlocked.Add(ref _costInFlight, cost);
+        }
+
+        var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < Limits.EntryBytesSoft;
+        var batch = isOpen ? _open! : Open();
+        var before = batch.HeldBytes;
+        batch.AddWrite(sink, raw, isLong, cost);
+        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
+        if (!isOpen)
+        {
+            engine.Propose(batch);
+        }
+    }
+
+    /// <summary>
+    /// Lets a read ride behind the operations before it: with writes, or in a batch of reads alone, which is no log entry but
+    /// waits its turn among them. Within a turn.
+    /// </summary>
+    /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
+    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    {
+        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * Limits.EntryBytesSoft;
+        var batch = isOpen ? _open! : Open();
+        var before = batch.HeldBytes;
+        batch.AddRead(sink, raw, needsClock);
+        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
+        if (!isOpen)
+        {
+            engine.Propose(batch);
+        }
+    }
+
+    /// <summary>Runs reads again, behind an entry that moves the state's clock.</summary>
+    /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
+    public bool TryRepeat(IReplySink sink, List<OldReads> runs)
+    {
+        var count = 0;
+        foreach (var reads in runs)
+        {
+            count += reads.Count;
+        }
+
+        lock (_lock)
+        {
+            if (ExpectsRefusal || !sink.MayRepeat(count))
+            {
+                return false;
+            }
+
+            var isOpen = IsOpen(makesEntry: true);
+            var batch = isOpen ? _open! : Open();
+            var before = batch.HeldBytes;
+            foreach (var reads in runs)
+            {
+                batch.AddAgain(sink, reads);
+            }
+
+            Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
+            if (!isOpen)
+            {
+                engine.Propose(batch);
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>The engine takes the batch: nothing is added any more.</summary>
+    public ReadOnlyMemory<byte> Seal(CommandBatch batch)
+    {
+        lock (_lock)
+        {
+            if (ReferenceEquals(_open, batch))
+            {
+                _open = null;
+            }
+
+            return batch.Close();
+        }
+    }
+
+    /// <summary>Adds one read. Not within a turn.</summary>
+    /// <inheritdoc cref="AddRead"/>
+    public void AddLoneRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    {
+        BeginTurn();
+        AddRead(sink, raw, needsClock);
+        EndTurn();
+    }
+
+    /// <summary>Moves the state's clock to the present time.</summary>
+    /// <param name="sink">Gets a number when it has moved, else an error.</param>
+    public void MoveClock(IReplySink sink) => AddLoneRead(sink, "*2\r\n$6\r\nEXISTS\r\n$0\r\n\r\n"u8, needsClock: true);
+
+    /// <summary>The batch costs nothing more: it is over. Before its clients hear of it, so that their next commands find room.</summary>
+    public void End(CommandBatch batch, ProposalOutcome outcome)
+    {
+        if (batch.PayloadBytes > 0)
+        {
+            _wasRefused = outcome.Status == ProposalStatus.Dropped;
+        }
+
+        if (batch.Cost > 0)
+        {
+            Interlocked.Add(ref _costInFlight, -batch.Cost);
+        }
+    }
+
+    public void Return(CommandBatch batch)
+    {
+        ref var inFlight = ref batch.MayBeOvertaken ? ref _largeBytesInFlight : ref _bytesInFlight;
+        Interlocked.Add(ref inFlight, -batch.HeldBytes);
+        batch.Reset();
+        lock (_lock)
+        {
+            if (_pool.Count < PooledBatchesMax)
+            {
+                _pool.Push(batch);
+            }
+        }
+    }
+
+    /// <param name="makesEntry">The one who asks is about to make it an entry.</param>
+    private bool IsOpen(bool makesEntry) =>
+        _open is { Sealed: false } && (_open.PayloadBytes > 0 == makesEntry || !ExpectsRefusal);
+
+    private CommandBatch Open() => _open = _pool.Count > 0 ? _pool.Pop() : new CommandBatch(this);
+}

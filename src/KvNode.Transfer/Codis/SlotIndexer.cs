@@ -1,0 +1,200 @@
+using System.Buffers;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Codis;
+
+/// <summary>Keeps the slot indexes true, and notes which moving keys are written. While there are none of both, the store's writer does not
+/// know it.</summary>
+/// <remarks>The store names each key that a command is about to write. When the command has run, the keeper looks at what has become of it. So
+/// the index follows from the state, whatever the command was. The apply thread's.</remarks>
+internal sealed class SlotIndexer : IKeyIndex
+{
+    // By database: no key of its index expires earlier. 0: nobody has looked.
+    private readonly long[] _nextExpiryMs = new long[StoreLimits.Databases];
+
+    private readonly ArrayBufferWriter<byte> _bytes = new();
+    private readonly List<(int Database, int Length)> _changed = [];
+    private WriteView _view = null!;
+    private bool _isFollowing;
+    private bool _hasBatches;
+
+    public bool IsOn => _isFollowing || _hasBatches;
+
+    /// <summary>Looks which indexes and batches a state has that this node has not made itself.</summary>
+    public void Load(KeyspaceView view)
+    {
+        _isFollowing = false;
+        Array.Clear(_nextExpiryMs);
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            view.Database = database;
+            using var index = new SlotIndex(view);
+            _isFollowing |= index.Exists;
+        }
+
+        view.Database = 0;
+        LookForBatches(view);
+    }
+
+    /// <summary>A batch has ended. There may be others.</summary>
+    public void LookForBatches(KeyspaceView view)
+    {
+        using var selected = new SelectedDatabase(view, 0);
+        _hasBatches = false;
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            view.Database = database;
+            using var moving = new MovingKeys(view);
+            _hasBatches |= moving.Batch != 0;
+        }
+    }
+
+    /// <summary>There is a new index.</summary>
+    public void FollowIndex(WriteView view, Channels channels)
+    {
+        _isFollowing = true;
+        Array.Clear(_nextExpiryMs);
+        view.KeyWatcher = channels.Events.Indexes;
+    }
+
+    /// <summary>There is a new batch.</summary>
+    public void FollowBatch(WriteView view, Channels channels)
+    {
+        _hasBatches = true;
+        view.KeyWatcher = channels.Events.Indexes;
+    }
+
+    public void TakeExpired(WriteView view)
+    {
+        if (!_isFollowing)
+        {
+            return;
+        }
+
+        using var selected = new SelectedDatabase(view, 0);
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            if (_nextExpiryMs[database] <= view.ClockMs)
+            {
+                view.Database = database;
+                using var index = new SlotIndex(view);
+                _nextExpiryMs[database] = index.RemoveExpired(Limits.ExpiredKeysMax);
+            }
+        }
+    }
+
+    public void BeginCommand(WriteView view) => _view = view;
+
+    public void Changing(int database, ReadOnlySpan<byte> key)
+    {
+        if (database < StoreLimits.Databases && !IsLast(database, key))
+        {
+            _bytes.Write(key);
+            _changed.Add((database, key.Length));
+        }
+    }
+
+    public void Clearing(int database)
+    {
+        using var selected = new SelectedDatabase(_view, database);
+        if (HasIndex())
+        {
+            SlotIndex.Clear(_view, database);
+        }
+
+        KeepBatchHere();
+    }
+
+    /// <summary>The index is emptied. The next slot command begins to take in the new keys.</summary>
+    public void Replacing(int database)
+    {
+        Clearing(database);
+        using var selected = new SelectedDatabase(_view, database);
+        if (HasIndex())
+        {
+            SlotIndex.TakenInUpTo(_view, database, next: []);
+        }
+    }
+
+    public void Swapping(int first, int second)
+    {
+        EndCommand();
+        SlotIndex.Swap(_view, first, second);
+        (_nextExpiryMs[first], _nextExpiryMs[second]) = (0, 0);
+        foreach (var database in (ReadOnlySpan<int>)[first, second])
+        {
+            using var selected = new SelectedDatabase(_view, database);
+            KeepBatchHere();
+        }
+    }
+
+    public void EndCommand()
+    {
+        if (_changed.Count == 0)
+        {
+            return;
+        }
+
+        var rest = _bytes.WrittenSpan;
+        foreach (var (database, length) in _changed)
+        {
+            using var selected = new SelectedDatabase(_view, database);
+            Follow(database, rest[..length]);
+            rest = rest[length..];
+        }
+
+        _changed.Clear();
+        _bytes.ResetWrittenCount();
+    }
+
+    private void Follow(int database, ReadOnlySpan<byte> key)
+    {
+        if (_hasBatches)
+        {
+            using var moving = new MovingKeys(_view);
+            if (moving.Batch != 0)
+            {
+                moving.NoteChange(key);
+            }
+        }
+
+        var exists = _view.TryGetInfo(key, out var info);
+        using var index = new SlotIndex(_view);
+        if (!index.Exists)
+        {
+            return;
+        }
+
+        if (!exists)
+        {
+            index.Remove(key);
+            return;
+        }
+
+        index.Put(key, info.ExpireAtMs);
+        if (info.ExpireAtMs != 0)
+        {
+            _nextExpiryMs[database] = Math.Min(_nextExpiryMs[database], info.ExpireAtMs);
+        }
+    }
+
+    private bool HasIndex()
+    {
+        using var index = new SlotIndex(_view);
+        return index.Exists;
+    }
+
+    /// <summary>All keys of the database go, or come from another one: nothing of the batch may be deleted here.</summary>
+    private void KeepBatchHere()
+    {
+        using var moving = new MovingKeys(_view);
+        if (moving.Batch != 0)
+        {
+            moving.Clear();
+        }
+    }
+
+    // A command that writes a key several times names it several times in a row.
+    private bool IsLast(int database, ReadOnlySpan<byte> key) =>
+        _changed.Count > 0 && _changed[^1] == (database, key.Length) && _bytes.WrittenSpan[^key.Length..].SequenceEqual(key);
+}

@@ -1,0 +1,128 @@
+using System.Net;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Codis;
+
+/// <summary>The moves of a node to other servers, and its connections to them. Any thread.</summary>
+internal sealed class SlotMoves
+{
+    private readonly Lock _lock = new();
+    private readonly List<TargetConnection> _idle = [];
+    private readonly AsyncMove?[] _running = new AsyncMove?[StoreLimits.Databases];
+    private readonly TargetConnection?[] _ofDatabase = new TargetConnection?[StoreLimits.Databases];
+    private bool _isClosing;
+
+    /// <summary>For each database a turn: the commands that wait for their target's answer go one after another.</summary>
+    public SemaphoreSlim[] Turns { get; } = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static _ => new SemaphoreSlim(1))];
+
+    /// <summary>Takes an idle connection, or opens one.</summary>
+    /// <inheritdoc cref="TargetConnection.OpenAsync"/>
+    public async Task<TargetConnection> ConnectAsync(MoveTarget target, IPAddress[] addresses, CancellationToken cancellation)
+    {
+        while (TakeIdle(target.Name) is { } kept)
+        {
+            if (kept.IsReady)
+            {
+                return kept;
+            }
+
+            kept.Dispose();
+        }
+
+        return await TargetConnection.OpenAsync(target.Name, addresses, target.Port, cancellation);
+    }
+
+    /// <summary>Keeps a connection for the next command that needs it.</summary>
+    public void GiveBack(TargetConnection connection)
+    {
+        connection.LastUsedMs = Environment.TickCount64;
+        lock (_lock)
+        {
+            _idle.Add(connection);
+        }
+
+        CloseUnusedLater();
+    }
+
+    /// <summary>Begins an asynchronous move, unless there is one.</summary>
+    public bool TryBegin(int database, AsyncMove move) => Interlocked.CompareExchange(ref _running[database], move, null) is null;
+
+    /// <summary>The asynchronous move is over.</summary>
+    public void End(int database) => Volatile.Write(ref _running[database], null);
+
+    /// <summary>The asynchronous move of a database; null: there is none.</summary>
+    public AsyncMove? Running(int database) => Volatile.Read(ref _running[database]);
+
+    /// <summary>Takes the connection for the asynchronous moves of a database, if there is one.</summary>
+    public TargetConnection? Take(int database) => Interlocked.Exchange(ref _ofDatabase[database], null);
+
+    /// <summary>Keeps it for the next move.</summary>
+    public void Keep(int database, TargetConnection connection)
+    {
+        connection.LastUsedMs = Environment.TickCount64;
+        Volatile.Write(ref _ofDatabase[database], connection);
+        CloseUnusedLater();
+    }
+
+    /// <summary>The connection that <see cref="Keep"/> keeps.</summary>
+    public TargetConnection? Kept(int database) => Volatile.Read(ref _ofDatabase[database]);
+
+    private TargetConnection? TakeIdle(string name)
+    {
+        lock (_lock)
+        {
+            var kept = _idle.Find(connection => connection.Name == name);
+            if (kept is not null)
+            {
+                _ = _idle.Remove(kept);
+            }
+
+            return kept;
+        }
+    }
+
+    /// <summary>Looks at the connections once a second while there are any.</summary>
+    private async void CloseUnusedLater()
+    {
+        lock (_lock)
+        {
+            if (_isClosing)
+            {
+                return;
+            }
+
+            _isClosing = true;
+        }
+
+        do
+        {
+            await Task.Delay(Limits.MoveLookMilliseconds);
+        }
+        while (CloseUnused());
+    }
+
+    /// <returns>False when there are no more connections.</returns>
+    private bool CloseUnused()
+    {
+        var now = Environment.TickCount64;
+        lock (_lock)
+        {
+            foreach (var old in _idle.Where(connection => now - connection.LastUsedMs >= Limits.MoveIdleMilliseconds).ToArray())
+            {
+                old.Dispose();
+                _ = _idle.Remove(old);
+            }
+
+            for (var database = 0; database < _ofDatabase.Length; database++)
+            {
+                if (Kept(database) is { } kept && now - kept.LastUsedMs >= Limits.AsyncMoveIdleMilliseconds
+                    && Interlocked.CompareExchange(ref _ofDatabase[database], null, kept) == kept)
+                {
+                    kept.Dispose();
+                }
+            }
+
+            return _isClosing = _idle.Count > 0 || _ofDatabase.Any(static connection => connection is not null);
+        }
+    }
+}

@@ -1,0 +1,340 @@
+using System.Buffers.Binary;
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Codis;
+
+/// <summary>Takes keys that another server moves here in many messages, without waiting for the answer to one before the next. A
+/// collection comes in pieces.</summary>
+/// <remarks>Each answer has three strings: a name, an error number, and a text. After an error the connection ends.</remarks>
+internal static class SlotPieceCommands
+{
+    private const string Group = "codis";
+    private const int KeyAt = 2;
+    private const int TimeAt = 3;
+    private const int HintAt = 4;
+    private const int FirstAt = 5;
+
+    // An error repeats no more of an argument.
+    private const int ShownBytesMax = 1024;
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("SLOTSRESTORE-ASYNC", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.DenyOutOfSpace | CommandFlags.NoScript, Group,
+            "Takes a key, or a piece of one, from a server that moves it here.", Take)
+        {
+            Syntax = "step [argument [argument ...]]",
+            Complexity = "O(N) where N is the number of bytes.",
+            Acl = AclCategories.Keyspace | AclCategories.Dangerous,
+            CopiesValue = true,
+            Work = static (args, _) => args.Count == FirstAt && IsStep(args[1], "object"u8) ? DumpCommands.EstimateWork(args[HintAt]) : 0,
+            NeedsAllKeys = static _ => true,
+        },
+        new LocalCommand("SLOTSRESTORE-ASYNC-SELECT", 2, CommandFlags.NoScript | CommandFlags.Fast, Group,
+            "Selects the database into which another server moves keys.", Select)
+        {
+            Syntax = "index",
+            IsIndependent = true,
+        },
+        new AsyncCommand("SLOTSRESTORE-ASYNC-AUTH", 2, KeySpec.None, CommandFlags.NoScript | CommandFlags.Fast | CommandFlags.NoAuth, Group,
+            "Logs in a server that moves keys here.", LoginAsync)
+        {
+            Syntax = "password",
+            CatchesUp = static _ => true,
+            Acl = AclCategories.Connection,
+        },
+        new LocalCommand("SLOTSRESTORE-ASYNC-ACK", 3, CommandFlags.NoScript | CommandFlags.Fast, Group,
+            "The answer to a server that moves keys here. No client may send it.", RefuseAnswer)
+        {
+            Syntax = "errno text",
+        },
+    ];
+
+    private static void RefuseAnswer(ref LocalContext cx)
+    {
+        cx.Reply.Error("ERR invalid client, permission denied"u8);
+        cx.Client.CloseAfterReply();
+    }
+
+    private static void Select(ref LocalContext cx)
+    {
+        if (ConnectionCommands.NamesDatabase(cx.Args[1], cx.Node.IsClusterMode, out var database))
+        {
+            cx.Client.SelectDatabase(database);
+            Answer(cx.Reply, "0"u8, "OK"u8);
+            return;
+        }
+
+        Answer(cx.Reply, "-1"u8, Quote("invalid DB index ("u8, cx.Args[1]));
+        cx.Client.CloseAfterReply();
+    }
+
+    private static async ValueTask LoginAsync(AsyncContext cx)
+    {
+        var hasPassword = !cx.Node.Users.Default.Rights.HasNoPassword;
+        if (hasPassword && await LoginCommands.IsAcceptedAsync(cx, "default"u8.ToArray(), cx.Args[1]))
+        {
+            Answer(cx.Reply, "0"u8, "OK"u8);
+            return;
+        }
+
+        Answer(cx.Reply, "-1"u8, hasPassword ? "invalid password"u8 : "Client sent AUTH, but no password is set"u8);
+        cx.Connection.CloseAfterReply();
+    }
+
+    private static void Take(ref WriteContext cx)
+    {
+        var error = Refusal(ref cx);
+        if (error.IsEmpty)
+        {
+            error = Run(ref cx, out var result);
+            if (error.IsEmpty)
+            {
+                Answer(cx.Reply, "0"u8, CommandNumbers.Text(result));
+                return;
+            }
+        }
+
+        Answer(cx.Reply, "-1"u8, error);
+        (cx.Reply.Client as ClientInfo)?.End?.Invoke();
+    }
+
+    /// <summary>The refusals that do not depend on the step; empty: there is none.</summary>
+    private static ReadOnlySpan<byte> Refusal(ref WriteContext cx)
+    {
+        if (cx.Args.Count > KeyAt && cx.Args[KeyAt].Length > StoreLimits.KeyBytesMax)
+        {
+            return "key is too long"u8;
+        }
+
+        using var moving = new MovingKeys(cx.Db);
+        return moving.IsUnderWay ? "the specified DB is being migrated"u8 : default;
+    }
+
+    /// <returns>The error, or nothing.</returns>
+    private static ReadOnlySpan<byte> Run(ref WriteContext cx, out long result)
+    {
+        var args = cx.Args;
+        var step = args[1];
+        result = 1;
+        if (IsStep(step, "delete"u8))
+        {
+            result = args.Count == KeyAt + 1 && cx.Db.Remove(args[KeyAt]) ? 1 : 0;
+            return args.Count == KeyAt + 1 ? default : WrongCount(args);
+        }
+
+        var isExpire = IsStep(step, "expire"u8);
+        if (isExpire ? args.Count != TimeAt + 1 : args.Count <= HintAt)
+        {
+            return WrongCount(args);
+        }
+
+        if (!CommandNumbers.TryParse(args[TimeAt], out var timeToLive) || timeToLive < 0)
+        {
+            return Quote("invalid TTL value (TTL="u8, args[TimeAt]);
+        }
+
+        var expireAtMs = SlotTimes.ExpireAt(timeToLive, cx.NowMs);
+        return isExpire ? cx.Db.SetExpiry(args[KeyAt], expireAtMs) ? default : Missing(args)
+            : IsStep(step, "string"u8) || IsStep(step, "object"u8) ? Make(ref cx, expireAtMs)
+            : Add(ref cx, expireAtMs, out result);
+    }
+
+    /// <summary>Makes a key that comes whole.</summary>
+    private static ReadOnlySpan<byte> Make(ref WriteContext cx, long expireAtMs)
+    {
+        var args = cx.Args;
+        if (args.Count != FirstAt)
+        {
+            return WrongCount(args);
+        }
+
+        if (cx.Db.Exists(args[KeyAt]))
+        {
+            return Quote("the specified key already exists ("u8, args[KeyAt]);
+        }
+
+        if (IsStep(args[1], "string"u8))
+        {
+            cx.Db.SetString(args[KeyAt], args[HintAt], expireAtMs);
+            return default;
+        }
+
+        if (!RdbPayload.TryOpen(args[HintAt], out var value))
+        {
+            return "invalid payload checksum"u8;
+        }
+
+        if (value.IsEmpty || !RdbValue.Knows(value[0]))
+        {
+            return "invalid payload type"u8;
+        }
+
+        var mark = cx.Db.Mark();
+        if (ValueDump.TryStore(cx.Db, args[KeyAt], value, expireAtMs, cx.Level))
+        {
+            return default;
+        }
+
+        cx.Db.UndoTo(mark);
+        return "invalid payload body"u8;
+    }
+
+    /// <summary>Adds a piece to a collection.</summary>
+    private static ReadOnlySpan<byte> Add(ref WriteContext cx, long expireAtMs, out long length)
+    {
+        var args = cx.Args;
+        length = 0;
+        var kind = IsStep(args[1], "list"u8) ? ValueKind.List
+            : IsStep(args[1], "hash"u8) ? ValueKind.Hash
+            : IsStep(args[1], "dict"u8) ? ValueKind.Set
+            : IsStep(args[1], "zset"u8) ? ValueKind.SortedSet
+            : ValueKind.String;
+        if (kind == ValueKind.String)
+        {
+            return Encoding.Latin1.GetBytes($"unknown command (argc={args.Count},cmd={Encoding.Latin1.GetString(Shown(args[1]))})");
+        }
+
+        if (kind is ValueKind.Hash or ValueKind.SortedSet && args.Count % 2 == 0)
+        {
+            return WrongCount(args);
+        }
+
+        if (!CommandNumbers.TryParse(args[HintAt], out var hint) || hint < 0)
+        {
+            return Quote("invalid Hint value (Hint="u8, args[HintAt]);
+        }
+
+        var exists = cx.Db.TryGetInfo(args[KeyAt], out var info);
+        if (exists && info.Kind != kind)
+        {
+            return Encoding.ASCII.GetBytes($"wrong type (expect={CodeOf(kind)},got={CodeOf(info.Kind)})");
+        }
+
+        if (!exists && args.Count == FirstAt)
+        {
+            return Missing(args);
+        }
+
+        if (RefusalOfItems(args, kind) is { IsEmpty: false } refusal)
+        {
+            return refusal;
+        }
+
+        length = AddItems(cx.Db, args, kind);
+        _ = cx.Db.SetExpiry(args[KeyAt], expireAtMs);
+        return default;
+    }
+
+    private static ReadOnlySpan<byte> RefusalOfItems(CommandArgs args, ValueKind kind)
+    {
+        var step = kind is ValueKind.Hash or ValueKind.SortedSet ? 2 : 1;
+        for (var i = FirstAt; i < args.Count; i += step)
+        {
+            if (kind != ValueKind.List && args[i].Length > StoreLimits.KeyBytesMax)
+            {
+                return "member is too long"u8;
+            }
+
+            if (kind == ValueKind.SortedSet
+                && (args[i + 1].Length != sizeof(double) || double.IsNaN(BinaryPrimitives.ReadDoubleLittleEndian(args[i + 1]))))
+            {
+                return Encoding.ASCII.GetBytes($"invalid zset score ([{(i - FirstAt) / step}]), bad raw bits");
+            }
+        }
+
+        return default;
+    }
+
+    /// <returns>How many items the collection has now.</returns>
+    private static long AddItems(WriteView db, CommandArgs args, ValueKind kind)
+    {
+        switch (kind)
+        {
+            case ValueKind.List:
+                using (var list = db.List(args[KeyAt]))
+                {
+                    for (var i = FirstAt; i < args.Count; i++)
+                    {
+                        list.Push(args[i], isFront: false);
+                    }
+
+                    return list.Count;
+                }
+
+            case ValueKind.Hash:
+                using (var hash = db.Hash(args[KeyAt]))
+                {
+                    for (var i = FirstAt; i < args.Count; i += 2)
+                    {
+                        _ = hash.Set(args[i], args[i + 1]);
+                    }
+
+                    return hash.Count;
+                }
+
+            case ValueKind.Set:
+                using (var set = db.Set(args[KeyAt]))
+                {
+                    for (var i = FirstAt; i < args.Count; i++)
+                    {
+                        _ = set.Add(args[i]);
+                    }
+
+                    return set.Count;
+                }
+
+            default:
+                return AddMembers(db, args);
+        }
+    }
+
+    private static long AddMembers(WriteView db, CommandArgs args)
+    {
+        using var set = db.SortedSet(args[KeyAt]);
+        for (var i = FirstAt; i < args.Count; i += 2)
+        {
+            var score = BinaryPrimitives.ReadDoubleLittleEndian(args[i + 1]);
+            if (set.TryGetScore(args[i], out var before))
+            {
+                set.Change(args[i], before, score);
+            }
+            else
+            {
+                set.Add(args[i], score);
+            }
+        }
+
+        return set.Count;
+    }
+
+    /// <summary>Type and encoding as codis-server numbers them.</summary>
+    private static string CodeOf(ValueKind kind) => kind switch
+    {
+        ValueKind.String => "0/0",
+        ValueKind.List => "1/9",
+        ValueKind.Set => "2/2",
+        ValueKind.SortedSet => "3/7",
+        ValueKind.Hash => "4/2",
+        _ => "6/10",
+    };
+
+    private static bool IsStep(ReadOnlySpan<byte> word, ReadOnlySpan<byte> step) => Ascii.EqualsIgnoreCase(word, step);
+
+    private static ReadOnlySpan<byte> WrongCount(CommandArgs args) =>
+        Encoding.Latin1.GetBytes($"wrong number of arguments (argc={args.Count},cmd={Encoding.Latin1.GetString(Shown(args[1]))})");
+
+    private static ReadOnlySpan<byte> Missing(CommandArgs args) => Quote("the specified key doesn't exist ("u8, args[KeyAt]);
+
+    private static ReadOnlySpan<byte> Quote(ReadOnlySpan<byte> before, ReadOnlySpan<byte> word) => (byte[])[.. before, .. Shown(word), (byte)')'];
+
+    private static ReadOnlySpan<byte> Shown(ReadOnlySpan<byte> word) => word[..Math.Min(word.Length, ShownBytesMax)];
+
+    private static void Answer(RespWriter reply, ReadOnlySpan<byte> error, ReadOnlySpan<byte> text)
+    {
+        reply.ArrayHeader(3);
+        reply.Bulk("SLOTSRESTORE-ASYNC-ACK"u8);
+        reply.Bulk(error);
+        reply.Bulk(text);
+    }
+}

@@ -1,0 +1,196 @@
+using System.Net.Sockets;
+using System.Text;
+
+namespace KvNode.Transfer.Codis;
+
+/// <summary>How a synchronous move has ended.</summary>
+/// <param name="IsAgain">Somebody has written the keys meanwhile. They are still here, and must move again.</param>
+/// <param name="Error">The reply that says why they stay.</param>
+internal readonly record struct SyncOutcome(long Moved, bool IsAgain = false, string? Error = null);
+
+/// <summary>A synchronous move: its client waits until the other server has a few keys, and nobody else does.</summary>
+internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
+{
+    private const string Connecting = "IOERR error or timeout connecting to the client";
+    private const string Writing = "IOERR error or timeout writing to target";
+    private const string Reading = "IOERR error or timeout reading from target";
+
+    // codis-server writes so much at a time.
+    private const int PieceBytes = 64 * 1024;
+
+    private readonly int _database = cx.Client.Database;
+
+    /// <summary>Sends the keys of a batch, and deletes them here.</summary>
+    public async ValueTask<SyncOutcome> RunAsync(SlotBatch batch)
+    {
+        TargetConnection? connection = null;
+        try
+        {
+            string? error;
+            (connection, error) = await ConnectAsync();
+            var keys = batch.Keys();
+            if (connection is null || (error = await SendAsync(connection, batch, keys)) is not null)
+            {
+                return new SyncOutcome(0, Error: error);
+            }
+
+            var (moved, changed, refusal) = await batch.DeleteAsync();
+            if (refusal is not null || (changed > 0 && (error = await TakeBackAsync(connection, batch, keys)) is not null))
+            {
+                return new SyncOutcome(moved, Error: error ?? Encoding.UTF8.GetString(refusal!).Trim('-', '\r', '\n'));
+            }
+
+            cx.Node.Moves.GiveBack(connection);
+            connection = null;
+            return new SyncOutcome(moved, IsAgain: changed > 0);
+        }
+        finally
+        {
+            connection?.Dispose();
+            await batch.KeepAsync();
+        }
+    }
+
+    private async ValueTask<(TargetConnection? Connection, string? Error)> ConnectAsync()
+    {
+        var (addresses, unknown) = await MoveAddress.FindAsync(target.Host, cx.Gone);
+        if (unknown is not null)
+        {
+            return (null, $"ERR Can't connect to target node: {unknown}");
+        }
+
+        if (MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses))
+        {
+            return (null, "ERR the target is this cluster itself");
+        }
+
+        using var soon = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
+        soon.CancelAfter(target.TimeoutMs);
+        try
+        {
+            return (await cx.Node.Moves.ConnectAsync(target, addresses, soon.Token), null);
+        }
+        catch (SocketException)
+        {
+            return (null, Writing);
+        }
+        catch (OperationCanceledException) when (!cx.Gone.IsCancellationRequested)
+        {
+            return (null, Connecting);
+        }
+    }
+
+    /// <returns>The error, or null.</returns>
+    private async ValueTask<string?> SendAsync(TargetConnection connection, SlotBatch batch, List<byte[]> keys)
+    {
+        using var writer = new RespWriter();
+        var asked = WriteGreeting(writer, connection);
+        for (var next = 0; next < keys.Count;)
+        {
+            next = WriteKeys(writer, asked, keys, next);
+            if (asked.Count > 0 && await ExchangeAsync(connection, batch, writer.Written.ToArray(), asked) is { } error)
+            {
+                return error;
+            }
+
+            writer.Reset();
+            asked.Clear();
+        }
+
+        return null;
+    }
+
+    /// <summary>The keys stay here, so the other server must not have them.</summary>
+    private async ValueTask<string?> TakeBackAsync(TargetConnection connection, SlotBatch batch, List<byte[]> keys)
+    {
+        using var writer = new RespWriter();
+        foreach (var key in keys)
+        {
+            writer.Command("DEL"u8, key);
+        }
+
+        return await ExchangeAsync(connection, batch, writer.Written.ToArray(), [.. keys.Select(static _ => "deletion")]);
+    }
+
+    private List<string> WriteGreeting(RespWriter writer, TargetConnection connection)
+    {
+        var asked = new List<string>();
+        if (connection.Database < 0 && MoveAddress.PasswordFor(cx.Node) is { Length: > 0 } password)
+        {
+            writer.Command("AUTH"u8, password);
+            asked.Add("auth");
+        }
+
+        if (connection.Database != _database)
+        {
+            writer.Select(_database);
+            asked.Add("select");
+            connection.Database = _database;
+        }
+
+        return asked;
+    }
+
+    /// <summary>Writes a command with as many keys as it may have, or none if they have gone.</summary>
+    /// <returns>The first key that it has not.</returns>
+    private int WriteKeys(RespWriter writer, List<string> asked, List<byte[]> keys, int next)
+    {
+        using var payloads = new RespWriter();
+        using var view = cx.Node.OpenView();
+        view.Database = _database;
+        var count = 0;
+        while (next < keys.Count && count < Limits.MoveCommandKeysMax && payloads.Length < Limits.MoveCommandBytes)
+        {
+            count += KeyMessages.TryWritePayload(payloads, view, keys[next++], view.ClockMs) ? 1 : 0;
+        }
+
+        if (count > 0)
+        {
+            writer.ArrayHeader(1 + (3 * count));
+            writer.Bulk("SLOTSRESTORE"u8);
+            writer.Raw(payloads.Written);
+            asked.Add("migration");
+        }
+
+        return next;
+    }
+
+    private async ValueTask<string?> ExchangeAsync(TargetConnection connection, SlotBatch batch, byte[] bytes, List<string> asked)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
+        return await batch.HoldWhileAsync(Task.Run(() => ExchangeAsync(connection, bytes, asked, stop.Token)), stop);
+    }
+
+    private async Task<string?> ExchangeAsync(TargetConnection connection, byte[] bytes, List<string> asked, CancellationToken stop)
+    {
+        using var soon = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var step = Writing;
+        try
+        {
+            for (var at = 0; at < bytes.Length; at += PieceBytes)
+            {
+                soon.CancelAfter(target.TimeoutMs);
+                await connection.SendAsync(bytes.AsMemory(at, Math.Min(PieceBytes, bytes.Length - at)), soon.Token);
+            }
+
+            step = Reading;
+            foreach (var what in asked)
+            {
+                soon.CancelAfter(target.TimeoutMs);
+                if (await connection.ReadLineAsync(soon.Token) is not ['+' or ':', ..])
+                {
+                    return $"ERR error on slotsrestore, {what} failed";
+                }
+            }
+
+            // This may be the thread that serves the clients. The caller may have more keys to write.
+            await Task.Yield();
+
+            return null;
+        }
+        catch (Exception e) when (e is IOException or SocketException or InvalidDataException or OperationCanceledException)
+        {
+            return step;
+        }
+    }
+}

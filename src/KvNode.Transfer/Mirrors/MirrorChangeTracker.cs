@@ -1,0 +1,123 @@
+using System.Buffers;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Mirrors;
+
+/// <summary>Notes which keys with a mirrored prefix are written here. Without a mirror, the store's writer does not know it.</summary>
+/// <remarks>When a command has run, the keeper looks at what has become of the keys. So the notes follow from the state, whatever the command
+/// was. The apply thread's.</remarks>
+internal sealed class MirrorChangeTracker : IKeyIndex
+{
+    /// <summary>Other databases have no mirrors.</summary>
+    public const int Database = 0;
+
+    private readonly ArrayBufferWriter<byte> _bytes = new();
+    private readonly List<(int Length, bool Existed)> _changed = [];
+    private MirrorChanges[] _mirrors = [];
+    private WriteView _view = null!;
+    private long _revision;
+
+    public bool IsOn => _mirrors.Length > 0;
+
+    /// <summary>The present command brings what the other site has written.</summary>
+    public bool IsTaking { get; set; }
+
+    /// <summary>Looks which mirrors there are.</summary>
+    public void Load(KeyspaceView view) => _mirrors = [.. Mirror.All(view).Select(static mirror => new MirrorChanges(mirror.Prefix))];
+
+    /// <summary>The cluster has a new leader. The places of further changes get another mark.</summary>
+    public void BeginLeader(WriteView view)
+    {
+        foreach (var changes in _mirrors)
+        {
+            view.BeginCommand();
+            changes.SetPlaces(view, changes.Places(view) with { HasNewLeader = true });
+        }
+    }
+
+    public void TakeExpired(WriteView view)
+    {
+        // Both sites know when a key expires.
+    }
+
+    public void BeginCommand(WriteView view)
+    {
+        _view = view;
+        _revision = view.Revision;
+        IsTaking = false;
+    }
+
+    public void Changing(int database, ReadOnlySpan<byte> key)
+    {
+        if (database != Database || IsTaking || Find(key) is null || (_changed.Count > 0 && _bytes.WrittenSpan.EndsWith(key) && _changed[^1].Length == key.Length))
+        {
+            return;
+        }
+
+        using var selected = new SelectedDatabase(_view, Database);
+        _changed.Add((key.Length, _view.Exists(key)));
+        _bytes.Write(key);
+    }
+
+    public void Clearing(int database) => Clear(database, MirrorWalk.None);
+
+    public void Replacing(int database) => Clear(database, MirrorWalk.New);
+
+    public void Swapping(int first, int second) => Clear(Math.Min(first, second), MirrorWalk.New);
+
+    public void EndCommand()
+    {
+        if (_changed.Count == 0)
+        {
+            return;
+        }
+
+        using var selected = new SelectedDatabase(_view, Database);
+        var rest = _bytes.WrittenSpan;
+        foreach (var (length, existed) in _changed)
+        {
+            var key = rest[..length];
+            rest = rest[length..];
+
+            // A script may have taken its writes back.
+            if (_view.TryGetInfo(key, out var info) ? info.Revision >= _revision : existed)
+            {
+                Find(key)!.Add(_view, key, _view.ClockMs);
+            }
+        }
+
+        _changed.Clear();
+        _bytes.ResetWrittenCount();
+    }
+
+    private MirrorChanges? Find(ReadOnlySpan<byte> key)
+    {
+        foreach (var mirror in _mirrors)
+        {
+            if (key.StartsWith(mirror.Prefix))
+            {
+                return mirror;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>All keys go. One note stands for all of them.</summary>
+    /// <param name="walk">Others come in their place.</param>
+    private void Clear(int database, MirrorWalk walk)
+    {
+        if (database != Database)
+        {
+            return;
+        }
+
+        EndCommand();
+        foreach (var changes in _mirrors)
+        {
+            changes.Clear(_view);
+            var places = changes.Next(_view);
+            (Mirror.Find(_view, changes.Prefix)! with { ClearedAt = places.Last, ClearedSeen = places.Known, Walk = walk, WalkNext = [] }).Save(_view);
+        }
+    }
+}

@@ -1,0 +1,93 @@
+using System.Buffers.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>All keys of a source, on their way into the log. They take the place of the cluster's own when all are there.</summary>
+/// <param name="skipped">Null: what cannot be stored ends the copy.</param>
+internal sealed class FullSyncLoader(PsyncConnection line, SourceLog log, SkippedData? skipped) : ISourceCopy
+{
+    private readonly SourceFile _input = new(line);
+    private readonly List<byte[]> _libraries = [];
+
+    public long Keys { get; private set; }
+
+    public long BytesInAll => _input.BytesInAll;
+
+    public long Bytes => _input.Bytes;
+
+    /// <summary>Stores what the source sends after +FULLRESYNC.</summary>
+    /// <param name="id">The name of its history.</param>
+    /// <param name="offset">The place in its stream.</param>
+    /// <exception cref="RdbFormatException">The source sent what cannot be stored.</exception>
+    public void Run(string id, long offset)
+    {
+        _input.Open();
+        using var file = new RdbFile(line.Input, Limits.SourcePieceBytes) { CopiesUnknown = skipped is not null };
+        file.Open();
+        var place = log.Place with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Place.Copies + 1 };
+        log.Commit(place);
+        while (file.MoveNext())
+        {
+            if (Problem(file) is not { } problem)
+            {
+                Add(file);
+            }
+            else if (skipped is null)
+            {
+                throw new SourceException(problem);
+            }
+            else if (!file.IsFurtherPiece)
+            {
+                skipped.Add(problem);
+            }
+
+            if (log.Bytes >= Limits.SourceEntryBytes)
+            {
+                log.Send();
+            }
+        }
+
+        _input.Close();
+        log.Send();
+        log.Add(0, CommandArgs.Encode("FUNCTION"u8.ToArray(), "FLUSH"u8.ToArray()));
+        foreach (var library in _libraries)
+        {
+            log.Add(0, CommandArgs.Encode("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), library));
+        }
+
+        log.Commit(place with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
+    }
+
+    private static string? Problem(RdbFile file) =>
+        file.IsLibrary ? null
+        : file.IsUnknown ? "it has values of types that KvNode has not"
+        : file.Database >= StoreLimits.Databases ? $"it has keys in database {file.Database}, and here are {StoreLimits.Databases}"
+        : file.Key.Length > Limits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {Limits.KeyBytesMax}"
+        : null;
+
+    private void Add(RdbFile file)
+    {
+        if (file.IsLibrary)
+        {
+            _libraries.Add(file.Value.ToArray());
+            return;
+        }
+
+        Span<byte> time = stackalloc byte[20];
+        _ = Utf8Formatter.TryFormat(file.ExpireAtMs, time, out var timeBytes);
+        log.Begin(file.Database, words: file.IsFurtherPiece ? 5 : 4);
+        log.Word("LOAD"u8);
+        log.Word(file.Key);
+        log.Word(time[..timeBytes]);
+        log.Word(file.Value);
+        if (file.IsFurtherPiece)
+        {
+            log.Word("MORE"u8);
+        }
+        else
+        {
+            Keys++;
+        }
+    }
+}

@@ -1,0 +1,41 @@
+using System.Text;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>The Sentinels of a source take a node for one of its replicas, and remember it after the switch. They may name the source's new
+/// master. Only an operator makes the cluster begin or stop following.</summary>
+internal static class SentinelOrders
+{
+    public static ReadOnlySpan<byte> Refusal => "ERR A Sentinel cannot make KvNode begin or stop following a Redis"u8;
+
+    /// <summary>A Sentinel calls its connection <c>sentinel-ID-cmd</c> before it sends an order.</summary>
+    public static bool IsSentinel(ClientInfo client) =>
+        client.Name.StartsWith("sentinel-", StringComparison.Ordinal) && client.Name.EndsWith("-cmd", StringComparison.Ordinal);
+
+    public static bool NamesNobody(ReadOnlySpan<byte> host, ReadOnlySpan<byte> port) => Ascii.EqualsIgnoreCase(host, "NO"u8) && Ascii.EqualsIgnoreCase(port, "ONE"u8);
+
+    public static bool NamesMember(INodeControl node, ReadOnlySpan<byte> host, ReadOnlySpan<byte> port)
+    {
+        var address = $"{Encoding.UTF8.GetString(host)}:{Encoding.UTF8.GetString(port)}";
+        return node.Status.Members.Any(member => member.Address == address);
+    }
+
+    /// <summary>Looks at a command after MULTI. A Sentinel's transaction also disconnects all clients, so none of it may run.</summary>
+    /// <returns>False after the error has been written.</returns>
+    public static bool MayQueue(CommandSpec spec, CommandArgs args, ClientInfo client, INodeControl node, RespWriter reply) =>
+        spec is not AsyncCommand { Name: "REPLICAOF" or "SLAVEOF" } || MayRun(args[1], args[2], client, node, reply);
+
+    /// <summary>Looks at the arguments of REPLICAOF.</summary>
+    /// <returns>False after the error has been written.</returns>
+    public static bool MayRun(ReadOnlySpan<byte> host, ReadOnlySpan<byte> port, ClientInfo client, INodeControl node, RespWriter reply)
+    {
+        var follows = node.Source.Current is not null;
+        if (!IsSentinel(client) || (NamesNobody(host, port) ? !follows : follows || NamesMember(node, host, port)))
+        {
+            return true;
+        }
+
+        node.Source.RefusedSentinel = client.RemoteAddress;
+        return reply.Refuse(Refusal);
+    }
+}

@@ -1,0 +1,165 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>The cluster as a replica of another Redis.</summary>
+internal static class SourceCommands
+{
+    private const int HostBytesMax = 253;
+
+    // Of a key, in a message.
+    private const int NameBytesMax = 100;
+
+    /// <summary>Commands of RAFT.</summary>
+    public static CommandSpec[] Table { get; } =
+    [
+        new WriteCommand("RAFT|FOLLOW", -4, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
+            "Replaces all keys by those of another Redis, and follows its writes. Clients can then only read. AGAIN copies all keys anew. "
+            + "With XX the cluster must follow a Redis already.", Follow)
+        {
+            Syntax = "host port [AGAIN | XX]",
+            HiddenFlags = CommandFlags.Write,
+        },
+        new WriteCommand("RAFT|UNFOLLOW", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
+            "Keeps the keys of the other Redis, and lets clients write again.", EndFollowing)
+        {
+            HiddenFlags = CommandFlags.Write,
+        },
+    ];
+
+    /// <summary>The leader gives them to the log, and no client can.</summary>
+    public static CommandSpec[] OfNodes { get; } =
+    [
+        new WriteCommand("SOURCE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
+            "Begins a transaction of what comes from the source, and notes the place up to which all is stored.", NotePlace)
+        {
+            Syntax = "place [SKIP]",
+            HiddenFlags = CommandFlags.Write,
+        },
+        new WriteCommand("LOAD", -4, KeySpec.At(1), CommandFlags.NoScript, "server",
+            "Stores a key as it stands in the source's file. With a further argument, these are more elements of its collection.", Load)
+        {
+            Syntax = "key milliseconds value [MORE]",
+            HiddenFlags = CommandFlags.Write,
+        },
+    ];
+
+    private static void Follow(ref WriteContext cx)
+    {
+        var host = cx.Args[2];
+        var isAgain = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "AGAIN"u8);
+        var isChange = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[4], "XX"u8) && cx.Level >= ClusterLevel.Second;
+        if (cx.Args.Count > 4 && !isAgain && !isChange)
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (isChange && cx.State.Source.Current is null)
+        {
+            cx.Reply.Error("ERR The cluster follows no Redis"u8);
+        }
+        else if (!int.TryParse(cx.Args[3], out var port) || port is < 0 or > 65535)
+        {
+            cx.Reply.Error("ERR Invalid master port"u8);
+        }
+        else if (host.IsEmpty || host.Length > HostBytesMax || host.ContainsAnyInRange((byte)0, (byte)' '))
+        {
+            cx.Reply.Error("ERR Invalid master host"u8);
+        }
+        else
+        {
+            var source = new Source(Encoding.UTF8.GetString(host), port);
+            if (isAgain || cx.State.Source.Current?.Address != source.Address)
+            {
+                // A copy of another source may have been under way. Nobody would remove its remains.
+                cx.Db.ClearAside();
+                cx.State.Source.Change(cx.Db, source.Text);
+            }
+
+            cx.Reply.Ok();
+        }
+    }
+
+    private static void EndFollowing(ref WriteContext cx)
+    {
+        cx.Db.ClearAside();
+        cx.State.Source.Change(cx.Db, default);
+        cx.Reply.Ok();
+    }
+
+    private static void NotePlace(ref WriteContext cx)
+    {
+        var state = cx.State.Source;
+        state.Begin(skips: cx.Args.Count > 2);
+        var before = state.Current;
+        if (before is null || !cx.Args[1].SequenceEqual(before.Text))
+        {
+            state.Change(cx.Db, cx.Args[1]);
+            if (state.Current!.Phase == SourcePhase.Copy)
+            {
+                cx.Db.ClearAside();
+            }
+            else if (before?.Phase == SourcePhase.Copy)
+            {
+                cx.Db.TakeAside();
+            }
+        }
+
+        cx.Reply.Integer(state.Current!.Revision);
+    }
+
+    private static void Load(ref WriteContext cx)
+    {
+        if (!CommandNumbers.TryParse(cx.Args[2], out var expireAtMs) || (expireAtMs != 0 && expireAtMs <= cx.NowMs))
+        {
+            // Nobody would see the key.
+            cx.Reply.Ok();
+            return;
+        }
+
+        // Clients see the keys when all are there.
+        using var aside = new SelectedDatabase(cx.Db, KeyspaceView.AsideOf(cx.Db.Database));
+        if (TryLoad(cx.Db, cx.Args, expireAtMs, cx.Level))
+        {
+            cx.Reply.Ok();
+        }
+        else
+        {
+            cx.Reply.Error(Encoding.UTF8.GetBytes($"ERR {ProblemOf(cx.Args[1], cx.Args[3])}"));
+        }
+    }
+
+    /// <returns>False: the value cannot be stored. Then nothing stays of its key, because a part of a collection would look like all.</returns>
+    private static bool TryLoad(WriteView view, CommandArgs args, long expireAtMs, int level)
+    {
+        var isFirst = args.Count == 4;
+        if (isFirst)
+        {
+            _ = view.Remove(args[1]);
+        }
+        else if (!view.Exists(args[1]))
+        {
+            // An earlier part was refused, and said so.
+            return true;
+        }
+
+        var isStored = ValueDump.TryStore(
+            view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, level, RdbStreamEntries.NamesRepeatedInRedisMax);
+        if (!isStored)
+        {
+            _ = view.Remove(args[1]);
+        }
+
+        return isStored;
+    }
+
+    /// <summary>Says why a value cannot be stored. People read it, and it decides nothing.</summary>
+    private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        var name = MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
+        var longest = RdbValue.LongestName(value);
+        return longest > StoreLimits.KeyBytesMax
+            ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {StoreLimits.KeyBytesMax}"
+            : $"its key '{name}' has a value that KvNode cannot read";
+    }
+}

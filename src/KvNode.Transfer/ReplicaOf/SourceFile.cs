@@ -1,0 +1,48 @@
+using System.Globalization;
+using System.Text;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>The frame around the file of all keys that a source sends after +FULLRESYNC.</summary>
+/// <remarks><c>$LENGTH</c> and the file; or <c>$EOF:</c> and a mark, the file, and the mark again.</remarks>
+internal sealed class SourceFile(PsyncConnection line)
+{
+    private const string OpenLength = "$EOF:";
+
+    private byte[] _mark = [];
+    private long _began;
+
+    /// <summary>0: the source does not say it.</summary>
+    public long BytesInAll { get; private set; }
+
+    public long Bytes => line.Input.Taken - _began;
+
+    /// <exception cref="IOException">The source sends no keys.</exception>
+    public void Open()
+    {
+        var length = line.ReadLine();
+        if (length.StartsWith(OpenLength, StringComparison.Ordinal))
+        {
+            _mark = Encoding.Latin1.GetBytes(length[OpenLength.Length..]);
+        }
+        else
+        {
+            BytesInAll = long.TryParse(length.TrimStart('$'), NumberStyles.None, CultureInfo.InvariantCulture, out var bytes) ? bytes
+                : throw new IOException($"it sends no keys: {length}");
+        }
+
+        _began = line.Input.Taken;
+    }
+
+    /// <summary>Takes the end of the frame, behind the last key.</summary>
+    /// <exception cref="RdbFormatException">The file ends elsewhere than its frame.</exception>
+    public void Close()
+    {
+        var mark = new byte[_mark.Length];
+        line.Input.Read(mark);
+        if (_mark.Length > 0 ? !mark.AsSpan().SequenceEqual(_mark) : Bytes != BytesInAll)
+        {
+            throw new RdbFormatException("their file does not end where the source has announced it");
+        }
+    }
+}

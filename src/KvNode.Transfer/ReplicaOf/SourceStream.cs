@@ -1,0 +1,115 @@
+using System.Text;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>Stores the writes of a source.</summary>
+internal interface IStreamTarget
+{
+    /// <summary>Enough is gathered to be stored.</summary>
+    bool IsFull { get; }
+
+    /// <summary>Adds a command.</summary>
+    /// <param name="spec">Null: KvNode has no such command.</param>
+    /// <param name="offset">The place before the command, or before the transaction in which it is.</param>
+    /// <exception cref="SourceException">It cannot be stored.</exception>
+    void Add(CommandSpec? spec, CommandArgs args, int database, long offset);
+
+    /// <summary>Stores what was added, and the place behind it. While the source is silent, it is called once a second.</summary>
+    /// <param name="database">The one that the stream speaks of there.</param>
+    /// <param name="waits">Returns when it is stored.</param>
+    /// <returns>False: that was enough.</returns>
+    bool Commit(long offset, int database, bool waits);
+}
+
+/// <summary>The writes of a source, as it sends them to its replicas.</summary>
+/// <param name="offset">The place at which they begin.</param>
+/// <param name="database">The one that the stream speaks of there.</param>
+internal sealed class SourceStream(PsyncConnection line, long offset, int database, IStreamTarget target, Func<long> timeMs) : IDisposable
+{
+    private static readonly TimeSpan IdlePause = TimeSpan.FromSeconds(1);
+
+    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)Limits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
+    private readonly RespWriter _rewritten = new();
+    private long _taken = offset;
+
+    // Up to here all commands are whole, and so are transactions.
+    private long _offset = offset;
+    private int _database = database;
+    private bool _isWithinTransaction;
+
+    /// <summary>The target has TTLs of hash fields.</summary>
+    public bool HasFieldTimes { get; init; }
+
+    public void Dispose()
+    {
+        _reader.Dispose();
+        _rewritten.Dispose();
+    }
+
+    /// <summary>Stores what comes until the connection ends, or until it is enough.</summary>
+    /// <exception cref="SourceException">The source has sent what cannot be stored.</exception>
+    public void Run()
+    {
+        while (true)
+        {
+            var isIdle = line.IsIdle;
+            if (!_isWithinTransaction && (isIdle || target.IsFull) && !target.Commit(_offset, _database, waits: isIdle))
+            {
+                return;
+            }
+
+            if (isIdle && !line.WaitForInput(IdlePause))
+            {
+                continue;
+            }
+
+            line.Input.Fill();
+            var status = _reader.TryRead(line.Input.Buffered, out var taken, out var args);
+            _taken += taken;
+            if (status == ReadStatus.Command)
+            {
+                Take(args);
+                _offset = _isWithinTransaction ? _offset : _taken;
+            }
+            else if (status != ReadStatus.NeedMore)
+            {
+                throw new SourceException($"its stream is damaged: {Encoding.Latin1.GetString(_reader.Error)}");
+            }
+
+            line.Input.Take(taken);
+        }
+    }
+
+    private void Take(CommandArgs args)
+    {
+        args = PlainCommands.Of(args, HasFieldTimes);
+        _ = CommandTable.Default.TryFindForClients(args, out var spec);
+        switch (spec?.Name)
+        {
+            case "PING":
+                break;
+            case "PUBLISH" when args.Count > 1 && args[1].SequenceEqual("__sentinel__:hello"u8):
+                // Sentinels of the target would take it for news of their own master, and make the target a replica of the source.
+                break;
+            case "SELECT":
+                _database = args.Count == 2 && CommandNumbers.TryParse(args[1], out var number) && number is >= 0 and <= int.MaxValue ? (int)number
+                    : throw new SourceException("its stream is damaged: it selects no database");
+                break;
+            case "MULTI":
+                _isWithinTransaction = true;
+                break;
+            case "EXEC":
+                _isWithinTransaction = false;
+                break;
+            case "REPLCONF":
+                // It asks how far this is, without this question.
+                _ = target.Commit(_offset, _database, waits: true);
+                line.Acknowledge(_offset);
+                break;
+            default:
+                _rewritten.Reset();
+                target.Add(spec, RelativeTimes.TryReplace(args, timeMs(), _rewritten) ? CommandReader.Parse(_rewritten.Written) : args, _database, _offset);
+                break;
+        }
+    }
+}

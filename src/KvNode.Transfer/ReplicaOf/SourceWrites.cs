@@ -1,0 +1,81 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>Brings the writes of a source into the log.</summary>
+/// <param name="skipped">Null: what cannot be stored ends the conversation.</param>
+internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<long> timeMs) : IStreamTarget, IDisposable
+{
+    private readonly RespWriter _refusal = new();
+    private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
+
+    public bool IsFull => log.Bytes >= Limits.SourceEntryBytes;
+
+    public void Dispose()
+    {
+        _refusal.Dispose();
+        _rewritten.Dispose();
+    }
+
+    public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
+    {
+        if (Problem(spec, args, database) is not { } problem)
+        {
+            _rewritten.Reset();
+            log.Add(database, RelativeTimes.TryReplaceInRestore(args, timeMs(), _rewritten) ? _rewritten.Written : args.Raw);
+        }
+        else if (skipped is null)
+        {
+            throw new SourceException(problem);
+        }
+        else
+        {
+            skipped.Add(problem);
+        }
+    }
+
+    public bool Commit(long offset, int database, bool waits)
+    {
+        if (offset != log.Place.Offset)
+        {
+            log.Commit(log.Place with { Offset = offset, Database = database });
+        }
+
+        return true;
+    }
+
+    /// <summary>It brings or deletes the source text of scripts and functions, and runs none.</summary>
+    private static bool IsSource(CommandSpec spec) =>
+        spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal) || spec.Name.StartsWith("SCRIPT", StringComparison.Ordinal);
+
+    private string? Problem(CommandSpec? spec, CommandArgs args, int database)
+    {
+        _refusal.Reset();
+        return spec is not (WriteCommand or ReadCommand) || !spec.ArityFits(args.Count) || (spec.AppliesSlowly && !IsSource(spec))
+                ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
+            : database >= StoreLimits.Databases
+                ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"
+            : !CommandTable.Fits(spec, args, _refusal, (int)Limits.ValueBytes.Max)
+                ? $"it has written what KvNode refuses ({spec.Name}): {Encoding.Latin1.GetString(_refusal.Written).Trim()}"
+            : null;
+    }
+}
+
+/// <summary>Counts what the cluster leaves out of its source, and names each kind once.</summary>
+internal sealed class SkippedData(SourceState state, ILogger log)
+{
+    private const int KindsNamedMax = 100;
+
+    private readonly HashSet<string> _named = [];
+
+    /// <param name="problem">Why it cannot be stored.</param>
+    public void Add(string problem)
+    {
+        state.Progress = state.Progress with { Skipped = state.Progress.Skipped + 1 };
+        if (_named.Count < KindsNamedMax && _named.Add(problem))
+        {
+            Log.SourceSkips(log, state.Current?.Address ?? "", problem);
+        }
+    }
+}

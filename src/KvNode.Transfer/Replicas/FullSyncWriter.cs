@@ -1,0 +1,209 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Replicas;
+
+/// <summary>Takes the next bytes of a copy, and may wait until the replica has taken them.</summary>
+internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
+
+/// <summary>The parts of the data that a file holds.</summary>
+[Flags]
+internal enum CopyParts
+{
+    None = 0,
+
+    /// <summary>All keys except streams.</summary>
+    Keys = 1,
+    Streams = 2,
+    Functions = 4,
+    All = Keys | Streams | Functions,
+}
+
+/// <summary>The data of a view as an RDB file. Every Redis reads it unless it has streams or functions, which need Redis 7.
+/// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
+/// <remarks>It holds one string or one piece of a collection in memory.
+/// <code>
+/// REDIS0006 or REDIS0010
+/// each library:             F5, source
+/// each database with keys:  FE, number
+/// each key:                 [FC, when it expires 8, little-endian] | type 1 | key | value
+/// FF | CRC-64 "Jones" 8 of all before it, little-endian
+/// </code></remarks>
+/// <param name="isReal">False: the bytes are only counted, and the checksum may be wrong. This run finds what cannot be written.</param>
+internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isReal) : IDisposable
+{
+    private const byte DatabaseMark = 0xFE;
+    private const byte ExpiryMark = 0xFC;
+    private const byte EndMark = 0xFF;
+
+    // Of a key, in a message.
+    private const int NameBytesMax = 100;
+
+    private readonly RespWriter _piece = new() { BytesMax = int.MaxValue };
+    private readonly Crc64 _checksum = new(RdbPayload.Jones);
+    private long _bytes;
+
+    /// <summary>The parts of which the file has got something.</summary>
+    public CopyParts Found { get; private set; }
+
+    /// <summary>The error that says why nobody may get the file; null: there is none.</summary>
+    public string? Refusal { get; private set; }
+
+    public void Dispose() => _piece.Dispose();
+
+    /// <param name="parts">They decide the version, so the real run asks only for what the counting one has <see cref="Found"/>.</param>
+    /// <returns>The length of the file.</returns>
+    public long WriteFile(CopyParts parts)
+    {
+        _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : "REDIS0010"u8);
+        if (parts.HasFlag(CopyParts.Functions))
+        {
+            var names = FunctionStore.Names(view);
+            FunctionPayload.Write(_piece, view, names);
+            Found |= names.Count > 0 ? CopyParts.Functions : CopyParts.None;
+        }
+
+        for (var database = 0; database < StoreLimits.Databases && (parts & ~CopyParts.Functions) != CopyParts.None; database++)
+        {
+            view.Database = database;
+            WriteDatabase(parts);
+        }
+
+        _piece.Raw([EndMark]);
+        Send();
+        Span<byte> checksum = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(checksum, _checksum.GetCurrentHashAsUInt64());
+        send(checksum);
+        return _bytes + checksum.Length;
+    }
+
+    /// <summary>Writes the commands that make the streams and the functions.</summary>
+    /// <returns>Their bytes.</returns>
+    public long WriteCommands()
+    {
+        var bytes = 0L;
+        using var commands = new ChangeWriter { Sent = Take };
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            view.Database = database;
+            using var keys = view.Scan();
+            while (keys.MoveNext())
+            {
+                if (keys.Info.Kind == ValueKind.Stream)
+                {
+                    WholeValue.Tell(commands, view, keys.Key);
+                }
+            }
+        }
+
+        _ = commands.End();
+        Take(commands.Written);
+        Take(ReplicaFunctions.None.ChangesTo(view));
+        return bytes;
+
+        void Take(ReadOnlySpan<byte> piece)
+        {
+            bytes += piece.Length;
+            send(piece);
+        }
+    }
+
+    private void WriteDatabase(CopyParts parts)
+    {
+        var isFirst = true;
+        using var keys = view.Scan();
+        while (Refusal is null && keys.MoveNext())
+        {
+            var info = keys.Info;
+            var part = info.Kind == ValueKind.Stream ? CopyParts.Streams : CopyParts.Keys;
+            if ((parts & part) == CopyParts.None)
+            {
+                continue;
+            }
+
+            Found |= part;
+            if (isFirst)
+            {
+                _piece.Raw([DatabaseMark]);
+                RdbWriter.WriteLength(_piece, view.Database);
+                isFirst = false;
+            }
+
+            WriteKey(keys, info);
+            SendIfLong();
+        }
+    }
+
+    private void WriteKey(KeyCursor key, in KeyInfo info)
+    {
+        if (info.ExpireAtMs != 0)
+        {
+            Span<byte> time = stackalloc byte[1 + sizeof(long)];
+            time[0] = ExpiryMark;
+            BinaryPrimitives.WriteInt64LittleEndian(time[1..], info.ExpireAtMs);
+            _piece.Raw(time);
+        }
+
+        RdbWriter.WriteType(_piece, ValueDump.TypeOf(info.Kind));
+        RdbWriter.WriteString(_piece, key.Key);
+        if (info.Kind == ValueKind.String)
+        {
+            RdbWriter.WriteString(_piece, key.Value);
+            return;
+        }
+
+        if (info.Kind == ValueKind.Stream)
+        {
+            WriteStream(key.Key);
+            return;
+        }
+
+        using var items = ValueDump.OpenItems(view, key.Key, info.Kind, out var count);
+        RdbWriter.WriteLength(_piece, count);
+        while (items.MoveNext())
+        {
+            ValueDump.WriteItem(_piece, items, info.Kind);
+            SendIfLong();
+        }
+    }
+
+    private void WriteStream(ReadOnlySpan<byte> key)
+    {
+        if (!isReal && ValueDump.RefusalOf(view, key, Step) is { } refusal)
+        {
+            Refusal = $"{refusal}. Its key is '{MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray())}', in database {view.Database}";
+            return;
+        }
+
+        var stream = view.Stream(key);
+        RdbStreamWriter.WriteInPieces(_piece, ref stream, Step);
+
+        // Some steps write nothing. The receiver hears of them too, so that it can keep its connection alive.
+        void Step()
+        {
+            send(default);
+            SendIfLong();
+        }
+    }
+
+    private void SendIfLong()
+    {
+        if (_piece.Length >= Limits.ReplyChunkBytes)
+        {
+            Send();
+        }
+    }
+
+    private void Send()
+    {
+        if (isReal)
+        {
+            _checksum.Append(_piece.Written);
+        }
+
+        _bytes += _piece.Length;
+        send(_piece.Written);
+        _piece.Reset();
+    }
+}

@@ -1,0 +1,209 @@
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Replicas;
+
+/// <summary>Sends one replica what it lacks: all keys first, if need be, and then the stream of writes at its own pace.</summary>
+internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, ReplicaInfo replica, CancellationToken gone)
+{
+    private const int HeartbeatMilliseconds = 1000;
+
+    // Of the copy.
+    private ChunkedReply? _answer;
+    private long _sentAtMs = Environment.TickCount64;
+
+    /// <summary>Ends the connection, and says why.</summary>
+    public required Action<string> CutOff { get; init; }
+
+    public required string Address { get; init; }
+
+    public async Task RunAsync(ReplicaRequest request)
+    {
+        try
+        {
+            await ServeAsync(request);
+        }
+        catch (OperationCanceledException)
+        {
+            // The replica has gone, or the node stops.
+        }
+    }
+
+    private async Task ServeAsync(ReplicaRequest request)
+    {
+        if (await feeds.FindStreamAsync() is not { } backlog)
+        {
+            // It asks again after a second.
+            await SendAsync("-LOADING The node does not know the newest state now\r\n");
+            return;
+        }
+
+        var cursor = feeds.Find(backlog, request);
+        if (cursor is not null)
+        {
+            _ = Interlocked.Increment(ref feeds.Stats.PartialSyncs);
+            await SendAsync(replica.TakesNewId ? $"+CONTINUE {feeds.IdOf(backlog.History, 0)}\r\n" : "+CONTINUE\r\n");
+        }
+        else
+        {
+            _ = Interlocked.Increment(ref feeds.Stats.FullSyncs);
+            _ = request.Id == "?" ? 0 : Interlocked.Increment(ref feeds.Stats.PartialSyncsRefused);
+            cursor = await CopyAsync(request);
+        }
+
+        using (cursor)
+        {
+            if (cursor is not null && !replica.WantsFileOnly)
+            {
+                await FollowAsync(cursor);
+            }
+        }
+    }
+
+    /// <summary>Waits for a place, and makes the copy on a thread of its own.</summary>
+    /// <returns>The place where the stream goes on; null when that is not known any more, or there is no copy.</returns>
+    private async Task<ReplicaCursor?> CopyAsync(ReplicaRequest request)
+    {
+        while (!await feeds.Copies.WaitAsync(HeartbeatMilliseconds, gone))
+        {
+            await SendAsync("\n");
+        }
+
+        ChunkedReply? answer = null;
+        try
+        {
+            answer = await feeds.Answers.BeginAsync(Address, CutOff, gone);
+            return await Task.Factory.StartNew(() => Copy(request, answer), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        }
+        finally
+        {
+            if (answer is not null)
+            {
+                feeds.Answers.End(answer);
+            }
+
+            _ = feeds.Copies.Release();
+        }
+    }
+
+    private ReplicaCursor? Copy(ReplicaRequest request, ChunkedReply answer)
+    {
+        _answer = answer;
+        using var view = feeds.OpenView();
+        var place = ReplicationPosition.In(view);
+        if (feeds.Backlog is not { } backlog || backlog.History != place.History || backlog.Open(place.Offset) is not { } cursor)
+        {
+            CutOff("the stream for replicas has begun anew");
+            return null;
+        }
+
+        try
+        {
+            if (TrySendCopy(view, place, request))
+            {
+                return cursor;
+            }
+        }
+        catch
+        {
+            cursor.Dispose();
+            throw;
+        }
+
+        cursor.Dispose();
+        return null;
+    }
+
+    /// <returns>False: the replica has got an error.</returns>
+    private bool TrySendCopy(StoreReadView view, in ReplicationPosition place, ReplicaRequest request)
+    {
+        // A server names its port or its abilities, and may be too old for streams and functions in a file. Other clients keep only the file:
+        // redis-cli --rdb before 6.2 does not say so.
+        var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
+
+        // Redis wants to know the length before.
+        using var counted = new FullSyncWriter(view, Beat, isReal: false);
+        var length = counted.WriteFile(isServer ? CopyParts.Keys : replica.Filter ?? CopyParts.All);
+        if (counted.Refusal is { } refusal)
+        {
+            using var error = new RespWriter();
+            error.Error(Encoding.UTF8.GetBytes(refusal));
+            Send(error.Written);
+            return false;
+        }
+
+        var commandBytes = isServer ? counted.WriteCommands() : 0;
+        if (!request.IsOld)
+        {
+            Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(place.History, commandBytes == 0 ? 0 : place.Offset)} {place.Offset - commandBytes}\r\n"));
+        }
+
+        Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
+        using var copy = new FullSyncWriter(view, Send, isReal: true);
+        var sent = copy.WriteFile(counted.Found);
+        Invariant.Check(sent == length, "a copy has the length that was announced", (ulong)sent, (ulong)length);
+        _ = commandBytes == 0 ? 0 : copy.WriteCommands();
+        return true;
+    }
+
+    private async Task FollowAsync(ReplicaCursor cursor)
+    {
+        // It says nothing while it takes the copy, and that is no silence.
+        replica.HeardAtMs = Environment.TickCount64;
+        replica.IsOnline = true;
+        var buffer = new byte[Limits.ReplyChunkBytes];
+        while (!output.Closed)
+        {
+            var count = cursor.Backlog.Read(cursor, buffer);
+            if (count < 0)
+            {
+                CutOff("the replica is too slow, or the stream has begun anew");
+                return;
+            }
+
+            if (count == 0)
+            {
+                await cursor.Backlog.WhenMoreAsync(cursor).WaitAsync(gone);
+                continue;
+            }
+
+            output.Send(buffer.AsSpan(0, count));
+            await output.WhenFlushedAsync().AsTask().WaitAsync(gone);
+        }
+    }
+
+    /// <summary>The copy is only counted. The replica hears that somebody is there.</summary>
+    private void Beat(ReadOnlySpan<byte> bytes)
+    {
+        gone.ThrowIfCancellationRequested();
+        if (Environment.TickCount64 - _sentAtMs >= HeartbeatMilliseconds)
+        {
+            Send("\n"u8);
+        }
+    }
+
+    /// <summary>Waits until the replica has taken the bytes.</summary>
+    private void Send(ReadOnlySpan<byte> bytes)
+    {
+        for (; !bytes.IsEmpty; bytes = bytes[Math.Min(bytes.Length, Limits.ReplyChunkBytes)..])
+        {
+            var count = Math.Min(bytes.Length, Limits.ReplyChunkBytes);
+            _answer?.Sent(count);
+            output.Send(bytes[..count]);
+            output.WhenFlushedAsync().AsTask().Wait(gone);
+            _answer?.Taken();
+            if (output.Closed)
+            {
+                throw new OperationCanceledException("the replica has gone");
+            }
+        }
+
+        _sentAtMs = Environment.TickCount64;
+    }
+
+    private async Task SendAsync(string text)
+    {
+        output.Send(Encoding.ASCII.GetBytes(text));
+        await output.WhenFlushedAsync().AsTask().WaitAsync(gone);
+    }
+}

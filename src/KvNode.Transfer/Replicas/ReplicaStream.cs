@@ -1,0 +1,178 @@
+using System.Globalization;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Replicas;
+
+/// <summary>The stream of writes that a plain Redis reads when it is a replica of the cluster.</summary>
+/// <remarks>Each node makes it from what the entries of the log change, so it has the same bytes everywhere, and a replica can go on at any
+/// node. Without replicas there is no stream. The apply thread's, if nothing else is said.</remarks>
+#pragma warning disable CA1001 // it lives as long as the node
+internal sealed class ReplicaStream
+#pragma warning restore CA1001
+{
+    private readonly ChangeWriter _changes;
+    private volatile ReplicaBacklog? _backlog;
+    private ReplicationPosition _place;
+    private bool _isChanged;
+
+    // As they were before the present entry; null: it has not touched them.
+    private ReplicaFunctions? _functions;
+
+    public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
+
+    /// <summary>For the store's writer; null while there is no stream.</summary>
+    public IValueWatcher? Watcher => _place.IsOn ? _changes : null;
+
+    /// <summary>The part of the stream that this node still has; null while there is no stream. Any thread.</summary>
+    public ReplicaBacklog? Backlog => _backlog;
+
+    /// <summary>The replicas of this node. Any thread.</summary>
+    public ReplicaList Replicas { get; } = new();
+
+    /// <summary>Keys that have expired here, and that replicas still have.</summary>
+    public ExpiredForReplicas Expired { get; } = new();
+
+    /// <summary>The present entry's time in the log. It goes on while a source holds the state's clock.</summary>
+    public long TimeMs { private get; set; }
+
+    /// <summary>Bytes of the stream that the node keeps. Any thread.</summary>
+    public long BacklogBytesMax { get; set; } = Limits.ReplicaBacklogBytes;
+
+    /// <summary>The name of a history, as Redis has them: 40 hexadecimal digits.</summary>
+    /// <param name="history"><see cref="ReplicationPosition.History"/>.</param>
+    /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
+    public static string IdOf(ulong cluster, uint history, long from) =>
+        string.Create(CultureInfo.InvariantCulture, $"{cluster:x16}{history:x8}{from:x16}");
+
+    /// <summary>Takes a state that this node has not made itself.</summary>
+    public void Load(KeyspaceView view)
+    {
+        _place = ReplicationPosition.In(view);
+        _functions = null;
+        _changes.Reset();
+        Begin();
+    }
+
+    /// <summary>Takes what an earlier run of the node has kept of the stream, if it leads to the present state.</summary>
+    /// <param name="first">The offset of its first byte.</param>
+    public void Resume(uint history, long first, ReadOnlySpan<byte> bytes)
+    {
+        var count = _place.Offset - first;
+        if (_place.IsOn && history == _place.History && count >= 0 && count <= bytes.Length)
+        {
+            _backlog = new ReplicaBacklog(history, first);
+            _backlog.Write(bytes[..(int)count]);
+            _backlog.Release(BacklogBytesMax);
+        }
+    }
+
+    /// <summary>A node has replicas: there is a stream from now on, and it does not stay silent for long.</summary>
+    public void Want(WriteView view)
+    {
+        _isChanged = true;
+        if (!_place.IsOn)
+        {
+            _place = new ReplicationPosition(_place.History + 1, IsOn: true, ReplicationPosition.FirstOffset, TimeMs, TimeMs);
+            _changes.Reset();
+            view.ValueWatcher = _changes;
+            Begin();
+            return;
+        }
+
+        _place = _place with { WantedMs = TimeMs };
+        if (TimeMs - _place.WrittenMs >= Limits.ReplicaSilenceMilliseconds / 2)
+        {
+            _changes.Ping();
+        }
+    }
+
+    /// <summary>A key has expired. Replicas do not delete it by themselves.</summary>
+    public void Expire(WriteView view, ReadOnlySpan<byte> key)
+    {
+        Expired.Remove(view.Database, key);
+        if (_place.IsOn && !view.Exists(key))
+        {
+            _changes.Remove(view.Database, key);
+        }
+    }
+
+    /// <summary>A command is about to change libraries of functions.</summary>
+    public void WatchFunctions(KeyspaceView view) => _functions ??= _place.IsOn ? ReplicaFunctions.In(view) : null;
+
+    /// <summary>An entry has been applied: its changes become a part of the stream, which replicas see as one.</summary>
+    public void EndEntry(WriteView view)
+    {
+        if (!_place.IsOn)
+        {
+            return;
+        }
+
+        var isSeveral = _changes.End();
+        if (_changes.IsBroken)
+        {
+            _place = _place with { History = _place.History + 1 };
+            _isChanged = true;
+            Begin();
+        }
+        else if (!_changes.IsEmpty)
+        {
+            Write(isSeveral);
+        }
+
+        _changes.Reset();
+        if (_functions?.ChangesTo(view) is { Length: > 0 } commands)
+        {
+            Write(commands);
+            _isChanged = true;
+        }
+
+        _functions = null;
+        if (TimeMs - _place.WantedMs > Limits.ReplicaLingerMilliseconds)
+        {
+            _place = _place with { IsOn = false };
+            _isChanged = true;
+            view.ValueWatcher = null;
+            Begin();
+        }
+
+        if (_isChanged)
+        {
+            _isChanged = false;
+            _place.Save(view);
+        }
+    }
+
+    /// <summary>Clients can see the entries that have been applied.</summary>
+    public void Release() => _backlog?.Release(BacklogBytesMax);
+
+    private void Write(bool isSeveral)
+    {
+        if (isSeveral)
+        {
+            Write("*1\r\n$5\r\nMULTI\r\n"u8);
+        }
+
+        Write(_changes.Written);
+        if (isSeveral)
+        {
+            Write("*1\r\n$4\r\nEXEC\r\n"u8);
+        }
+
+        _place = _place with { WrittenMs = TimeMs };
+        _isChanged = true;
+    }
+
+    private void Write(ReadOnlySpan<byte> bytes)
+    {
+        _backlog!.Write(bytes);
+        _place = _place with { Offset = _place.Offset + bytes.Length };
+    }
+
+    private void Begin()
+    {
+        var before = _backlog;
+        Expired.Clear();
+        _backlog = _place.IsOn ? new ReplicaBacklog(_place.History, _place.Offset) : null;
+        before?.Close();
+    }
+}

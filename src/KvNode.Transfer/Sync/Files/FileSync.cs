@@ -1,0 +1,144 @@
+namespace KvNode.Transfer.Sync.Files;
+
+/// <summary>Brings a dump, or append-only files, to a target. It checks the files and the target before it writes anything.</summary>
+/// <param name="directory">For the copy of a pipe.</param>
+internal sealed class FileSync(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
+{
+    private bool _holdsTimes;
+
+    /// <summary>The target may have a part of the data.</summary>
+    public bool HasWritten { get; private set; }
+
+    /// <inheritdoc cref="FileSet.IsOneOfSeveral"/>
+    public bool IsOneOfSeveral { get; private set; }
+
+    /// <exception cref="InvalidDataException">A file is damaged.</exception>
+    /// <exception cref="IOException">A file is truncated or missing, or the target is away.</exception>
+    /// <exception cref="SyncException">Somebody has to do something first.</exception>
+    public void Run()
+    {
+        using var files = FileSet.Open(options.File!, directory);
+        var plan = FilePlan.Read(files, options.Rules.Keys);
+        using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
+        var isEmpty = Check(files, plan, target);
+        IsOneOfSeveral = files.IsOneOfSeveral;
+        if (IsOneOfSeveral)
+        {
+            progress.Say($"{options.File} is only one file of an append-only directory; name the directory to apply all of them");
+        }
+
+        _ = progress.WhileBusy(target.Open);
+        (HasWritten, progress.Phase, progress.BytesInAll) = (true, SyncPhase.Copy, files.Length);
+        try
+        {
+            Write(files, plan, target, deletesKeys: plan.HasCommands && !isEmpty && !files.IsIncrement);
+        }
+        catch (Exception e) when (e is SyncException { IsTaken: false } or IOException or RdbFormatException && _holdsTimes)
+        {
+            TryReleaseTimes(target);
+            throw;
+        }
+
+        if (_holdsTimes)
+        {
+            target.ReleaseTimes(isFinal: true);
+        }
+
+        progress.Bytes = files.Length;
+        SyncJob.Close(target, forgets: true, progress);
+    }
+
+    /// <summary>Finds what the rules or the target would refuse.</summary>
+    /// <returns>The target is known to have no keys when the first one comes.</returns>
+    private bool Check(FileSet files, FilePlan plan, ISyncTarget target)
+    {
+        using var dry = new DryTarget(target);
+        var refused = new SyncRefusals(options.Pair.SkipsUnknown);
+        using (var replay = new AofReplay(files, plan, dry, options.Rules, refused, new SyncProgress(static _ => { }, default), SyncCheckpoint.Start(options.Number)))
+        {
+            _ = replay.Apply();
+            _holdsTimes = plan.HasCommands && (replay.HasTimes || plan.HasDumpTimes);
+        }
+
+        dry.Databases.UnionWith(plan.DumpDatabases.Select(database => options.Rules.DatabaseOf(plan.LastNumberOf(database), dry)));
+        dry.Names.UnionWith(plan.HasLibraries ? ["FUNCTION"] : []);
+        using var server = ServerConnection.Open(options.Target);
+        var about = server.Ask("INFO").ToString();
+        if (plan.ModuleNotes > 0)
+        {
+            refused.Add("data of a module", "it belongs to no key, so no command brings it");
+        }
+
+        if (plan.HasUnknownValues && about.Contains("\nkvnode_version:", StringComparison.Ordinal))
+        {
+            refused.Add("value of a module, or hash whose fields expire", "the target does not take it");
+        }
+
+        foreach (var name in dry.Names.Where(server.Lacks))
+        {
+            refused.Add(name.ToUpperInvariant(), "the target does not know this command");
+        }
+
+        foreach (var database in dry.Databases.Where(database => database != 0 && server.Ask("SELECT", $"{database}").ToString().StartsWith("ERR", StringComparison.Ordinal)))
+        {
+            throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
+        }
+
+        var isEmpty = options.Pair.Flushes || (!target.IsCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerConnection.DatabasesIn(about).Length == 0);
+        return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? isEmpty
+            : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or --flush");
+    }
+
+    private void Write(FileSet files, FilePlan plan, ISyncTarget target, bool deletesKeys)
+    {
+        var place = SyncCheckpoint.Start(options.Number);
+        target.Commit(place);
+        if (options.Pair.Flushes)
+        {
+            target.AddForAll(0, "*1\r\n$8\r\nFLUSHALL\r\n"u8);
+        }
+
+        if (deletesKeys)
+        {
+            // The deletions are no commands of the file, so they are not counted.
+            using var replay = new AofReplay(files, plan, target, options.Rules, refusals, new SyncProgress(progress.Say, default), place);
+            place = replay.DeleteKeys();
+        }
+
+        if (plan.HasDump)
+        {
+            place = WriteDump(files.Parts[0], plan, target, place);
+        }
+
+        using var commands = new AofReplay(files, plan, target, options.Rules, refusals, progress, place);
+        _ = commands.Apply();
+    }
+
+    private SyncCheckpoint WriteDump(FilePart part, FilePlan plan, ISyncTarget target, SyncCheckpoint place)
+    {
+        var input = part.From(0);
+        var rules = options.Rules with
+        {
+            Databases = plan.DumpDatabases.ToDictionary(static database => database, database => options.Rules.DatabaseOf(plan.LastNumberOf(database), target)),
+        };
+        using var file = new RdbFile(input, Limits.SourcePieceBytes)
+        {
+            CopiesUnknown = true,
+            Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),
+        };
+        using var copy = new SyncCopy(target, rules, refusals, progress, place, () => progress.Bytes = input.Taken);
+        return copy.Run(file, flushes: false, _holdsTimes);
+    }
+
+    private void TryReleaseTimes(ISyncTarget target)
+    {
+        try
+        {
+            target.ReleaseTimes(isFinal: true);
+        }
+        catch (IOException)
+        {
+            progress.Say("some keys of the target have times of expiry in a far future until a run with this file is complete");
+        }
+    }
+}

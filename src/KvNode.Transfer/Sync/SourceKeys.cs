@@ -1,0 +1,239 @@
+using System.Globalization;
+
+namespace KvNode.Transfer.Sync;
+
+/// <summary>A key as the source calls it.</summary>
+/// <param name="Name">One letter for each byte.</param>
+internal readonly record struct SourceKey(int Database, string Name);
+
+/// <summary>The server that answers for a key now.</summary>
+/// <param name="IsAsked">It does so only after ASKING, because the key's slot is on its way there.</param>
+internal sealed record KeyHome(ServerAddress Node, bool IsAsked = false)
+{
+    /// <summary>The id of that node, if it belongs to another shard than the source.</summary>
+    public string? Stranger { get; init; }
+
+    public bool HasKey { get; init; }
+}
+
+/// <summary>A key as it was when the source's stream had reached an offset.</summary>
+/// <param name="Payload">Of DUMP; null: there was no such key.</param>
+/// <param name="ExpireAtMs">0: never.</param>
+internal sealed record KeyImage(SourceKey Key, long Offset, byte[]? Payload, long ExpireAtMs);
+
+/// <summary>Reads a source as a client does, beside its stream. One thread.</summary>
+/// <remarks>Each method throws <see cref="IOException"/> if the source is away.</remarks>
+internal sealed class SourceKeys(ServerAddress address) : IDisposable
+{
+    private const int RedirectionsMax = 8;
+
+    private readonly Dictionary<ServerAddress, Peer> _peers = [];
+    private readonly KeyHome _home = new(address);
+    private bool _knowsMoments;
+
+    public bool IsKvNode { get; private set; }
+
+    public bool IsCluster { get; private set; }
+
+    /// <summary>The user may call all that <see cref="Locate"/> and <see cref="Dump"/> need.</summary>
+    public bool IsReadable { get; private set; }
+
+    /// <summary>The end of the source's stream at <see cref="Open"/>; null: the source does not say it.</summary>
+    public long? Offset { get; private set; }
+
+    public void Dispose()
+    {
+        foreach (var peer in _peers.Values)
+        {
+            peer.Connection.Dispose();
+        }
+
+        _peers.Clear();
+    }
+
+    /// <summary>Finds out what kind of server the source is.</summary>
+    public void Open()
+    {
+        var connection = PeerAt(address).Connection;
+        var info = connection.Ask("INFO");
+        if (info.IsError && TargetError.KindOf(info.ToString()) == TargetErrorKind.Later)
+        {
+            throw new IOException($"the source: {info}");
+        }
+
+        IsKvNode = info.Field("kvnode_version") is not null;
+        IsCluster = !IsKvNode && info.Field("cluster_enabled") == "1";
+        Offset = NumberOf(info.Field("master_repl_offset"));
+        if (IsKvNode && info.Field("master_sync_in_progress") is not null)
+        {
+            // It follows a Redis itself, and INFO shows the offset of that one.
+            Offset = NumberOf(connection.Ask("ROLE").Items.LastOrDefault(static item => item.Type == ':')?.ToString());
+        }
+
+        // KvNode's INFO is not of the same moment as the other commands of its transaction.
+        IsReadable = !IsKvNode && Offset is not null && Has("EXISTS", SyncKeys.OwnPrefix) && Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
+            && (!IsCluster || (Has("CLUSTER", "MYID") && Has("ASKING"))) && Has("MULTI") && Has("EXEC");
+        _knowsMoments = IsReadable && Has("PEXPIRETIME", SyncKeys.OwnPrefix);
+        Dispose();
+
+        bool Has(params string[] words) => !connection.Ask(words).IsUnavailable;
+    }
+
+    /// <summary>Returns when the source answers, with whatever reply. Its stream alone does not tell an idle source from one that is gone.</summary>
+    public void Ping() => _ = Twice(() => PeerAt(address).Connection.Ask("PING"));
+
+    /// <summary>The ids of the source in its cluster, and of its master if it is a replica.</summary>
+    public string[] ReadShard() => Twice(ReadShardOnce);
+
+    /// <summary>Asks the cluster where keys are now.</summary>
+    public KeyHome[] Locate(IReadOnlyList<SourceKey> keys) => IsCluster ? Twice(() => LocateOnce(keys)) : [.. keys.Select(_ => _home)];
+
+    /// <summary>Reads keys of the source's own shard. It leaves out one that has moved meanwhile.</summary>
+    /// <param name="id">The history of the stream that the caller reads.</param>
+    public List<KeyImage> Dump(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys, string id) => Twice(() =>
+    {
+        var preambles = keys.Select(wanted => SendDump(wanted.Key, wanted.Home)).ToArray();
+        return keys.Select((wanted, i) => ReadDump(wanted.Key, PeerAt(wanted.Home.Node), preambles[i], id)).OfType<KeyImage>().OrderBy(static image => image.Offset).ToList();
+    });
+
+    private static long? NumberOf(string? text) => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number : null;
+
+    /// <summary>A server closes connections that are idle for too long, so the first failure says nothing.</summary>
+    private T Twice<T>(Func<T> read)
+    {
+        try
+        {
+            return read();
+        }
+        catch (IOException)
+        {
+            Dispose();
+            return read();
+        }
+    }
+
+    private string[] ReadShardOnce()
+    {
+        var info = PeerAt(address).Connection.Require("INFO", "replication");
+        return info.Field("master_host") is { } host && NumberOf(info.Field("master_port")) is { } port
+            ? [PeerAt(address).Id, PeerAt(address with { Host = host, Port = (int)port }).Id]
+            : [PeerAt(address).Id];
+    }
+
+    private KeyHome[] LocateOnce(IReadOnlyList<SourceKey> keys)
+    {
+        var homes = keys.Select(_ => _home).ToArray();
+        var open = Enumerable.Range(0, keys.Count).ToList();
+        string[]? shard = null;
+        for (var round = 0; open.Count > 0; round++)
+        {
+            shard = round == 1 ? ReadShardOnce() : shard;
+            var preambles = open.ConvertAll(i => PeerAt(homes[i].Node).Send(keys[i].Database, homes[i].IsAsked, "EXISTS", keys[i].Name));
+            var asked = open;
+            open = [];
+            foreach (var (i, preamble) in asked.Zip(preambles))
+            {
+                var peer = PeerAt(homes[i].Node);
+                var reply = peer.Read(preamble);
+                if (Redirection.Of(reply, homes[i].Node) is { } redirection && round < RedirectionsMax)
+                {
+                    homes[i] = new KeyHome(redirection.Node, redirection.IsOnce);
+                    open.Add(i);
+                }
+                else if (reply.IsError)
+                {
+                    throw new IOException($"the source: {reply}");
+                }
+                else if (shard?.Contains(peer.Id) == false)
+                {
+                    homes[i] = homes[i] with { Stranger = peer.Id, HasKey = reply.Text is [(byte)'1'] };
+                }
+            }
+        }
+
+        return homes;
+    }
+
+    private int SendDump(SourceKey key, KeyHome home)
+    {
+        var peer = PeerAt(home.Node);
+        var preamble = peer.Send(key.Database, home.IsAsked, "MULTI");
+        peer.Connection.Send("DUMP", key.Name);
+        peer.Connection.Send(_knowsMoments ? "PEXPIRETIME" : "PTTL", key.Name);
+        peer.Connection.Send("INFO", "replication");
+        peer.Connection.Send("EXEC");
+        return preamble;
+    }
+
+    private KeyImage? ReadDump(SourceKey key, Peer peer, int preamble, string id)
+    {
+        ServerReply[] replies = [peer.Read(preamble), peer.Read(0), peer.Read(0), peer.Read(0), peer.Read(0)];
+        if (replies.Concat(replies[^1].Items).FirstOrDefault(static reply => reply.IsError) is { } error)
+        {
+            return TargetError.KindOf(TargetError.CauseOf(error.ToString())) is TargetErrorKind.Elsewhere or TargetErrorKind.Later ? null
+                : throw new SyncException($"the source does not let a key be read: {error}");
+        }
+
+        if (replies[^1].Items is not [var payload, var time, var info] || (info.Field("master_replid") ?? id) != id)
+        {
+            throw new IOException("the source has a new master");
+        }
+
+        var ms = NumberOf(time.ToString()) ?? -1;
+        var expireAtMs = ms < 0 ? 0 : ms + (_knowsMoments ? 0 : DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        return new KeyImage(key, NumberOf(info.Field("master_repl_offset")) ?? throw new IOException("the source does not say how much it has written"), payload.Text, expireAtMs);
+    }
+
+    private Peer PeerAt(ServerAddress node)
+    {
+        if (!_peers.TryGetValue(node, out var peer))
+        {
+            _peers.Add(node, peer = new Peer(ServerConnection.Open(node)));
+            peer.Id = IsCluster && IsReadable ? peer.Connection.Require("CLUSTER", "MYID").ToString() : "";
+        }
+
+        return peer;
+    }
+
+    private sealed class Peer(ServerConnection connection)
+    {
+        private int _database;
+
+        public ServerConnection Connection => connection;
+
+        public string Id { get; set; } = "";
+
+        /// <returns>The number of commands that had to go before this one.</returns>
+        public int Send(int database, bool isAsked, params string[] words)
+        {
+            var selects = database != _database;
+            if (selects)
+            {
+                _database = database;
+                connection.Send("SELECT", database.ToString(CultureInfo.InvariantCulture));
+            }
+
+            if (isAsked)
+            {
+                connection.Send("ASKING");
+            }
+
+            connection.Send(words);
+            return (selects ? 1 : 0) + (isAsked ? 1 : 0);
+        }
+
+        /// <param name="preamble">The result of <see cref="Send"/>.</param>
+        public ServerReply Read(int preamble)
+        {
+            for (; preamble > 0; preamble--)
+            {
+                if (connection.Read() is { IsError: true } error)
+                {
+                    throw new IOException($"the source: {error}");
+                }
+            }
+
+            return connection.Read();
+        }
+    }
+}

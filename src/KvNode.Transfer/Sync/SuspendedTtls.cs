@@ -1,0 +1,140 @@
+using System.Globalization;
+using System.Text;
+
+namespace KvNode.Transfer.Sync;
+
+/// <summary>
+/// Times of expiry at a target that is behind its source. The target would delete a key by its clock, and then a later command of the source
+/// that lets the key live on would find nothing. So keys get a time far away until the target has caught up. The source says when a key goes.
+/// </summary>
+internal static class SuspendedTtls
+{
+    // Thirty thousand years. A time beyond is one that was moved by so much.
+    private const long Shift = 1L << 50;
+
+    /// <summary>A time that has passed already, of a target that has caught up: the source deletes the key, or lets it live on, in a
+    /// moment.</summary>
+    private const long GraceMs = 60_000;
+
+    private const int PageKeys = 1000;
+
+    public static long Hold(long timeMs) => timeMs < Shift ? Math.Max(timeMs, 0) + Shift : timeMs;
+
+    /// <summary>The time for a target that has caught up.</summary>
+    public static long WithGrace(long timeMs, long nowMs) => timeMs > nowMs ? timeMs : nowMs + GraceMs;
+
+    /// <summary>The command changes the time of a key that exists at the source, and leaves its value.</summary>
+    public static bool ChangesTime(CommandArgs args) =>
+        args.Count > 1 && (Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "EXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "PERSIST"u8));
+
+    /// <summary>Writes a command of the stream with another time.</summary>
+    /// <param name="holds">The target has not caught up.</param>
+    /// <returns>False: there is no time in it, or it can stay.</returns>
+    public static bool TryReplace(CommandArgs args, bool holds, long nowMs, RespWriter target)
+    {
+        var at = PlaceOfTime(args, out var unit);
+        if (at == 0 || !CommandNumbers.TryParse(args[at], out var time) || (!holds && time * unit > nowMs))
+        {
+            return false;
+        }
+
+        // The source sends what has had an effect, so the conditions of PEXPIREAT are fulfilled.
+        var isExpire = ChangesTime(args);
+        var words = isExpire ? 3 : args.Count;
+        target.ArrayHeader(words);
+        for (var i = 0; i < words; i++)
+        {
+            if (i == at)
+            {
+                target.Bulk(CommandNumbers.Text(holds ? Hold(time * unit) : nowMs + GraceMs));
+            }
+            else
+            {
+                target.Bulk(i == 0 && isExpire ? "PEXPIREAT"u8 : args[i]);
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Gives all keys of a server the times that they have at the source.</summary>
+    /// <param name="isFinal">A key whose time has passed goes at once.</param>
+    /// <exception cref="IOException">The server is away.</exception>
+    public static void Release(ServerAddress server, bool isFinal)
+    {
+        using var connection = ServerConnection.Open(server);
+
+        // A node of a cluster may refuse this key, and knows the command all the same. A user may not have the right to it.
+        var knowsMoments = !connection.Ask("PEXPIRETIME", "x").IsUnavailable;
+        foreach (var database in ServerConnection.DatabasesIn(connection.Require("INFO", "keyspace").ToString()))
+        {
+            _ = connection.Require("SELECT", database);
+            var cursor = "0";
+            do
+            {
+                var page = connection.Require("SCAN", cursor, "COUNT", $"{PageKeys}");
+                cursor = page.Items[0].ToString();
+                Release(connection, [.. page.Items[1].Items.Select(static key => key.Text!)], knowsMoments, isFinal);
+            }
+            while (cursor != "0");
+        }
+    }
+
+    private static void Release(ServerConnection connection, byte[][] keys, bool knowsMoments, bool isFinal)
+    {
+        foreach (var key in keys)
+        {
+            connection.Send((knowsMoments ? "PEXPIRETIME"u8 : "PTTL"u8).ToArray(), key);
+        }
+
+        var times = Array.ConvertAll(keys, _ => long.Parse(Answer(connection), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture));
+        var now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        var changed = 0;
+        for (var i = 0; i < keys.Length; i++)
+        {
+            var time = times[i] + (knowsMoments ? 0 : now);
+            if (time >= Shift)
+            {
+                connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(isFinal ? time - Shift : WithGrace(time - Shift, now)));
+                changed++;
+            }
+        }
+
+        for (; changed > 0; changed--)
+        {
+            _ = Answer(connection);
+        }
+    }
+
+    /// <exception cref="IOException">It is an error. The key would keep its time far away, so all keys are looked at again.</exception>
+    private static string Answer(ServerConnection connection)
+    {
+        var reply = connection.Read();
+        return reply.IsError ? throw new IOException($"the target: {reply}") : reply.ToString();
+    }
+
+    /// <returns>0: there is none.</returns>
+    private static int PlaceOfTime(CommandArgs args, out int unit)
+    {
+        unit = Ascii.EqualsIgnoreCase(args[0], "EXPIREAT"u8) ? 1000 : 1;
+        if (unit == 1000 || Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8))
+        {
+            return args.Count > 2 ? 2 : 0;
+        }
+
+        if (Ascii.EqualsIgnoreCase(args[0], "RESTORE"u8))
+        {
+            return args.HasWord(4, "ABSTTL"u8) && !args[2].SequenceEqual("0"u8) ? 2 : 0;
+        }
+
+        for (var i = 3; i + 1 < args.Count && Ascii.EqualsIgnoreCase(args[0], "SET"u8); i++)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "PXAT"u8))
+            {
+                return i + 1;
+            }
+        }
+
+        return 0;
+    }
+}

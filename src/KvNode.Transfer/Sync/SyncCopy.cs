@@ -1,0 +1,166 @@
+namespace KvNode.Transfer.Sync;
+
+/// <summary>Brings a file of keys to a target: each as the payload that it has, or as commands where the target does not know that.</summary>
+/// <param name="start">Names the copy.</param>
+/// <param name="copied">Called after each key, with what was read.</param>
+internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint start, Action copied) : IDisposable
+{
+    private readonly RespWriter _payload = new() { BytesMax = int.MaxValue };
+    private readonly SyncItems _items = new(target, refusals);
+
+    // By the first byte of the payload: whether the target takes it.
+    private readonly Dictionary<byte, bool> _types = [];
+    private SyncCheckpoint _place = start;
+    private bool _holds;
+
+    public void Dispose()
+    {
+        _payload.Dispose();
+        _items.Dispose();
+    }
+
+    /// <param name="flushes">The target loses all its keys first.</param>
+    /// <param name="holds">The source's later writes will follow.</param>
+    /// <returns>The place of the last step.</returns>
+    /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
+    public SyncCheckpoint Run(RdbFile file, bool flushes, bool holds)
+    {
+        _holds = holds;
+        file.Open();
+
+        // From here on the target does not go on where an earlier copy was.
+        Commit();
+        if (flushes)
+        {
+            target.AddForAll(0, "*1\r\n$8\r\nFLUSHALL\r\n"u8);
+        }
+
+        while (file.MoveNext())
+        {
+            Add(file);
+            copied();
+            CommitIfFull();
+        }
+
+        for (var notes = file.ModuleNotes; notes > 0; notes--)
+        {
+            refusals.Add("data of a module", "it belongs to no key, so no command brings it");
+        }
+
+        Commit();
+        target.Wait();
+        copied();
+        return _place;
+    }
+
+    private void Commit() => target.Commit(_place = _place with { Offset = _place.Offset + 1 });
+
+    private void CommitIfFull()
+    {
+        if (target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands)
+        {
+            Commit();
+        }
+    }
+
+    private void Add(RdbFile file)
+    {
+        if (file.IsLibrary)
+        {
+            _payload.Reset();
+            _payload.Command("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), "REPLACE"u8.ToArray(), file.Value.ToArray());
+            target.AddForAll(0, _payload.Written);
+            return;
+        }
+
+        if (!rules.Keys.Has(file.Key))
+        {
+            progress.KeysLeftOut += file.IsFurtherPiece ? 0 : 1;
+            return;
+        }
+
+        var database = rules.DatabaseOf(file.Database, target);
+        var key = rules.Keys.NameOf(file.Key);
+        if (file.IsFurtherPiece)
+        {
+            _items.Add(database, key, file.Value);
+        }
+        else
+        {
+            progress.Keys++;
+            if (_items.IsAmbiguous(file.Value))
+            {
+                AddAmbiguous(database, key.ToArray(), file.Value);
+            }
+            else
+            {
+                AddValue(database, key, file.Value);
+            }
+        }
+
+        // A key whose time passes between two pieces would come back.
+        if (file.ExpireAtMs != 0 && !file.HasFurtherPieces)
+        {
+            var time = CommandNumbers.Text(_holds ? SuspendedTtls.Hold(file.ExpireAtMs) : file.ExpireAtMs);
+            _items.Begin(database, key).Command("PEXPIREAT"u8.ToArray(), key.ToArray(), time);
+            _place = _place with { HoldsTimes = _holds };
+        }
+    }
+
+    private void AddValue(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        _payload.Reset();
+        _payload.Raw(value);
+        RdbPayload.Close(_payload);
+        if (!_types.TryGetValue(value[0], out var isTaken))
+        {
+            // Only the target knows what it takes, so the first value of each type goes alone.
+            Commit();
+            target.Wait();
+            var name = key.ToArray();
+            _types[value[0]] = isTaken = refusals.Try(() =>
+            {
+                Restore(database, name);
+                Commit();
+                target.Wait();
+            });
+        }
+        else if (isTaken)
+        {
+            Restore(database, key);
+        }
+
+        if (!isTaken)
+        {
+            _items.Begin(database, key).Command("DEL"u8, key);
+            _items.Add(database, key, value);
+        }
+    }
+
+    private void AddAmbiguous(int database, byte[] key, ReadOnlySpan<byte> value)
+    {
+        if (!RdbStreamReader.Reads(value[0]))
+        {
+            _items.Begin(database, key).Command("DEL"u8, key);
+            _items.Add(database, key, value);
+            return;
+        }
+
+        AmbiguousValues.WriteStream(value, key, empty => AddValue(database, key, empty), () =>
+        {
+            CommitIfFull();
+            return _items.Begin(database, key);
+        });
+    }
+
+    private void Restore(int database, ReadOnlySpan<byte> key)
+    {
+        var command = _items.Begin(database, key);
+        command.ArrayHeader(5);
+        command.Bulk("RESTORE"u8);
+        command.Bulk(key);
+        command.Bulk("0"u8);
+        command.Bulk(_payload.Written);
+        command.Bulk("REPLACE"u8);
+    }
+}

@@ -1,0 +1,272 @@
+using System.Text;
+
+namespace KvNode.Transfer.Sync;
+
+/// <summary>Brings the writes of a source to a target.</summary>
+/// <param name="place">The target has everything up to here.</param>
+/// <param name="goal">Nobody wants more than what the source had written up to this place.</param>
+internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint place, long goal) : IStreamTarget, IDisposable
+{
+    private readonly RespWriter _rewritten = new();
+    private SyncCheckpoint _place = place;
+
+    /// <summary>Null: the source cannot be asked for single keys.</summary>
+    public SyncRepairs? Repairs { get; init; }
+
+    /// <summary>Makes sure that a silent source is still there.</summary>
+    public Action? CheckSource { get; init; }
+
+    /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
+    public long SourceOffset { get; init; }
+
+    public bool IsFull => target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands;
+
+    public void Dispose() => _rewritten.Dispose();
+
+    public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
+    {
+        progress.Commands++;
+        _ = AddRepairs(offset, database);
+        if (Repairs is not null && MayHaveExpired(args, offset))
+        {
+            Repairs.Request(new SourceKey(database, Encoding.Latin1.GetString(args[1])), stranger: null, offset);
+        }
+
+        _rewritten.Reset();
+        if (SuspendedTtls.TryReplace(args, _place.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
+        {
+            args = CommandReader.Parse(_rewritten.Written);
+        }
+
+        if (spec is null && rules.ArePlain && !target.IsCluster)
+        {
+            // It may be a command of a module. Nobody has to know its keys here.
+            target.Begin(database, 0, offset).Raw(args.Raw);
+            return;
+        }
+
+        if (spec is null || Refusal(spec, args) is not null)
+        {
+            refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), spec is null ? "nobody knows its keys" : Refusal(spec, args)!);
+            return;
+        }
+
+        var databaseOfSource = database;
+        database = rules.DatabaseOf(database, target);
+        if (spec.Name == "RESTORE" && TryReplaceRestore(args, database, offset))
+        {
+            return;
+        }
+
+        if (spec.Flags.HasFlag(CommandFlags.AnyKey) || spec.Name.StartsWith("FUNCTION", StringComparison.Ordinal))
+        {
+            if (target is { IsCluster: true, Count: > 0 })
+            {
+                // The nodes get it one after the other, so everything before it has to be there.
+                Send(offset, databaseOfSource);
+            }
+
+            target.AddForAll(database, args.Raw);
+        }
+        else if (spec.Name == "SPUBLISH")
+        {
+            // A shard channel has a slot, and is no key for the rules.
+            target.Begin(database, ClusterSlots.Of(args[1]), offset).Raw(args.Raw);
+        }
+        else if (rules.Keys.IsPlain && !target.IsCluster)
+        {
+            AddPlain(spec, args, database, offset);
+        }
+        else
+        {
+            AddByKeys(spec, args, database, offset);
+        }
+    }
+
+    public bool Commit(long offset, int database, bool waits)
+    {
+        var isNew = AddRepairs(offset, database) || offset != _place.Offset;
+        if (isNew)
+        {
+            // The target has all earlier ones when it gets this one.
+            var earlier = _place.Offset;
+            Send(offset, database);
+            if (earlier != progress.Offset)
+            {
+                progress.Confirm(earlier);
+            }
+        }
+
+        if (!waits && offset < goal)
+        {
+            return true;
+        }
+
+        target.Wait();
+        if (!isNew)
+        {
+            target.Check();
+            CheckSource?.Invoke();
+        }
+
+        if (offset >= SourceOffset)
+        {
+            ReleaseTimes();
+            Repair(offset, database, isLast: offset >= goal);
+        }
+
+        progress.Confirm(offset);
+        return offset < goal || progress.IsRepairing;
+    }
+
+    private void Send(long offset, int database) =>
+        target.Commit(_place = _place with { Offset = offset, Database = database, Step = offset == _place.Offset ? _place.Step + 1 : 0 });
+
+    private void ReleaseTimes()
+    {
+        if (_place.HoldsTimes)
+        {
+            target.ReleaseTimes(isFinal: false);
+            target.Commit(_place = _place with { HoldsTimes = false });
+            target.Wait();
+        }
+    }
+
+    /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
+    /// reply tells that from a key that is new at the source too.</summary>
+    private bool MayHaveExpired(CommandArgs args, long offset) =>
+        !_place.HoldsTimes && SuspendedTtls.ChangesTime(args) && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
+
+    /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
+    private void Repair(long offset, int database, bool isLast)
+    {
+        while ((progress.IsRepairing = Repairs?.Fetch(isLast) == true) && (AddRepairs(offset, database) || target.Count > 0))
+        {
+            Send(offset, database);
+            target.Wait();
+        }
+    }
+
+    /// <summary>Adds the keys that were read at the source when its stream ended here.</summary>
+    /// <returns>False: there are none.</returns>
+    private bool AddRepairs(long offset, int database)
+    {
+        var isDue = Repairs?.IsDue(offset) == true;
+        if (isDue)
+        {
+            AddDue(Repairs!, offset, database);
+        }
+
+        return isDue;
+    }
+
+    private void AddDue(SyncRepairs repairs, long offset, int database)
+    {
+        while (repairs.IsDue(offset))
+        {
+            repairs.AddNext(added: () =>
+            {
+                if (IsFull)
+                {
+                    Send(offset, database);
+                }
+            });
+        }
+    }
+
+    /// <returns>Null: the target can do the same.</returns>
+    private string? Refusal(CommandSpec spec, CommandArgs args) => spec.Name switch
+    {
+        "EVAL" or "EVALSHA" => "a script may do something else at the target",
+        "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
+        "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
+        _ => rules.Databases.Count > 0 && spec.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
+    };
+
+    private bool TryReplaceRestore(CommandArgs args, int database, long offset)
+    {
+        using var items = new SyncItems(target, refusals) { Offset = offset };
+        return args.Count > 1 && rules.Keys.Has(args[1]) && items.TryReplaceRestore(database, rules.Keys.NameOf(args[1]), args);
+    }
+
+    private void AddPlain(CommandSpec spec, CommandArgs args, int database, long offset)
+    {
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            if (SyncKeys.IsNote(args[at]))
+            {
+                return;
+            }
+        }
+
+        target.Begin(database, 0, offset).Raw(args.Raw);
+    }
+
+    private void AddByKeys(CommandSpec spec, CommandArgs args, int database, long offset)
+    {
+        var places = CommandKeys.Of(spec, args);
+        var (wanted, slot, isOneSlot) = (0, 0, true);
+        foreach (var named in places)
+        {
+            var slotOfKey = target.IsCluster ? SlotOf(args[named.At]) : 0;
+            isOneSlot &= wanted == 0 || slotOfKey == slot;
+            slot = slotOfKey;
+            wanted += rules.Keys.Has(args[named.At]) ? 1 : 0;
+        }
+
+        if (places.Count > 0 && wanted == 0)
+        {
+            return;
+        }
+
+        var isWhole = wanted == places.Count && isOneSlot;
+        if (isWhole)
+        {
+            Write(target.Begin(database, slot, offset), args, places);
+        }
+        else if (spec.Name is "DEL" or "UNLINK" or "MSET")
+        {
+            AddEach(spec, args, database, offset);
+        }
+        else
+        {
+            refusals.Add(spec.Name, wanted == places.Count ? "its keys are in several slots" : "some of its keys are copied, and others are not");
+        }
+    }
+
+    private int SlotOf(ReadOnlySpan<byte> key) => ClusterSlots.Of(rules.Keys.NameOf(key));
+
+    private void Write(RespWriter command, CommandArgs args, List<CommandKeys.Place> places)
+    {
+        var next = 0;
+        command.ArrayHeader(args.Count);
+        for (var i = 0; i < args.Count; i++)
+        {
+            var isKey = next < places.Count && places[next].At == i;
+            next += isKey ? 1 : 0;
+            command.Bulk(isKey ? rules.Keys.NameOf(args[i]) : args[i]);
+        }
+    }
+
+    /// <summary>Adds a command for each of the keys.</summary>
+    private void AddEach(CommandSpec spec, CommandArgs args, int database, long offset)
+    {
+        var hasValues = spec.Name == "MSET";
+        for (var i = 1; i < args.Count; i += hasValues ? 2 : 1)
+        {
+            if (!rules.Keys.Has(args[i]))
+            {
+                continue;
+            }
+
+            var command = target.Begin(database, SlotOf(args[i]), offset);
+            command.ArrayHeader(hasValues ? 3 : 2);
+            command.Bulk(hasValues ? "SET"u8 : "DEL"u8);
+            command.Bulk(rules.Keys.NameOf(args[i]));
+            if (hasValues)
+            {
+                command.Bulk(args[i + 1]);
+            }
+        }
+    }
+}
