@@ -1,6 +1,6 @@
 using System.Numerics;
 
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Stats;
 
 /// <summary>How long the calls of one command took. Each bucket is a sixteenth of a power of two wide, so a percentile is exact to
 /// 6 percent.</summary>

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Unicode;
 
-namespace KvNode.Server;
+namespace KvNode.Commands;
 
 /// <summary>A text file that a person wrote, in any form in which editors and shells save one.</summary>
 /// <remarks>The file may be UTF-8, UTF-16 or UTF-32, and its lines may end in LF, CRLF or CR. Bytes that are not UTF-8 stay as they

@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Clients;
 
 /// <summary>One connection as CLIENT LIST shows it.</summary>
 internal sealed class ClientInfo : IErrorCounter

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Commands.Settings;
+namespace KvNode.Server.Admin;
 
 /// <summary>The settings of this node, which its flags decide, and those of the cluster, which CONFIG SET changes on all nodes.</summary>
 internal static class ConfigCommands

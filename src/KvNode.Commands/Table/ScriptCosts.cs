@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Commands.Scripting;
+namespace KvNode.Commands.Table;
 
 /// <summary>The work of the scripts that this process has run lately. Nothing else says before a run how long it will take.</summary>
 /// <remarks>A new script counts as a long one, and a new library too. So at most one new or long script of a node's clients is in flight, and

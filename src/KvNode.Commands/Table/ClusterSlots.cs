@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Table;
 
 /// <summary>Redis Cluster's slots, for clients that follow <c>-MOVED</c>: here all of them belong to the leader.</summary>
 internal static class ClusterSlots

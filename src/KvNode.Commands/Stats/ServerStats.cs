@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Stats;
 
 /// <summary>Server-wide counters; written with Interlocked, read at any time.</summary>
 internal sealed class ServerStats

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Stats;
 
 /// <summary>Error replies by their first word, as INFO errorstats shows them.</summary>
 /// <remarks>Any thread.</remarks>

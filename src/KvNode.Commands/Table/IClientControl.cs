@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Table;
 
 /// <summary>A command's own connection, to be asked and changed. The connection's thread.</summary>
 internal interface IClientControl

@@ -1,7 +1,7 @@
 using KvNode.Scripts;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Scripting;
+namespace KvNode.Commands.Table;
 
 /// <summary>The budget that the scripts of one transaction share: nothing else runs on a node before the transaction has ended.</summary>
 internal sealed class SharedScriptBudget

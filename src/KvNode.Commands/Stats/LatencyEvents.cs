@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Stats;
 
 /// <summary>Events that took long on this node, for LATENCY: of each kind, the greatest time of each second.</summary>
 /// <remarks>Any thread. Nothing is noted while <see cref="MillisecondsMin"/> is 0.</remarks>

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Security.Cryptography;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Table;
 
 /// <summary>The cursors of SCAN and HSCAN that this node gave out, and where each walk goes on.</summary>
 /// <remarks><para>A cursor is below 2^53, so that every client's language holds it exactly: interruptions 3 bits, node 12, counter 38.</para>

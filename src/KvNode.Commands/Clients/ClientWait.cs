@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Clients;
 
 /// <summary>The wait of a blocking command. CLIENT UNBLOCK can end it.</summary>
 internal sealed class ClientWait : IDisposable

@@ -1,4 +1,4 @@
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Stats;
 
 /// <summary>The newest commands that took long to run on this node. The time that a write waits for the log does not count.</summary>
 /// <remarks>Any thread.</remarks>
