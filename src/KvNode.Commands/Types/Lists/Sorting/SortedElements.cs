@@ -1,6 +1,6 @@
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Lists.Sorting;
 
 /// <summary>The elements that SORT returns, in their order. It is the same on every node.</summary>
 internal sealed class SortedElements

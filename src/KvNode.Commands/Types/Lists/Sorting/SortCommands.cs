@@ -1,6 +1,6 @@
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Lists.Sorting;
 
 /// <summary>SORT and SORT_RO: the elements of a list, set or sorted set in another order, or what other keys hold for them.</summary>
 internal static class SortCommands

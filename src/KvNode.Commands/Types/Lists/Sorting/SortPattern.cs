@@ -1,6 +1,6 @@
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Lists.Sorting;
 
 /// <summary>The patterns of BY and GET: <c>*</c> stands for the element, <c>-></c> names a field of a hash, and <c>#</c> is the element
 /// itself.</summary>

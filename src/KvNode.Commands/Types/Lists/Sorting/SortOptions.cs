@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Lists.Sorting;
 
 /// <summary>The options of SORT. Patterns and the target are positions among the arguments.</summary>
 internal struct SortOptions()
