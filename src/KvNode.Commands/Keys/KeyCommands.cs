@@ -138,19 +138,8 @@ internal static class KeyCommands
     {
         var exists = cx.Db.TryGetInfo(cx.Args[1], out var info);
         cx.CountLookup(exists);
-        cx.Reply.SimpleString(exists ? NameOf(info.Kind) : "none"u8);
+        cx.Reply.SimpleString(exists ? DataType.Of(info.Kind).Name : "none"u8);
     }
-
-    /// <summary>Redis's name for a type of value.</summary>
-    public static ReadOnlySpan<byte> NameOf(ValueKind kind) => kind switch
-    {
-        ValueKind.Hash => "hash"u8,
-        ValueKind.List => "list"u8,
-        ValueKind.Set => "set"u8,
-        ValueKind.SortedSet => "zset"u8,
-        ValueKind.Stream => "stream"u8,
-        _ => "string"u8,
-    };
 
     private static void Random(ref ReadContext cx) =>
         cx.Reply.BulkOrNull(RandomKey.TryFind(cx.Db, out var key), key);

@@ -5,8 +5,6 @@ namespace KvNode.Commands.Keys;
 /// <summary>OBJECT and MEMORY. The answers follow from a value's size, not from its history.</summary>
 internal static class ObjectCommands
 {
-    private const int NumberBytesMax = 20;
-    private const int EmbeddedBytesMax = 44;
     private const int SharedNumbers = 10_000;
 
     // LMDB and the store put so much around a key or an item.
@@ -77,22 +75,10 @@ internal static class ObjectCommands
 
     private static void Encoding(ref ReadContext cx)
     {
-        if (!TryFind(ref cx, out var text, out var kind))
+        if (TryFind(ref cx, out _, out var kind))
         {
-            return;
+            cx.Reply.Bulk(DataType.Of(kind).Encoding(cx.Db, cx.Args[2]));
         }
-
-        cx.Reply.Bulk(
-            kind != ValueKind.String ? CollectionEncoding.Of(kind, cx.Db.ItemsOf(cx.Args[2]))
-            : IsNumber(text, out _) ? "int"u8
-            : text.Length <= EmbeddedBytesMax ? "embstr"u8
-            : "raw"u8);
-    }
-
-    private static bool IsNumber(ReadOnlySpan<byte> text, out long number)
-    {
-        number = 0;
-        return text.Length <= NumberBytesMax && CommandNumbers.TryParse(text, out number);
     }
 
     private static void Frequency(ref ReadContext cx)
@@ -116,7 +102,7 @@ internal static class ObjectCommands
     {
         if (TryFind(ref cx, out var text, out var kind))
         {
-            var isShared = kind == ValueKind.String && IsNumber(text, out var number) && number is >= 0 and < SharedNumbers;
+            var isShared = kind == ValueKind.String && StringType.IsNumber(text, out var number) && number is >= 0 and < SharedNumbers;
             cx.Reply.Integer(isShared ? int.MaxValue : 1);
         }
     }

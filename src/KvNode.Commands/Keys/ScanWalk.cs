@@ -92,7 +92,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int proto
         return _matcher is null || _matcher.Matches(name);
     }
 
-    public bool IsWanted(ValueKind kind) => _type is null || Ascii.EqualsIgnoreCase(_type, KeyCommands.NameOf(kind));
+    public bool IsWanted(ValueKind kind) => _type is null || Ascii.EqualsIgnoreCase(_type, DataType.Of(kind).Name);
 
     public void Add(ReadOnlySpan<byte> element)
     {

@@ -1,0 +1,26 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+
+namespace KvNode.Commands.Types;
+
+/// <summary>The types of value that this program has.</summary>
+internal static class DataTypes
+{
+    /// <summary>One line a type. COMMAND lists their rows in this order.</summary>
+    public static IReadOnlyList<DataType> All { get; } =
+    [
+        new StringType(),
+        new HashType(),
+        new SetType(),
+        new ListType(),
+        new SortedSetType(),
+        new StreamType(),
+    ];
+
+    /// <summary>The rows of all types.</summary>
+    public static CommandSpec[] Commands => [.. All.SelectMany(static type => type.Commands)];
+
+    [ModuleInitializer]
+    [SuppressMessage("Usage", "CA2255", Justification = "Folders below this one find a type by its tag, and cannot name this list.")]
+    internal static void Register() => DataType.Register(All);
+}

@@ -1,0 +1,27 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Streams: entries by their ids, and the groups that read them.</summary>
+internal sealed class StreamType : DataType
+{
+    public const ValueKind Tag = (ValueKind)5;
+
+    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "egpu", MetadataBytes = 80, MayBeEmpty = true };
+
+    public override ValueLayout Layout => Stored;
+
+    public override ReadOnlySpan<byte> Name => "stream"u8;
+
+    public override CommandSpec[] Commands =>
+    [
+        .. StreamCommands.Table,
+        .. StreamReadCommands.Table,
+        .. StreamGroupCommands.Table,
+        .. StreamPendingCommands.Table,
+        .. StreamClaimCommands.Table,
+        .. StreamInfoCommands.Table,
+    ];
+
+    public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "stream"u8;
+}
