@@ -197,7 +197,11 @@ public sealed class ReplicaStreamTests : IDisposable
         using var gone = new CancellationTokenSource();
         var replica = new ReplicaInfo("replica") { HeardAtMs = 0 };
         var output = new SessionOutput(new Pipe(new PipeOptions(pauseWriterThreshold: 0)).Writer, services.Stats, bytesMax: 1 << 20, static _ => { });
-        var feed = new ReplicaFeed(services.Replicas, output, replica, gone.Token) { CutOff = static _ => { }, Address = "replica" };
+        var stream = services.Executor.State.Replicas;
+        var feeds = new ReplicaFeeds(services.Store, services.Engine, new ReplicaHeartbeat(services.Engine, services.Proposer, stream), stream, services.Stats);
+        var info = new ClientInfo { Id = 1, RemoteAddress = "replica", LocalAddress = "", FileDescriptor = -1, ConnectedAtMs = 0 };
+        using var parser = new CommandReader(services.RespLimits);
+        var feed = new ReplicaFeed(feeds, new HandedConnection(info, new Pipe().Reader, parser, output, services.Answers), replica, gone.Token);
         var feeding = feed.RunAsync(new ReplicaRequest("?", -1));
         Assert.True(SpinWait.SpinUntil(() => replica.IsOnline || feeding.IsCompleted, TimeSpan.FromMinutes(2)));
         Assert.True(replica.IsOnline);

@@ -44,8 +44,8 @@ internal interface IClientControl
     /// <summary>Closes the connection once everything answered so far has been sent.</summary>
     void CloseAfterReply();
 
-    /// <summary>From now on the connection is a replica's, and gets nothing but keys and writes.</summary>
-    void BecomeReplica(ReplicaRequest request);
+    /// <summary>Runs no further command. Once all replies have left, <paramref name="serve"/> gets the connection, which ends with its task.</summary>
+    void HandOver(Func<IHandedConnection, Task> serve);
 
     /// <summary>Shows the connection the commands of all clients, until it says RESET.</summary>
     void Monitor();

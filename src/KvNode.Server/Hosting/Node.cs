@@ -273,6 +273,7 @@ internal sealed class Node : IAsyncDisposable
         _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
         _source = new SourceLink(_store, _engine, proposer, _executor.State.Source, _options.DataDirectory, _options.Listen.Port, _log);
         _mirrors = new MirrorRunner(new MirrorServices(_store, _engine, new MirrorLog(proposer), _sizeLimit, _options.MaxValueBytes, _security.Tls, _log));
+        _replicas = new ReplicaHeartbeat(_engine, proposer, _executor.State.Replicas);
         var services = new SessionServices(
             CommandTable.Default,
             _store,
@@ -287,6 +288,7 @@ internal sealed class Node : IAsyncDisposable
                 SizeLimit = _sizeLimit,
                 Source = _executor.State.Source,
                 Replicas = _executor.State.Replicas,
+                Feeds = new ReplicaFeeds(_store, _engine, _replicas, _executor.State.Replicas, _stats),
                 Mirrors = _mirrors,
             },
             _stats,
@@ -301,7 +303,6 @@ internal sealed class Node : IAsyncDisposable
             await _settings.ApplyAsync(proposer);
         }
 
-        _replicas = services.Replicas.Keeper;
         var connections = new RespConnection(services, _clients, _log, _engine.Acceptor);
         var tls = _security.Tls is { } material
             ? new TlsConnections(material, _log, _engine.Acceptor) { MustShowCertificate = _options.Security.MustClientsShowCertificate }

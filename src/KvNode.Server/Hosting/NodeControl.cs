@@ -58,6 +58,8 @@ internal sealed class NodeControl(
 
     public ReplicaStream Replicas { get; init; } = new();
 
+    public ReplicaFeeds? Feeds { get; init; }
+
     public IMirrorLinks Mirrors { get; init; } = NoMirrorLinks.Instance;
 
     public bool IsFull => SizeLimit is { IsFull: true };

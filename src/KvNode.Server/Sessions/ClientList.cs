@@ -126,7 +126,6 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         foreach (var (_, session) in _sessions)
         {
             session.CheckSubscriber();
-            session.CheckReplica();
         }
 
         var idleMs = stats.Settings.IdleSeconds * 1000 ?? (long)idleTimeout.TotalMilliseconds;

@@ -42,6 +42,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     private int _longestWrite;
     private volatile bool _stopping;
     private bool _closeAfterReply;
+    private Func<IHandedConnection, Task>? _nextOwner;
     private bool _isReadOnly;
     private int _secondsBehind;
     private long _servedAtMs = long.MinValue;
@@ -260,7 +261,7 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     {
         var sends = Socket?.ResumedSends ?? 0;
         if (Outstanding > 0 || Streaming || (_held ?? _deferred) is not null || _coldGate is { IsHolding: true } || sends != _sendsSeen
-            || IsSubscriber || Info.IsMonitor || Info.Replica is { IsReplica: true })
+            || IsSubscriber || Info.IsMonitor || _nextOwner is not null)
         {
             (_servedAtMs, _sendsSeen) = (nowMs, sends);
         }
@@ -275,6 +276,8 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
     public void SetReadOnly(bool readOnly) => _isReadOnly = readOnly;
 
     public void CloseAfterReply() => _closeAfterReply = true;
+
+    public void HandOver(Func<IHandedConnection, Task> serve) => (_nextOwner, _closeAfterReply) = (serve, true);
 
     private async Task ServeAsync()
     {
@@ -313,9 +316,9 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
             if (turn == Turn.Close || result.IsCompleted || _stopping || _output.Closed || (_hasOtherRights && !KeepsRights()))
             {
                 await WhenDrainedAsync();
-                if (_replica is { } request && !_stopping && !_output.Closed)
+                if (_nextOwner is { } serve && !_stopping && !_output.Closed)
                 {
-                    await ServeReplicaAsync(request);
+                    await serve(new HandedConnection(Info, _input, _reader, _output, _services.Answers));
                 }
 
                 return;

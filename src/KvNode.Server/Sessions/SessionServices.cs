@@ -24,10 +24,6 @@ internal sealed record SessionServices(
 
     /// <inheritdoc cref="SlowCommandPool"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
-
-    /// <summary>Serves plain Redis replicas.</summary>
-    public ReplicaFeeds Replicas { get; } = new(
-        Store, Engine, new ReplicaHeartbeat(Engine, Proposer, Executor.State.Replicas), Executor.State.Replicas, Answers, Stats);
 }
 
 /// <param name="OutputBufferBytesMax">A client that is behind by more is cut off.</param>

@@ -21,7 +21,7 @@ internal static class ReplicaCommands
             Since = "2.8.0",
         },
         new LocalCommand("SYNC", 1, Sync, "server", "Makes the connection that of a replica which always needs all keys.",
-            static (ref cx) => cx.Client.BecomeReplica(new ReplicaRequest("?", -1, IsOld: true)))
+            static (ref cx) => HandOver(cx.Client, cx.Node, new ReplicaRequest("?", -1, IsOld: true)))
         {
             Since = "1.0.0",
         },
@@ -42,9 +42,12 @@ internal static class ReplicaCommands
         }
         else if (cx.Args.Length == 3 || !Ascii.EqualsIgnoreCase(cx.Args[3], "FAILOVER"u8) || await TryTakeOverAsync(cx, id))
         {
-            cx.Connection.BecomeReplica(new ReplicaRequest(id, offset));
+            HandOver(cx.Connection, cx.Node, new ReplicaRequest(id, offset));
         }
     }
+
+    private static void HandOver(IClientControl client, INodeControl node, ReplicaRequest request) =>
+        client.HandOver(connection => node.Feeds!.ServeAsync(connection, request));
 
     /// <summary>The Redis that the cluster follows hands over to it: somebody has told it FAILOVER. It has stopped its clients' writes, and the
     /// cluster has all of them. It takes an error as a refusal, and goes on as before.</summary>

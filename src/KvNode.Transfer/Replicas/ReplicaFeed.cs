@@ -4,18 +4,11 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>Sends one replica what it lacks: all keys first, if need be, and then the stream of writes at its own pace.</summary>
-internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, ReplicaInfo replica, CancellationToken gone)
+internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connection, ReplicaInfo replica, CancellationToken gone)
 {
     private const int HeartbeatMilliseconds = 1000;
 
-    // Of the copy.
-    private ChunkedReply? _answer;
     private long _sentAtMs = Environment.TickCount64;
-
-    /// <summary>Ends the connection, and says why.</summary>
-    public required Action<string> CutOff { get; init; }
-
-    public required string Address { get; init; }
 
     public async Task RunAsync(ReplicaRequest request)
     {
@@ -69,31 +62,23 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
             await SendAsync("\n");
         }
 
-        ChunkedReply? answer = null;
         try
         {
-            answer = await feeds.Answers.BeginAsync(Address, CutOff, gone);
-            return await Task.Factory.StartNew(() => Copy(request, answer), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            return await connection.RunChunkedAsync(() => Copy(request), gone);
         }
         finally
         {
-            if (answer is not null)
-            {
-                feeds.Answers.End(answer);
-            }
-
             _ = feeds.Copies.Release();
         }
     }
 
-    private ReplicaCursor? Copy(ReplicaRequest request, ChunkedReply answer)
+    private ReplicaCursor? Copy(ReplicaRequest request)
     {
-        _answer = answer;
         using var view = feeds.OpenView();
         var place = ReplicationPosition.In(view);
         if (feeds.Backlog is not { } backlog || backlog.History != place.History || backlog.Open(place.Offset) is not { } cursor)
         {
-            CutOff("the stream for replicas has begun anew");
+            connection.CutOff("the stream for replicas has begun anew");
             return null;
         }
 
@@ -152,12 +137,12 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
         replica.HeardAtMs = Environment.TickCount64;
         replica.IsOnline = true;
         var buffer = new byte[Limits.ReplyChunkBytes];
-        while (!output.Closed)
+        while (!connection.IsClosed)
         {
             var count = cursor.Backlog.Read(cursor, buffer);
             if (count < 0)
             {
-                CutOff("the replica is too slow, or the stream has begun anew");
+                connection.CutOff("the replica is too slow, or the stream has begun anew");
                 return;
             }
 
@@ -167,8 +152,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
                 continue;
             }
 
-            output.Send(buffer.AsSpan(0, count));
-            await output.WhenFlushedAsync().AsTask().WaitAsync(gone);
+            await connection.SendAsync(buffer.AsSpan(0, count)).WaitAsync(gone);
         }
     }
 
@@ -187,12 +171,8 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
     {
         for (; !bytes.IsEmpty; bytes = bytes[Math.Min(bytes.Length, Limits.ReplyChunkBytes)..])
         {
-            var count = Math.Min(bytes.Length, Limits.ReplyChunkBytes);
-            _answer?.Sent(count);
-            output.Send(bytes[..count]);
-            output.WhenFlushedAsync().AsTask().Wait(gone);
-            _answer?.Taken();
-            if (output.Closed)
+            connection.SendAsync(bytes[..Math.Min(bytes.Length, Limits.ReplyChunkBytes)]).Wait(gone);
+            if (connection.IsClosed)
             {
                 throw new OperationCanceledException("the replica has gone");
             }
@@ -201,9 +181,5 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, SessionOutput output, Repl
         _sentAtMs = Environment.TickCount64;
     }
 
-    private async Task SendAsync(string text)
-    {
-        output.Send(Encoding.ASCII.GetBytes(text));
-        await output.WhenFlushedAsync().AsTask().WaitAsync(gone);
-    }
+    private Task SendAsync(string text) => connection.SendAsync(Encoding.ASCII.GetBytes(text)).WaitAsync(gone);
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -6,14 +7,13 @@ namespace KvNode.Transfer.Replicas;
 
 /// <summary>The services that the connections of all replicas share.</summary>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, ReplicaHeartbeat keeper, ReplicaStream stream, ChunkedReplies answers, ServerStats stats)
+internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, ReplicaHeartbeat keeper, ReplicaStream stream, ServerStats stats)
 #pragma warning restore CA1001
 {
     private const int ClusterDigits = 16;
     private const int HistoryDigits = 8;
     private const int IdDigits = 40;
-
-    public ReplicaHeartbeat Keeper => keeper;
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromSeconds(1);
 
     public ReplicaBacklog? Backlog => stream.Backlog;
 
@@ -22,8 +22,28 @@ internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, Replica
     /// <summary>The places of those that make a copy.</summary>
     public SemaphoreSlim Copies { get; } = new(Limits.ReplicaCopiesMax);
 
-    /// <summary>A copy keeps a view of the store, as a long answer does.</summary>
-    public ChunkedReplies Answers => answers;
+    /// <summary>After PSYNC the connection is a plain Redis replica's. It gets keys and writes, and an answer to nothing.</summary>
+    public async Task ServeAsync(IHandedConnection connection, ReplicaRequest request)
+    {
+        var replica = connection.Info.Replica ??= new ReplicaInfo(connection.Info.RemoteAddress);
+        replica.IsReplica = true;
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.Info.Ended);
+        using var timeout = new Timer(_ => CutOffIfSilent(connection, replica), state: null, PollPeriod, PollPeriod);
+        var feed = new ReplicaFeed(this, connection, replica, end.Token);
+        stream.Replicas.Add(replica);
+        var feeding = Task.Run(() => feed.RunAsync(request));
+        var listening = connection.ListenAsync(() => replica.HeardAtMs = Environment.TickCount64, args => NoteOffset(replica, args), end.Token);
+        try
+        {
+            _ = await Task.WhenAny(feeding, listening);
+        }
+        finally
+        {
+            await end.CancelAsync();
+            stream.Replicas.Remove(replica);
+            await Task.WhenAll(feeding, listening);
+        }
+    }
 
     /// <summary>While the cluster follows a source, the view shows keys whose time has come too: the source may still change them.</summary>
     public StoreReadView OpenView() => store.OpenView(out _);
@@ -52,5 +72,23 @@ internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, Replica
 
         // Redis counts bytes from 1.
         return from >= 0 && request.Offset - 1 >= from ? backlog.Open(request.Offset - 1) : null;
+    }
+
+    private static void CutOffIfSilent(IHandedConnection connection, ReplicaInfo replica)
+    {
+        if (replica.IsOnline && Environment.TickCount64 - replica.HeardAtMs > Limits.ReplicaTimeoutMilliseconds)
+        {
+            connection.CutOff("the replica is silent");
+        }
+    }
+
+    /// <summary>The replica says how far it is. Its other commands have no meaning.</summary>
+    private static void NoteOffset(ReplicaInfo replica, CommandArgs args)
+    {
+        if (args.Count >= 3 && Ascii.EqualsIgnoreCase(args[0], "REPLCONF"u8) && Ascii.EqualsIgnoreCase(args[1], "ACK"u8)
+            && CommandNumbers.TryParse(args[2], out var offset))
+        {
+            replica.Offset = offset;
+        }
     }
 }

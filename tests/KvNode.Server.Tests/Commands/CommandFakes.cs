@@ -57,9 +57,7 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 
     public void Monitor() => Info.IsMonitor = true;
 
-    public ReplicaRequest? Replica { get; private set; }
-
-    public void BecomeReplica(ReplicaRequest request) => Replica = request;
+    public void HandOver(Func<IHandedConnection, Task> serve) => throw new NotSupportedException();
 
     public void EndMonitor() => Info.IsMonitor = false;
 
@@ -155,6 +153,8 @@ internal sealed class FakeNode : INodeControl
     public SentinelNews Sentinel { get; } = new(static (_, _) => { });
 
     public ReplicaStream Replicas { get; } = new();
+
+    public ReplicaFeeds? Feeds => null;
 
     public IMirrorLinks Mirrors => NoMirrorLinks.Instance;
 

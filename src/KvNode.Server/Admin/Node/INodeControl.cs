@@ -62,6 +62,8 @@ internal interface INodeControl
     /// <summary>The stream of writes for plain Redis replicas.</summary>
     ReplicaStream Replicas { get; }
 
+    ReplicaFeeds? Feeds { get; }
+
     /// <summary>The connections with other clusters that share keys.</summary>
     IMirrorLinks Mirrors { get; }
 
