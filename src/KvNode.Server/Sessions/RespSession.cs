@@ -366,9 +366,10 @@ internal sealed partial class RespSession : IClientControl, IReplySink, ISubscri
             await WaitForHeldAsync();
         }
 
-        for (var pause = 1; IsOverloaded && !_output.Closed; pause = Math.Min(2 * pause, OverloadPauseMillisecondsMax))
+        var backoff = new Backoff(minMs: 1, OverloadPauseMillisecondsMax);
+        while (IsOverloaded && !_output.Closed)
         {
-            await Task.Delay(pause);
+            await Task.Delay(backoff.Next());
         }
 
         if (turn == Turn.Deferred)

@@ -5,9 +5,6 @@ namespace KvNode.Transfer.Codis;
 /// <summary>Moves keys to another server while the client waits: one key, or all with one tag.</summary>
 internal static class SyncMoveCommands
 {
-    // A batch of another node may be under way.
-    private const int PauseMillisecondsMax = 16;
-
     private static ReadOnlySpan<byte> Refused => "-ERR the specified DB is being migrated\r\n"u8;
 
     public static CommandSpec[] Table { get; } =
@@ -103,7 +100,8 @@ internal static class SyncMoveCommands
         try
         {
             var began = Environment.TickCount64;
-            for (var pause = 1; ; pause = Math.Min(2 * pause, PauseMillisecondsMax))
+            var backoff = new Backoff(minMs: 1, maxMs: 16);
+            while (true)
             {
                 var (batch, error) = await begin();
                 var outcome = batch is { HasKeys: true } ? await new SyncMove(cx, target).RunAsync(batch) : default;
@@ -113,7 +111,8 @@ internal static class SyncMoveCommands
                     return Answer(cx.Reply, outcome, error);
                 }
 
-                await Task.Delay(pause, cx.Gone);
+                // A batch of another node may be under way.
+                await Task.Delay(backoff.Next(), cx.Gone);
             }
         }
         finally

@@ -8,15 +8,13 @@ namespace KvNode.Transfer.Mirrors;
 /// <remarks>All that has to be remembered is replicated state. So the next leader goes on where this one ends.</remarks>
 internal abstract class MirrorLink : IDisposable
 {
-    private const int PauseMillisecondsMin = 100;
-    private const int PauseMillisecondsMax = 10_000;
     private const int LookMilliseconds = 10;
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Mirror _mirror;
     private Task _running = Task.CompletedTask;
     private volatile MirrorProgress _progress = new();
-    private int _pause = PauseMillisecondsMin;
+    private Backoff _backoff = new(minMs: 100, maxMs: 10_000);
     private long _conflicts;
     private long _loggedAtMs;
 
@@ -85,7 +83,7 @@ internal abstract class MirrorLink : IDisposable
             Log.MirrorConnected(Services.Log, KeyText.Show(Prefix), site);
         }
 
-        _pause = PauseMillisecondsMin;
+        _backoff.Reset();
         _progress = _progress with { IsConnected = true, Problem = "", ClockDifferenceMs = clockDifferenceMs };
     }
 
@@ -159,8 +157,7 @@ internal abstract class MirrorLink : IDisposable
 
                 _progress = _progress with { IsConnected = false, Problem = e.Message, Retries = _progress.Retries + 1 };
                 Line.TakeNextTarget();
-                await Task.Delay(_pause, Stopping).ContinueWith(static _ => { }, TaskScheduler.Default);
-                _pause = Math.Min(2 * _pause, PauseMillisecondsMax);
+                await Task.Delay(_backoff.Next(), Stopping).ContinueWith(static _ => { }, TaskScheduler.Default);
             }
         }
     }

@@ -7,7 +7,6 @@ namespace KvNode.Transfer.ReplicaOf;
 internal sealed class SourceLink : IDisposable
 {
     private const int PauseMilliseconds = 1000;
-    private const int PausesMax = 30;
     private const int SecondsOfReport = 10;
     private const int SentinelPauseMilliseconds = 600_000;
 
@@ -23,7 +22,7 @@ internal sealed class SourceLink : IDisposable
 
     private volatile PsyncConnection? _line;
     private volatile bool _isReplica;
-    private int _pauses = 1;
+    private Backoff _backoff = new(PauseMilliseconds, maxMs: 30_000);
     private int _copySeconds;
     private long _sentinelQuietUntilMs;
     private (string? Address, string User, string Password, int Orders) _tried;
@@ -49,11 +48,11 @@ internal sealed class SourceLink : IDisposable
 
     private void Run()
     {
-        for (var pauses = 1; !_stopping.Token.WaitHandle.WaitOne(PauseMilliseconds); pauses++)
+        for (var pauses = 1L; !_stopping.Token.WaitHandle.WaitOne(PauseMilliseconds); pauses++)
         {
             if (!IsWanted)
             {
-                _pauses = 1;
+                _backoff.Reset();
                 SayIfLeft();
                 continue;
             }
@@ -61,12 +60,15 @@ internal sealed class SourceLink : IDisposable
             // A mended address or login is tried at once, and so is a server that somebody names again.
             var settings = ClusterSettings.Of(_store);
             var login = (_state.Current?.Address, settings.ForeignUser, settings.ForeignPassword, _state.Orders);
-            if (login == _tried && pauses < _pauses)
+            if (login != _tried)
+            {
+                _backoff.Reset();
+            }
+            else if (pauses * PauseMilliseconds < _backoff.Pause.TotalMilliseconds)
             {
                 continue;
             }
 
-            _pauses = login == _tried ? _pauses : 1;
             (pauses, _tried) = (0, login);
 
             try
@@ -80,7 +82,7 @@ internal sealed class SourceLink : IDisposable
                     var problem = SourceException.TextOf(e);
                     Log.SourceLost(_log, _state.Current?.Address ?? "", problem);
                     _state.Progress = _state.Progress with { IsConnected = false, Problem = problem };
-                    _pauses = Math.Min(2 * _pauses, PausesMax);
+                    _ = _backoff.Next();
                 }
             }
             finally
@@ -181,7 +183,7 @@ internal sealed class SourceLink : IDisposable
             log.Place = source with { Id = id };
         }
 
-        _pauses = 1;
+        _backoff.Reset();
         _state.Progress = new SourceProgress { IsConnected = true, Skipped = isCopy ? _state.Progress.Skipped : 0 };
         using var writes = new SourceWrites(log, skipped, () => _engine.TimeMs);
         using var stream = new SourceStream(line, log.Place.Offset, log.Place.Database, writes, () => _engine.TimeMs);

@@ -7,9 +7,6 @@ namespace KvNode.Transfer.Sync;
 /// already is passed over.</remarks>
 internal sealed class ClusterTarget : ISyncTarget
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(2);
-
     private readonly ClusterNodes _nodes;
     private readonly ClusterCheckpoints _places;
     private readonly SyncRefusals _refusals;
@@ -148,7 +145,8 @@ internal sealed class ClusterTarget : ISyncTarget
     /// <summary>Goes on until an attempt succeeds, also while nodes are away.</summary>
     private void Repeat(Func<bool> attempt)
     {
-        for (var pause = PauseMin; ; pause = pause * 2 < PauseMax ? pause * 2 : PauseMax)
+        var backoff = new Backoff(minMs: 10, maxMs: 2000);
+        while (true)
         {
             try
             {
@@ -164,7 +162,7 @@ internal sealed class ClusterTarget : ISyncTarget
                 _isInDoubt = true;
             }
 
-            _progress.Pause(pause);
+            _progress.Pause(backoff.Next());
         }
     }
 

@@ -9,9 +9,6 @@ namespace KvNode.Transfer.Sync;
 /// <param name="key">Holds the place, in database 0.</param>
 internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRefusals refusals, SyncProgress progress) : ISyncTarget
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(5);
-
     private SyncBatch _gathering = new();
     private SyncBatch _sent = new();
 
@@ -20,7 +17,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
     private ServerConnection? _connection;
     private readonly HashSet<int> _databases = [];
     private string _place = "";
-    private TimeSpan _pause = PauseMin;
+    private Backoff _backoff = new(minMs: 10, maxMs: 5000);
 
     // Null: the target has all that was sent.
     private string? _nextPlace;
@@ -73,7 +70,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             {
                 if (TryFinish())
                 {
-                    (_place, _nextPlace, _pause) = (next, null, PauseMin);
+                    (_place, _nextPlace) = (next, null);
+                    _backoff.Reset();
                     return;
                 }
 
@@ -130,8 +128,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         while (true)
         {
             Disconnect(reason);
-            progress.Pause(_pause);
-            _pause = _pause * 2 < PauseMax ? _pause * 2 : PauseMax;
+            progress.Pause(_backoff.Next());
             try
             {
                 var place = TakeOver();

@@ -4,8 +4,6 @@ namespace KvNode.Transfer.Sync;
 /// <param name="directory">For what has come from the source and does not fit into memory.</param>
 internal sealed class SyncJob(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
-    private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
-
     private readonly TargetAddresses _targets = new(options.Target);
     private volatile PsyncConnection? _line;
     private volatile bool _isSourceKvNode;
@@ -20,7 +18,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     /// <exception cref="OperationCanceledException">Nobody wants it any more.</exception>
     public void Run()
     {
-        for (var pause = TimeSpan.FromMilliseconds(100); ; pause = pause * 2 < PauseMax ? pause * 2 : PauseMax)
+        var backoff = new Backoff(minMs: 100, maxMs: 10_000);
+        while (true)
         {
             _hasWorked = false;
             var phase = progress.Phase;
@@ -43,8 +42,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
                 progress.Note(e.Message);
             }
 
-            pause = _hasWorked ? TimeSpan.FromMilliseconds(100) : pause;
-            progress.Pause(pause);
+            if (_hasWorked)
+            {
+                backoff.Reset();
+            }
+
+            progress.Pause(backoff.Next());
         }
     }
 

@@ -63,21 +63,20 @@ public sealed partial class RaftEngine
     /// </summary>
     private async Task KeepMembershipAsync()
     {
-        var pause = JoinPause;
+        var backoff = new Backoff(JoinPause, JoinPauseMax);
         try
         {
             SayHowItBegins();
             while (!_removed)
             {
-                await Task.Delay(pause, _end);
+                await Task.Delay(backoff.Next(), _end);
                 NoteMembership();
                 if (IsSettled())
                 {
-                    pause = JoinPauseMax / 2;
+                    backoff = new Backoff(JoinPauseMax / 2, JoinPauseMax);
                     continue;
                 }
 
-                pause = TimeSpan.FromTicks(Math.Clamp(pause.Ticks * 2, JoinPause.Ticks, JoinPauseMax.Ticks));
                 await AskToBeMemberAsync();
             }
         }

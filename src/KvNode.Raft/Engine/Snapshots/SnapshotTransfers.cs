@@ -383,8 +383,7 @@ internal sealed partial class SnapshotTransfers(
             _fruitless[peer] = attempts + 1;
         }
 
-        var wait = Math.Min((long)BackOffMilliseconds << Math.Min(attempts, 10), BackOffMillisecondsMax);
-        await Task.Delay(TimeSpan.FromMilliseconds(wait), time, _stopping.Token);
+        await Task.Delay(new Backoff(BackOffMilliseconds, BackOffMillisecondsMax).After(attempts), time, _stopping.Token);
     }
 
     /// <summary>This node leads as it did when it made the copy, and the peer still waits for one no newer.</summary>

@@ -515,12 +515,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
     }
 
     // Doubled at each attempt; scattered, so that nodes which lost each other do not come back in step.
-    private TimeSpan BackOff(int attempts)
-    {
-        var wait = Math.Min(
-            _options.BackOffMin.TotalMilliseconds * (1L << Math.Min(attempts, 20)), _options.BackOffMax.TotalMilliseconds);
-        return TimeSpan.FromMilliseconds(wait * (0.75 + (Random.Shared.NextDouble() / 2)));
-    }
+    private TimeSpan BackOff(int attempts) =>
+        new Backoff(_options.BackOffMin, _options.BackOffMax).After(attempts) * (0.75 + (Random.Shared.NextDouble() / 2));
 
     private void Tick()
     {

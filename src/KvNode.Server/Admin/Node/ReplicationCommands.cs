@@ -6,9 +6,6 @@ namespace KvNode.Server.Admin;
 /// <summary>Redis's commands for a primary and its replicas: here the leader and the other members.</summary>
 internal static class ReplicationCommands
 {
-    /// <summary>WAIT looks again after so many milliseconds, at first after one.</summary>
-    private const int PauseMillisecondsMax = 16;
-
     private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
 
     public static CommandSpec[] Table { get; } =
@@ -203,9 +200,10 @@ internal static class ReplicationCommands
 
         using var wait = cx.BeginWait();
         var end = timeout == 0 ? long.MaxValue : Environment.TickCount64 + Math.Min(timeout, int.MaxValue);
-        for (var pause = 1; replicas < wanted && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested; pause = Math.Min(2 * pause, PauseMillisecondsMax))
+        var backoff = new Backoff(minMs: 1, maxMs: 16);
+        while (replicas < wanted && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested)
         {
-            await Task.Delay(pause, wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(backoff.Next(), wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             replicas = CountReplicas(cx.Node, written, offset);
         }
 
