@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
 using System.Text.Unicode;
-using KvNode.Raft;
 
 namespace KvNode.Protocol.Resp;
 
@@ -21,8 +20,6 @@ internal static class RespError
 
     /// <summary>Room for the longest composed text: fixed words, one echoed name and the echoed arguments.</summary>
     private const int TextBytesMax = 512;
-
-    private const string NoLeaderInTime = "no leader was found in time";
 
     // Arguments and options.
 
@@ -167,33 +164,6 @@ internal static class RespError
 
     public static ReadOnlySpan<byte> MaxClients => "ERR max number of clients reached"u8;
 
-    /// <summary>There is no leader to send the client to.</summary>
-    public static ReadOnlySpan<byte> LeaderUnknown => "ERR leader not known"u8;
-
-    /// <summary>No leader for as long as a command may wait for one, or ever. Not executed.</summary>
-    /// <param name="reason">For people; null: none was found in time.</param>
-    public static void ClusterDown(RespWriter reply, string? reason) => Say(reply, $"CLUSTERDOWN The cluster is down: {reason ?? NoLeaderInTime}");
-
-    /// <summary>The reply says that the command was not executed, and that another leader may do it.</summary>
-    public static bool IsPostponed(ReadOnlySpan<byte> reply) =>
-        reply.StartsWith("-TRYAGAIN "u8)
-        || (reply.StartsWith("-CLUSTERDOWN "u8) && reply.IndexOf(Encoding.ASCII.GetBytes(NoLeaderInTime)) >= 0);
-
-    /// <summary>The reply says that this node cannot serve the client now.</summary>
-    public static bool IsUnavailable(ReadOnlySpan<byte> reply) =>
-        reply.StartsWith("-CLUSTERDOWN "u8) || reply.StartsWith("-LOADING "u8) || reply.StartsWith("-UNKNOWN "u8);
-
-    /// <summary>Not executed, and never will be; a later one of the same node took its place in the log.</summary>
-    public static ReadOnlySpan<byte> TryAgain => "TRYAGAIN The leader changed before the command was executed"u8;
-
-    /// <summary>
-    /// The only answer to a write whose fate is open: it may have happened, or may happen yet. Its own code, so that a
-    /// client can tell it from the errors that promise "not executed". (The original: <c>leadership lost while
-    /// committing log</c>.)
-    /// </summary>
-    public static ReadOnlySpan<byte> OutcomeUnknown =>
-        "UNKNOWN leadership lost while committing log, the write may or may not take effect"u8;
-
     // RAFT* commands.
 
     public static ReadOnlySpan<byte> NothingToSnapshot => "ERR Nothing new to snapshot"u8;
@@ -307,20 +277,6 @@ internal static class RespError
     public static void ClientInfoValue(RespWriter reply, ReadOnlySpan<byte> option) =>
         Naming(reply, "ERR "u8, option, " cannot contain spaces, newlines or special characters."u8, default, default);
 
-    /// <summary>This node is not the leader: <c>TRY host:port</c>, the original's answer. Certainly not executed.</summary>
-    /// <param name="leaderAddress">Null when no leader is known: then <see cref="LeaderUnknown"/>.</param>
-    public static void TryLeader(RespWriter reply, string? leaderAddress)
-    {
-        if (leaderAddress is null)
-        {
-            reply.Error(LeaderUnknown);
-        }
-        else
-        {
-            Say(reply, $"TRY {leaderAddress}");
-        }
-    }
-
     public static void UnknownFunctionOption(RespWriter reply, ReadOnlySpan<byte> option) =>
         Quoting(reply, "ERR Unknown option given: "u8, option, isQuoted: false);
 
@@ -335,36 +291,6 @@ internal static class RespError
     /// <param name="reason">In Redis's words.</param>
     public static void SettingRefused(RespWriter reply, string name, string reason) =>
         Say(reply, $"ERR CONFIG SET failed (possibly related to argument '{name}') - {reason}");
-
-    /// <summary>As a Redis Cluster: <c>MOVED slot host:port</c>. Certainly not executed.</summary>
-    public static void Moved(RespWriter reply, int slot, string leaderAddress) => Say(reply, $"MOVED {slot} {leaderAddress}");
-
-    /// <summary>Why a command has no answer of its own.</summary>
-    public static void NotExecuted(RespWriter reply, ProposalOutcome outcome)
-    {
-        switch (outcome.Status)
-        {
-            case ProposalStatus.NotLeader:
-                TryLeader(reply, outcome.LeaderHint);
-                break;
-            case ProposalStatus.Dropped:
-                // The log does not take writes now: Redis's answer when its append-only file fails.
-                Say(reply, $"MISCONF Errors writing to the AOF file: {outcome.Reason ?? "not accepted"}");
-                break;
-            case ProposalStatus.NoLeader:
-                ClusterDown(reply, outcome.Reason);
-                break;
-            case ProposalStatus.Behind:
-                reply.Error(Loading);
-                break;
-            case ProposalStatus.Superseded:
-                reply.Error(TryAgain);
-                break;
-            default:
-                reply.Error(OutcomeUnknown);
-                break;
-        }
-    }
 
     /// <summary><c>ERR reason</c>, for reasons that other rooms give in words; line breaks become blanks.</summary>
     public static void Because(RespWriter reply, string reason) => Say(reply, $"ERR {reason}");
@@ -385,7 +311,7 @@ internal static class RespError
     }
 
     /// <summary>A sentence of ours. It is cut where it does not fit, and a line break becomes a blank.</summary>
-    private static void Say(RespWriter reply, string sentence)
+    public static void Say(RespWriter reply, string sentence)
     {
         Span<byte> bytes = stackalloc byte[TextBytesMax];
         Utf8.FromUtf16(sentence, bytes, out _, out var written);
@@ -394,7 +320,9 @@ internal static class RespError
         reply.Error(text.Text);
     }
 
-    private static bool Quoting(RespWriter reply, ReadOnlySpan<byte> before, ReadOnlySpan<byte> word, bool isQuoted = true)
+    /// <summary>An error that ends with a word of the client's.</summary>
+    /// <returns>False, so a check can end with it.</returns>
+    public static bool Quoting(RespWriter reply, ReadOnlySpan<byte> before, ReadOnlySpan<byte> word, bool isQuoted = true)
     {
         var text = new TextBuilder(stackalloc byte[TextBytesMax]);
         text.Add(before);

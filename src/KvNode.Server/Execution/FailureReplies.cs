@@ -64,7 +64,7 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
     {
         if (IsMoved(outcome))
         {
-            RespError.Moved(reply, slot, outcome.LeaderHint!);
+            OutcomeError.Moved(reply, slot, outcome.LeaderHint!);
         }
         else if (outcome is not { Status: ProposalStatus.NotLeader, LeaderHint: not null } && IsMessage(spec))
         {
@@ -73,7 +73,7 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
         }
         else
         {
-            RespError.NotExecuted(reply, outcome);
+            OutcomeError.NotExecuted(reply, outcome);
         }
     }
 

@@ -327,7 +327,7 @@ internal sealed partial class RespSession
     {
         if (await _services.Engine.ReadBarrierAsync(ReadLevel) is { Ok: false } barrier)
         {
-            RespError.NotExecuted(reply, barrier.Outcome);
+            OutcomeError.NotExecuted(reply, barrier.Outcome);
             SendAwayAfter(barrier.Outcome);
             return;
         }

@@ -19,7 +19,7 @@ internal sealed partial class RespSession
         if (_waiter is { } waiter)
         {
             using var failure = new RespWriter();
-            RespError.ClusterDown(failure, reason: null);
+            OutcomeError.ClusterDown(failure, reason: null);
             _services.Waiting.End(waiter, failure.Written.ToArray());
         }
     }
@@ -50,7 +50,7 @@ internal sealed partial class RespSession
         reply ??= await WaitAsync(waiter, milliseconds, raw);
 
         // A worker looks for another node when its connection ends. Many workers would end by the error.
-        var isSentAway = RespError.IsUnavailable(reply);
+        var isSentAway = OutcomeError.IsUnavailable(reply);
         _closeAfterReply |= isSentAway || (_ended.IsCancellationRequested && WaitingClients.IsNothing(reply));
         _replies.Deliver(isSentAway && !IsOverHttp ? [] : reply, 1);
         return true;

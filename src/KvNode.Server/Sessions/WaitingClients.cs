@@ -127,7 +127,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             var key = waiter.RunsFor!;
             waiter.RunsFor = null;
             key.Running--;
-            var isPostponed = RespError.IsPostponed(reply);
+            var isPostponed = OutcomeError.IsPostponed(reply);
             if ((isPostponed || IsNothing(reply) ? waiter.LastWord : reply) is { } answer)
             {
                 Finish(waiter, answer);

@@ -78,9 +78,9 @@ public sealed class RespErrorTests
     [Fact]
     public void ErrorsOfTheClusterSayWhereToGo()
     {
-        Check(reply => RespError.TryLeader(reply, "10.0.0.7:4920"), "TRY 10.0.0.7:4920");
-        Check(reply => RespError.TryLeader(reply, null), "ERR leader not known");
-        Check(reply => RespError.Moved(reply, 12739, "10.0.0.7:4920"), "MOVED 12739 10.0.0.7:4920");
+        Check(reply => OutcomeError.TryLeader(reply, "10.0.0.7:4920"), "TRY 10.0.0.7:4920");
+        Check(reply => OutcomeError.TryLeader(reply, null), "ERR leader not known");
+        Check(reply => OutcomeError.Moved(reply, 12739, "10.0.0.7:4920"), "MOVED 12739 10.0.0.7:4920");
         Check(reply => RespError.Because(reply, "two\r\nlines"), "ERR two  lines");
         Check(reply => RespError.Because(reply, new string('w', 5000)), "ERR " + new string('w', 508));
     }
@@ -112,8 +112,8 @@ public sealed class RespErrorTests
         Check(RespError.GetKeysNoKeys, "ERR The command has no key arguments");
         Check(RespError.GetKeysArity, "ERR Invalid number of arguments specified for command");
         Check(RespError.MaxClients, "ERR max number of clients reached");
-        Check(RespError.LeaderUnknown, "ERR leader not known");
-        Check(RespError.OutcomeUnknown, "UNKNOWN leadership lost while committing log, the write may or may not take effect");
+        Check(OutcomeError.LeaderUnknown, "ERR leader not known");
+        Check(OutcomeError.OutcomeUnknown, "UNKNOWN leadership lost while committing log, the write may or may not take effect");
         Check(RespError.NothingToSnapshot, "ERR Nothing new to snapshot");
     }
 
@@ -128,7 +128,7 @@ public sealed class RespErrorTests
     [InlineData(ProposalStatus.Unknown, null, null,
         "UNKNOWN leadership lost while committing log, the write may or may not take effect")]
     public void WhatMayHaveHappenedHasAnErrorThatNothingElseHas(ProposalStatus status, string? leader, string? reason, string text) =>
-        Check(reply => RespError.NotExecuted(reply, new ProposalOutcome(status, leader, reason)), text);
+        Check(reply => OutcomeError.NotExecuted(reply, new ProposalOutcome(status, leader, reason)), text);
 
     private static void Check(ReadOnlySpan<byte> text, string expected) =>
         Assert.Equal(expected, Encoding.Latin1.GetString(text));
