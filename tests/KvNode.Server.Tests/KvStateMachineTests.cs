@@ -108,7 +108,7 @@ public sealed class KvStateMachineTests : IDisposable
         var following = Encoding.ASCII.GetString(new Source("source", 6379) { Phase = SourcePhase.Follow, Offset = 9 }.Text);
         string[] source = skips ? ["SOURCE", following, "SKIP"] : ["SOURCE", following];
         node.Machine.Apply([Transaction([], source, ["SET", "a", "1"], ["LPUSH", "a", "2"], ["SET", "b", "1"])], "as of 1"u8);
-        Assert.Equal(place, $"{node.State.Source.Current!.Phase} {node.State.Source.Current.Offset}");
+        Assert.Equal(place, $"{node.State.Source.Current!.Phase} {node.State.Source.Current!.Offset}");
         Assert.Equal("a=1 b=1", node.Text());
         Assert.False(node.State.Source.IsSpeaking);
     }

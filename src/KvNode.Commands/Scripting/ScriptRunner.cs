@@ -5,21 +5,26 @@ namespace KvNode.Commands.Scripting;
 
 /// <summary>Compiles scripts and libraries, and runs them on a view: in a write when the entry is applied, on each node for itself.
 /// Any thread.</summary>
-internal sealed class ScriptRunner(CommandTable table, ClusterState state)
+internal sealed class ScriptRunner : IFeature
 {
     // Wrong sources too: to find the error again takes as long.
     private readonly ScriptCache<Compiled> _scripts = new(Limits.CompiledSourceBytesMax);
 
     // There is room for all that are stored, because to load one again may take seconds.
     private readonly ScriptCache<FunctionLibrary> _libraries = new(Limits.FunctionsBytesMax);
+    private ClusterState _state = null!;
     private ScriptHost? _spare;
     private volatile bool _knowsReaders;
 
     /// <summary>The interpreter has failed. The script has changed nothing.</summary>
     public event Action<Exception>? DefectFound;
 
+    public static CommandSpec[] Commands => [.. ScriptCommands.Table, .. FunctionCommands.Table];
+
     /// <summary>This node has compiled a script that is flagged as only reading.</summary>
     public bool KnowsReaders => _knowsReaders;
+
+    public void Attach(ClusterState state) => _state = state;
 
     /// <summary>A compiled script, if this node still has it.</summary>
     /// <param name="name">The SHA-1 of the source, in lower case.</param>
@@ -109,7 +114,7 @@ internal sealed class ScriptRunner(CommandTable table, ClusterState state)
 
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
-        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? state.Users.Default).Rights, walked, seeds.Next());
+        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? _state.Users.Default).Rights, walked, seeds.Next());
         host.ReplyBytesMax = settings.BytesMax;
         host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
@@ -158,9 +163,17 @@ internal sealed class ScriptRunner(CommandTable table, ClusterState state)
         }
     }
 
-    private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(table, state);
+    private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(_state.Table, _state);
 
     private void GiveBack(ScriptHost host) => Interlocked.Exchange(ref _spare, host)?.Dispose();
 
     private sealed record Compiled(Script? Script, byte[]? Error);
+}
+
+internal static class ScriptRunnerAccess
+{
+    extension(ClusterState state)
+    {
+        public ScriptRunner Scripts => state.Feature<ScriptRunner>();
+    }
 }

@@ -1,36 +1,61 @@
+using System.Runtime.CompilerServices;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
 
-/// <summary>The part of the replicated state that a node also has in memory, beside its store. Entries of the log change both.</summary>
+/// <summary>The part of the replicated state that a node also has in memory, beside its store: its features. Entries of the log change both.</summary>
 internal sealed class ClusterState
 {
-    public ClusterState(CommandTable table) => Scripts = new ScriptRunner(table, this);
+    private static int s_slots;
 
-    /// <summary>All users, for the rights of clients and scripts.</summary>
-    public UserDirectory Users { get; } = new();
+    private readonly List<IFeature> _features = [];
+    private IFeature?[] _slots = [];
 
-    /// <summary>The Redis that the cluster follows. Nobody else can write then.</summary>
-    public SourceState Source { get; } = new();
+    public ClusterState(CommandTable table)
+    {
+        Table = table;
+        foreach (var feature in table.Features)
+        {
+            feature.AddTo?.Invoke(this);
+        }
 
-    /// <summary>The stream of writes for plain Redis replicas.</summary>
-    public ReplicaStream Replicas { get; } = new();
+        foreach (var feature in _features)
+        {
+            feature.Attach(this);
+        }
+    }
 
-    public ScriptRunner Scripts { get; }
+    public CommandTable Table { get; }
 
-    /// <summary>Follows the slots of keys.</summary>
-    public SlotIndexer Slots { get; } = new();
+    /// <summary>In the order of the program's list.</summary>
+    public IReadOnlyList<IFeature> Features => _features;
 
-    /// <summary>Follows the keys that this cluster shares with others.</summary>
-    public MirrorChangeTracker Mirrors { get; } = new();
+    /// <summary>The feature of exactly this class, at the cost of an array index. The program's list must have it.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public T Feature<T>()
+        where T : class, IFeature => Unsafe.As<T>(_slots[Slot<T>.Index])!;
 
-    /// <summary>Reads it from a store whose entries this node has not applied.</summary>
+    /// <inheritdoc cref="IFeature.Load"/>
     public void Load(KeyspaceView view)
     {
-        Users.Load(view);
-        Source.Load(view);
-        Replicas.Load(view);
-        Slots.Load(view);
-        Mirrors.Load(view);
+        foreach (var feature in _features)
+        {
+            feature.Load(view);
+        }
+    }
+
+    /// <summary>Only the lines of the program's list call it, while the state is being created.</summary>
+    public void Add<T>(T feature)
+        where T : class, IFeature
+    {
+        Array.Resize(ref _slots, Math.Max(_slots.Length, Slot<T>.Index + 1));
+        _slots[Slot<T>.Index] = feature;
+        _features.Add(feature);
+    }
+
+    /// <summary>A class has the same slot in every state of the process.</summary>
+    private static class Slot<T>
+    {
+        public static readonly int Index = Interlocked.Increment(ref s_slots) - 1;
     }
 }

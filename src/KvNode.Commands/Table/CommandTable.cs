@@ -6,17 +6,18 @@ namespace KvNode.Commands.Table;
 /// <summary>Every command the server knows. Immutable; any thread.</summary>
 internal sealed class CommandTable
 {
-    private static readonly CommandNames s_ofNodes = new(
-        [.. RunAsCommands.Table, .. AclFileCommands.OfNodes,
-         .. SourceCommands.OfNodes, .. EvictionCommands.OfNodes, .. SlotLogCommands.Table, .. ReplicaLogCommands.Table, .. MirrorLogCommands.Table, .. RedisMirrorCommands.Table]);
+    private static Lazy<CommandTable>? s_default;
 
     private readonly CommandSpec[] _rows;
     private readonly CommandNames _names;
+    private readonly CommandNames _ofNodes;
 
     /// <exception cref="ArgumentException">A row contradicts itself or another one.</exception>
-    public CommandTable(params CommandSpec[][] families)
+    public CommandTable(params Feature[] features)
     {
-        _rows = [.. families.SelectMany(static family => family)];
+        Features = features;
+        _rows = [.. features.SelectMany(static feature => feature.Commands)];
+        _ofNodes = new CommandNames([.. features.SelectMany(static feature => feature.NodeCommands)]);
         All = [.. _rows.SelectMany(static row => row.Subcommands.Prepend(row))];
         _names = new CommandNames(_rows);
         foreach (var row in _rows)
@@ -26,82 +27,19 @@ internal sealed class CommandTable
         }
     }
 
-    /// <summary>The commands of this server. A new family adds one name here.</summary>
-    public static CommandTable Default { get; } = new(
-#if NEXT_CLUSTER_LEVEL
-        NextLevelCommands.Table,
-#endif
-        StringCommands.Table,
-        StringSetCommands.Table,
-        CompareCommands.Table,
-        RangeCommands.Table,
-        CounterCommands.Table,
-        LcsCommands.Table,
-        BitCommands.Table,
-        BitFieldCommands.Table,
-        HyperLogLogCommands.Table,
-        HashCommands.Table,
-        SetCommands.Table,
-        SetAlgebraCommands.Table,
-        ListCommands.Table,
-        ListMoveCommands.Table,
-        BlockingListCommands.Table,
-        SortCommands.Table,
-        SortedSetCommands.Table,
-        SortedSetRangeCommands.Table,
-        SortedSetPopCommands.Table,
-        BlockingSortedSetCommands.Table,
-        SortedSetAlgebraCommands.Table,
-        GeoCommands.Table,
-        GeoSearchCommands.Table,
-        StreamCommands.Table,
-        StreamReadCommands.Table,
-        StreamGroupCommands.Table,
-        StreamPendingCommands.Table,
-        StreamClaimCommands.Table,
-        StreamInfoCommands.Table,
-        KeyCommands.Table,
-        ExpiryCommands.Table,
-        ScanCommands.Table,
-        CursorCommands.Table,
-        MoveCommands.Table,
-        ObjectCommands.Table,
-        DumpCommands.Table,
-        SlotCommands.Table,
-        SlotRestoreCommands.Table,
-        SlotPieceCommands.Table,
-        SyncMoveCommands.Table,
-        [MigrateCommand.Row],
-        AsyncMoveCommands.Table,
-        WrapperCommands.Table,
-        TransactionCommands.Table,
-        PubSubCommands.Table,
-        ScriptCommands.Table,
-        FunctionCommands.Table,
-        ConnectionCommands.Table,
-        LoginCommands.Table,
-        AclCommands.Table,
-        ClientCommands.Table,
-        ServerCommands.Table,
-        ConfigCommands.Table,
-        PersistenceCommands.Table,
-        ReplicationCommands.Table,
-        ReplicaCommands.Table,
-        ModuleCommands.Table,
-        SlowLogCommands.Table,
-        LatencyCommands.Table,
-        DebugCommands.Table,
-        IntrospectionCommands.Table,
-        RaftCommands.Table,
-        MemberCommands.Table,
-        ClusterCommands.Table,
-        SentinelCommands.Table);
+    /// <summary>The commands of this program.</summary>
+    public static CommandTable Default => (s_default ?? throw new InvalidOperationException("the program has not named its features")).Value;
 
-    /// <summary>The rows, in the order of the families; subcommands are inside their containers.</summary>
+    public IReadOnlyList<Feature> Features { get; }
+
+    /// <summary>The rows, in the order of the features; subcommands are inside their containers.</summary>
     public ReadOnlySpan<CommandSpec> Rows => _rows;
 
     /// <summary>The rows, each with its subcommands behind it.</summary>
     public IReadOnlyList<CommandSpec> All { get; }
+
+    /// <summary>Names the features of <see cref="Default"/>. The program calls it before anything else; later calls change nothing.</summary>
+    public static void SetDefault(Func<Feature[]> features) => s_default ??= new(() => new CommandTable(features()));
 
     /// <inheritdoc cref="CommandStats.LookCloser"/>
     public void LookCloser()
@@ -119,7 +57,7 @@ internal sealed class CommandTable
     /// <summary>Finds the row that runs for these arguments: a subcommand's own where there is one. It may be a command that only
     /// nodes give to each other.</summary>
     public bool TryFindRow(CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec) =>
-        TryFindForClients(args, out spec) || s_ofNodes.TryFind(args[0], out spec);
+        TryFindForClients(args, out spec) || _ofNodes.TryFind(args[0], out spec);
 
     /// <summary>The same without the commands of nodes. Words that come from a script or from another server must be looked up here: the
     /// commands of nodes trust their arguments, and a wrong one would stop every node.</summary>
@@ -188,7 +126,7 @@ internal sealed class CommandTable
     /// <summary>The same for a command that the node itself gives in a client's place. No client can send some of these.</summary>
     /// <inheritdoc cref="Admit"/>
     public CommandSpec? AdmitInner(CommandArgs args, RespWriter reply, int valueBytesMax) =>
-        s_ofNodes.TryFind(args[0], out var spec) ? AdmitResolved(spec, args, reply, valueBytesMax) : Admit(args, reply, valueBytesMax);
+        _ofNodes.TryFind(args[0], out var spec) ? AdmitResolved(spec, args, reply, valueBytesMax) : Admit(args, reply, valueBytesMax);
 
     /// <summary>The second half of <see cref="Admit"/>.</summary>
     public static CommandSpec? AdmitResolved(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax)

@@ -10,13 +10,17 @@ namespace KvNode.Commands.Users;
 /// 'u' name  -> the user's rules, each with a line feed behind it
 /// </code>
 /// The user <c>default</c> has a record once its rules have changed.</remarks>
-internal sealed class UserDirectory
+internal sealed class UserDirectory : IFeature
 {
     private const byte Kind = (byte)'u';
 
     private volatile ImmutableSortedDictionary<string, User> _users = ImmutableSortedDictionary.Create<string, User>(StringComparer.Ordinal);
     private long _bytes;
     private volatile bool _isPending;
+
+    public static CommandSpec[] Commands => [.. LoginCommands.Table, .. AclCommands.Table];
+
+    public static CommandSpec[] NodeCommands => [.. RunAsCommands.Table, .. AclFileCommands.OfNodes];
 
     public UserDirectory()
     {
@@ -183,5 +187,13 @@ internal sealed class UserDirectory
         _users = _users.Remove(name);
         user.Delete();
         Changed?.Invoke(user);
+    }
+}
+
+internal static class UserDirectoryAccess
+{
+    extension(ClusterState state)
+    {
+        public UserDirectory Users => state.Feature<UserDirectory>();
     }
 }

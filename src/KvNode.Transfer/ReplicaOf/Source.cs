@@ -93,11 +93,13 @@ internal sealed record SourceProgress
 
 /// <summary>The source as the log has it up to now. The apply thread changes it; any thread reads.</summary>
 /// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>: 'p' -> <see cref="Source.Text"/>.</remarks>
-internal sealed class SourceState
+internal sealed class SourceState : IFeature
 {
     private volatile Source? _current;
     private volatile SourceProgress _progress = new();
     private volatile int _orders;
+
+    public static CommandSpec[] NodeCommands => [.. SourceCommands.OfNodes];
 
     /// <summary>Null: the cluster has its own data.</summary>
     public Source? Current => _current;
@@ -169,5 +171,13 @@ internal sealed class SourceState
 
         Load(view);
         _orders += _current is null or { Id: Source.NoId } ? 1 : 0;
+    }
+}
+
+internal static class SourceStateAccess
+{
+    extension(ClusterState state)
+    {
+        public SourceState Source => state.Feature<SourceState>();
     }
 }

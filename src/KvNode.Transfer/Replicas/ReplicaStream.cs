@@ -7,7 +7,7 @@ namespace KvNode.Transfer.Replicas;
 /// <remarks>Each node makes it from what the entries of the log change, so it has the same bytes everywhere, and a replica can go on at any
 /// node. Without replicas there is no stream. The apply thread's, if nothing else is said.</remarks>
 #pragma warning disable CA1001 // it lives as long as the node
-internal sealed class ReplicaStream
+internal sealed class ReplicaStream : IFeature
 #pragma warning restore CA1001
 {
     private readonly ChangeWriter _changes;
@@ -17,6 +17,10 @@ internal sealed class ReplicaStream
 
     // As they were before the present entry; null: it has not touched them.
     private ReplicaFunctions? _functions;
+
+    public static CommandSpec[] Commands => [.. ReplicaCommands.Table];
+
+    public static CommandSpec[] NodeCommands => [.. ReplicaLogCommands.Table];
 
     public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
 
@@ -174,5 +178,13 @@ internal sealed class ReplicaStream
         Expired.Clear();
         _backlog = _place.IsOn ? new ReplicaBacklog(_place.History, _place.Offset) : null;
         before?.Close();
+    }
+}
+
+internal static class ReplicaStreamAccess
+{
+    extension(ClusterState state)
+    {
+        public ReplicaStream Replicas => state.Feature<ReplicaStream>();
     }
 }

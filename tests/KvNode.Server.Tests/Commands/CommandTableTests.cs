@@ -119,7 +119,7 @@ public class CommandTableTests
         Refused("syntax that does not parse", Read(2, KeySpec.At(1), "[key"));
         Refused("arity that its syntax", Read(3, KeySpec.At(1), "key"));
         Refused("syntax that varies", Read(2, KeySpec.At(1), "key [key ...]"));
-        var good = new CommandTable([Local("A", Local("A|B")), Read(-2, KeySpec.From(1), "key [key ...]")]);
+        var good = new CommandTable(Feature.Of([Local("A", Local("A|B")), Read(-2, KeySpec.From(1), "key [key ...]")]));
         Assert.Equal(2, good.Rows.Length);
 
         static ReadCommand Read(int arity, KeySpec keys, string syntax) =>
@@ -130,7 +130,7 @@ public class CommandTableTests
 
         static void Refused(string reason, params CommandSpec[] rows)
         {
-            var refusal = Assert.Throws<ArgumentException>(() => new CommandTable(rows));
+            var refusal = Assert.Throws<ArgumentException>(() => new CommandTable(Feature.Of(rows)));
             Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
         }
     }
@@ -183,7 +183,7 @@ public class CommandTableTests
                 return args[1].Length == 0;
             },
         };
-        var runner = new CommandRunner { Table = new CommandTable([row]) };
+        var runner = new CommandRunner { Table = new CommandTable(Feature.Of([row])) };
         runner.Run("A");
         runner.Run("A x");
         Assert.Equal(2, row.Stats.Rejected);

@@ -20,7 +20,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
 
     public WaitingCommandTests()
     {
-        _node = new PortNode(new CommandTable(
+        _node = new PortNode(new CommandTable([.. Features.All().Select(static feature => feature with { Commands = [] }), Feature.Of(
             StringCommands.Table,
             StringSetCommands.Table,
             KeyCommands.Table,
@@ -48,7 +48,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
                     AppliesSlowly = true,
                 },
-            ]));
+            ])]));
     }
 
     public async ValueTask InitializeAsync()

@@ -1,0 +1,43 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>
+/// A part of the server that plugs in with one line of the program's list. It implements only the members that it needs.
+/// Each node has its own instance, which holds the feature's part of the <see cref="ClusterState"/>.
+/// </summary>
+internal interface IFeature
+{
+    /// <summary>The rows for clients, in the order in which COMMAND lists them.</summary>
+    static virtual CommandSpec[] Commands => [];
+
+    /// <summary>The rows that only nodes write to the log. They trust their arguments.</summary>
+    static virtual CommandSpec[] NodeCommands => [];
+
+    /// <summary>Called once, when all features of the node exist.</summary>
+    void Attach(ClusterState state)
+    {
+    }
+
+    /// <summary>Reads its state from a store whose entries this node has not applied: at the start, and after a snapshot.</summary>
+    void Load(KeyspaceView view)
+    {
+    }
+}
+
+/// <summary>One line of the program's list of features.</summary>
+/// <param name="Commands">See <see cref="IFeature.Commands"/>.</param>
+internal sealed record Feature(CommandSpec[] Commands)
+{
+    /// <inheritdoc cref="IFeature.NodeCommands"/>
+    public CommandSpec[] NodeCommands { get; init; } = [];
+
+    /// <summary>Creates a node's instance and adds it to its state; null: the feature has only rows.</summary>
+    public Action<ClusterState>? AddTo { get; private init; }
+
+    public static Feature Of<T>()
+        where T : class, IFeature, new() => new(T.Commands) { NodeCommands = T.NodeCommands, AddTo = static state => state.Add(new T()) };
+
+    /// <summary>A feature that has rows and nothing else.</summary>
+    public static Feature Of(params CommandSpec[][] families) => new([.. families.SelectMany(static family => family)]);
+}

@@ -1,0 +1,61 @@
+using System.Runtime.CompilerServices;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The features of this program. A new one adds one line here.</summary>
+internal static class Features
+{
+    [ModuleInitializer]
+    public static void Install() => CommandTable.SetDefault(All);
+
+    /// <summary>COMMAND lists the rows in this order.</summary>
+    public static Feature[] All() =>
+    [
+#if NEXT_CLUSTER_LEVEL
+        Feature.Of(NextLevelCommands.Table),
+#endif
+        Feature.Of(
+            StringCommands.Table,
+            StringSetCommands.Table,
+            CompareCommands.Table,
+            RangeCommands.Table,
+            CounterCommands.Table,
+            LcsCommands.Table,
+            BitCommands.Table,
+            BitFieldCommands.Table,
+            HyperLogLogCommands.Table,
+            HashCommands.Table,
+            SetCommands.Table,
+            SetAlgebraCommands.Table,
+            ListCommands.Table,
+            ListMoveCommands.Table,
+            BlockingListCommands.Table,
+            SortCommands.Table,
+            SortedSetCommands.Table,
+            SortedSetRangeCommands.Table,
+            SortedSetPopCommands.Table,
+            BlockingSortedSetCommands.Table,
+            SortedSetAlgebraCommands.Table,
+            GeoCommands.Table,
+            GeoSearchCommands.Table,
+            StreamCommands.Table,
+            StreamReadCommands.Table,
+            StreamGroupCommands.Table,
+            StreamPendingCommands.Table,
+            StreamClaimCommands.Table,
+            StreamInfoCommands.Table),
+        Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table, ObjectCommands.Table, DumpCommands.Table)
+            with { NodeCommands = EvictionCommands.OfNodes },
+        Feature.Of<SlotIndexer>(),
+        Feature.Of(TransactionCommands.Table, PubSubCommands.Table),
+        Feature.Of<ScriptRunner>(),
+        Feature.Of(ConnectionCommands.Table),
+        Feature.Of<UserDirectory>(),
+        Feature.Of(ClientCommands.Table, ServerCommands.Table, ConfigCommands.Table, PersistenceCommands.Table, ReplicationCommands.Table),
+        Feature.Of<SourceState>(),
+        Feature.Of<ReplicaStream>(),
+        Feature.Of<MirrorChangeTracker>(),
+        Feature.Of(ModuleCommands.Table, SlowLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
+        Feature.Of(RaftCommands.Table, MemberCommands.Table, ClusterCommands.Table, SentinelCommands.Table),
+    ];
+}
