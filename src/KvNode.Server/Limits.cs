@@ -3,13 +3,6 @@ using KvNode.Storage;
 
 namespace KvNode.Server;
 
-/// <summary>The values that a flag may have; both ends are allowed.</summary>
-/// <param name="Default">Its value without the flag.</param>
-internal readonly record struct Bounds(long Min, long Default, long Max)
-{
-    public bool Contain(long value) => value >= Min && value <= Max;
-}
-
 /// <summary>
 /// Every bound of the server in one place. A bound with a flag is a <see cref="Bounds"/>, one that nobody can turn is a
 /// constant. Sizes are bytes, times are seconds unless the name says otherwise.

@@ -1,3 +1,6 @@
+using System.Globalization;
+using System.Text;
+
 namespace KvNode.Commands.Clients;
 
 /// <summary>One connection as CLIENT LIST shows it.</summary>
@@ -46,6 +49,9 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>The keys that it caches; null: it never did.</summary>
     public TrackingClient? Tracking { get; set; }
 
+    /// <summary>The client that gets its invalidations, as CLIENT LIST and CLIENT GETREDIR show it.</summary>
+    public long Redirect => Tracking?.Options?.Redirect ?? -1;
+
     /// <summary>The client caches no more. Messages on their way to it are lost, so that none comes after the next CLIENT TRACKING ON.</summary>
     public void EndTracking()
     {
@@ -80,4 +86,43 @@ internal sealed class ClientInfo : IErrorCounter
     public ErrorCounts? Errors { get; init; }
 
     public void CountError(ReadOnlySpan<byte> text) => Errors?.Count(text);
+
+    /// <summary>Its line of CLIENT LIST without the line feed, as Redis 7.0 writes it. The library fields at its end are 7.2's.</summary>
+    public string Describe()
+    {
+        var text = new StringBuilder();
+        var now = Environment.TickCount64;
+        var events = OutputBufferBytes > 0 ? "rw" : "r";
+        var age = Math.Max(0, now - ConnectedAtMs) / 1000;
+        var idle = Math.Max(0, now - LastActiveMs) / 1000;
+        text.Append(CultureInfo.InvariantCulture, $"id={Id} addr={RemoteAddress} ");
+        text.Append(CultureInfo.InvariantCulture, $"laddr={LocalAddress} fd={FileDescriptor} ");
+        text.Append(CultureInfo.InvariantCulture, $"name={Name} age={age} idle={idle} flags={Flags()} ");
+        text.Append(CultureInfo.InvariantCulture, $"db={Database} sub={Subscriptions?.Count(TopicKind.Channel) ?? 0} ");
+        text.Append(CultureInfo.InvariantCulture, $"psub={Subscriptions?.Count(TopicKind.Pattern) ?? 0} ");
+        text.Append(CultureInfo.InvariantCulture, $"ssub={Subscriptions?.Count(TopicKind.ShardChannel) ?? 0} multi={QueuedCommands} ");
+        text.Append(CultureInfo.InvariantCulture, $"qbuf={QueryBufferBytes} qbuf-free=0 ");
+        text.Append(CultureInfo.InvariantCulture, $"argv-mem=0 multi-mem={QueuedBytes} ");
+        text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={OutputBufferBytes} oll=0 omem=0 ");
+        text.Append(CultureInfo.InvariantCulture, $"tot-mem={QueryBufferBytes + OutputBufferBytes} ");
+        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={User} redir={Redirect} ");
+        text.Append(CultureInfo.InvariantCulture, $"resp={Protocol} lib-name={LibraryName} ");
+        return text.Append(CultureInfo.InvariantCulture, $"lib-ver={LibraryVersion}").ToString();
+    }
+
+    private string Flags()
+    {
+        var flags = (IsMonitor ? "O" : "")
+            + (Replica is { IsReplica: true } ? "S" : "")
+            + (Wait is not null ? "b" : "")
+            + (QueuedCommands >= 0 ? "x" : "")
+            + (Subscriptions is { Total: > 0 } ? "P" : "")
+            + (Tracking is { IsOn: true } ? "t" : "")
+            + (Tracking is { IsOn: true, IsRedirectBroken: true } ? "R" : "")
+            + (Tracking?.Options is { } options && options.Has(TrackingModes.Broadcast) ? "B" : "")
+            + (RemoteAddress.StartsWith('/') ? "U" : "")
+            + (NoEvict ? "e" : "")
+            + (NoTouch ? "T" : "");
+        return flags.Length > 0 ? flags : "N";
+    }
 }

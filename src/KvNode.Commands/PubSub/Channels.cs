@@ -2,6 +2,16 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
 
+/// <summary>The other members of the cluster, which count this node's subscribers too.</summary>
+internal interface IOtherNodes
+{
+    /// <summary>The number of this node's subscribers of a topic has changed. <see cref="Notify"/> sends it.</summary>
+    void Add(Topic topic);
+
+    /// <summary>Sends what waits. If a node cannot take all of it now, the next call sends the rest.</summary>
+    void Notify();
+}
+
 /// <summary>
 /// The subscribers of each channel, and the way of a message from the log to them.
 /// </summary>
@@ -13,7 +23,7 @@ namespace KvNode.Commands.PubSub;
 internal sealed class Channels
 {
     private readonly Lock _lock = new();
-    private readonly MessageDispatcher _courier;
+    private readonly MessageDispatcher _dispatcher;
 
     // By kind.
     private readonly Dictionary<byte[], Topic>[] _topics =
@@ -29,7 +39,7 @@ internal sealed class Channels
     /// <param name="indexes">Hear of keys too.</param>
     public Channels(params IKeyIndex[] indexes)
     {
-        _courier = new MessageDispatcher(this);
+        _dispatcher = new MessageDispatcher(this);
         Events = new KeyEvents(this, Tracking, indexes);
     }
 
@@ -43,13 +53,13 @@ internal sealed class Channels
     public bool HasSubscribers => _count > 0;
 
     /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
-    public OtherNodes? Others { get; set; }
+    public IOtherNodes? Others { get; set; }
 
     /// <summary>This node gets no messages, but the other nodes do.</summary>
     public bool IsCutOff { get; set; }
 
     /// <summary>So much waits for this node's subscribers that further messages should wait too.</summary>
-    public bool IsBehind => _courier.WaitingBytes > Limits.MessagesWaitingBytesMax / 4;
+    public bool IsBehind => _dispatcher.WaitingBytes > Limits.MessagesWaitingBytesMax / 4;
 
     /// <summary>Takes a message for everybody who listens now.</summary>
     /// <param name="kind">Of a channel.</param>
@@ -63,10 +73,10 @@ internal sealed class Channels
 
         lock (_lock)
         {
-            var posting = Post(kind, channel, message, out var receivers);
-            if (posting is not null)
+            var published = Post(kind, channel, message, out var receivers);
+            if (published is not null)
             {
-                _applied.Add(posting);
+                _applied.Add(published);
             }
 
             return receivers;
@@ -82,15 +92,15 @@ internal sealed class Channels
             return;
         }
 
-        PublishedMessage? posting;
+        PublishedMessage? published;
         lock (_lock)
         {
-            posting = Post(TopicKind.Channel, channel, message, out _);
+            published = Post(TopicKind.Channel, channel, message, out _);
         }
 
-        if (posting is not null)
+        if (published is not null)
         {
-            _courier.Take([posting]);
+            _dispatcher.Take([published]);
         }
     }
 
@@ -100,9 +110,9 @@ internal sealed class Channels
     /// <summary>Takes back what was published since. Apply thread.</summary>
     public void UndoTo(int mark)
     {
-        foreach (var posting in _applied[mark..])
+        foreach (var published in _applied[mark..])
         {
-            posting.Dispose();
+            published.Dispose();
         }
 
         _applied.RemoveRange(mark, _applied.Count - mark);
@@ -116,7 +126,7 @@ internal sealed class Channels
     {
         if (_applied.Count > 0)
         {
-            _courier.Take(_applied);
+            _dispatcher.Take(_applied);
             _applied.Clear();
         }
     }
@@ -232,11 +242,11 @@ internal sealed class Channels
     private PublishedMessage? Post(TopicKind kind, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message, out long receivers)
     {
         _published++;
-        PublishedMessage? posting = null;
+        PublishedMessage? published = null;
         receivers = 0;
         if (Find(kind, channel) is { } topic)
         {
-            receivers += Address(ref posting, topic);
+            receivers += Address(ref published, topic);
         }
 
         if (kind == TopicKind.Channel)
@@ -245,21 +255,21 @@ internal sealed class Channels
             {
                 if (pattern.Matcher!.Matches(channel))
                 {
-                    receivers += Address(ref posting, pattern);
+                    receivers += Address(ref published, pattern);
                 }
             }
         }
 
-        posting?.Write(channel, message);
-        return posting;
+        published?.Write(channel, message);
+        return published;
     }
 
     // Under the lock. Only clients of this node need the message itself.
-    private int Address(ref PublishedMessage? posting, Topic topic)
+    private int Address(ref PublishedMessage? published, Topic topic)
     {
         if (topic.Subscriptions.Count > 0)
         {
-            (posting ??= new PublishedMessage(_published)).Add(topic);
+            (published ??= new PublishedMessage(_published)).Add(topic);
         }
 
         return topic.Subscribers;

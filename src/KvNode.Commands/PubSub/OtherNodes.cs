@@ -14,7 +14,7 @@ namespace KvNode.Commands.PubSub;
 /// key, and the <see cref="Topic.Key"/>.</para>
 /// <para>A note of an old connection can arrive after those of a new one. Its number shows that.</para>
 /// </remarks>
-internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IPeerNotesReader
+internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IOtherNodes, IPeerNotesReader
 {
     private const int HeadBytes = 17;
     private const int TopicBytes = sizeof(int) + sizeof(ushort);
@@ -26,7 +26,7 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IPeerNot
     private readonly byte[] _note = new byte[IPeerNotes.BytesMax];
     private ulong _number;
 
-    /// <summary>The number of this node's subscribers of a topic has changed. <see cref="Notify"/> sends it.</summary>
+    /// <inheritdoc/>
     public void Add(Topic topic)
     {
         lock (_lock)
@@ -38,7 +38,7 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IPeerNot
         }
     }
 
-    /// <summary>Sends what waits. If a node cannot take all of it now, the next call sends the rest.</summary>
+    /// <inheritdoc/>
     public void Notify()
     {
         lock (_lock)

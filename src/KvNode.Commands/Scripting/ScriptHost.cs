@@ -1,4 +1,3 @@
-using System.Text;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -127,8 +126,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return "ERR Wrong number of args calling Redis command from script"u8;
         }
 
-        if (spec.Flags.HasFlag(CommandFlags.NoScript)
-            || (spec is not (ReadCommand or WriteCommand or ChunkedCommand) && spec.Name is not ("PING" or "ECHO" or "SELECT" or "INFO")))
+        if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null }))
         {
             return "ERR This Redis command is not allowed from script"u8;
         }
@@ -219,7 +217,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     stream.RunWithinStep(args, _view, _reply);
                     break;
                 default:
-                    RunLocal(spec, args);
+                    spec.RunInScript!(args, _view, _reply);
                     break;
             }
         }
@@ -232,32 +230,5 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
         // Deleted keys on its way do not count, because each node has others.
         Walked += spec.Flags.HasFlag(CommandFlags.Slow) || spec is ReadCommand { CursorAt: > 0 } ? DeletedKeysPrice : 0;
-    }
-
-    /// <summary>These commands are about a connection or a node, and a script has none.</summary>
-    private void RunLocal(CommandSpec spec, CommandArgs args)
-    {
-        if (spec.Name == "PING" && args.Count == 1)
-        {
-            _reply.SimpleString("PONG"u8);
-        }
-        else if (spec.Name is "PING" or "ECHO")
-        {
-            _reply.Bulk(args[1]);
-        }
-        else if (spec.Name == "INFO")
-        {
-            _reply.VerbatimText(Encoding.UTF8.GetBytes(InfoReport.WriteOfState(_view, InfoReport.WantedSections(args))));
-        }
-        else if (ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out var database))
-        {
-            // For the rest of the script.
-            _view.Database = database;
-            _reply.Ok();
-        }
-        else
-        {
-            _reply.Error(CommandNumbers.TryParse(args[1], out _) ? RespError.DbIndexOutOfRange : RespError.NotInteger);
-        }
     }
 }

@@ -177,7 +177,7 @@ internal sealed record ClusterSettings
     }
 
     /// <summary>The hash of a password, or the hash itself: <c>#</c> and 64 digits.</summary>
-    public static string PasswordRule(string text) => text is "" || UserRights.IsHash(text) ? text : "#" + UserRights.Hash(Encoding.Latin1.GetBytes(text));
+    private static string PasswordRule(string text) => text is "" || PasswordHash.IsRule(text) ? text : "#" + PasswordHash.Of(Encoding.Latin1.GetBytes(text));
 
     public void Save(WriteView view)
     {

@@ -97,3 +97,11 @@ internal sealed class LatencyEvents
         }
     }
 }
+
+/// <summary>Redis's names for the events that are noted here.</summary>
+internal static class LatencyEventNames
+{
+    public const string Command = "command";
+    public const string FastCommand = "fast-command";
+    public const string LogSync = "aof-fsync-always";
+}

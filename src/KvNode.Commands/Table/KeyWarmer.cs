@@ -41,7 +41,7 @@ internal static class KeyWarmer
             return false;
         }
 
-        if (spec is LocalCommand { Name: "SELECT" } && ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out var database))
+        if (spec is LocalCommand { Name: "SELECT" } && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database))
         {
             view.Database = database;
         }

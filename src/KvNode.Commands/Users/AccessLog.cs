@@ -35,7 +35,7 @@ internal sealed class AccessLog
         var cut = subject[..Math.Min(subject.Length, Limits.RefusedNameBytesMax)];
         var entry = new Entry(
             reason, isWithinTransaction ? "multi" : "toplevel", cut, user[..Math.Min(user.Length, Limits.RefusedNameBytesMax)], 1,
-            Environment.TickCount64, ClientCommands.Describe(client));
+            Environment.TickCount64, client.Describe());
         lock (_lock)
         {
             var same = _newestFirst.FindIndex(0, Math.Min(CompareMax, _newestFirst.Count), entry.IsSameEvent);

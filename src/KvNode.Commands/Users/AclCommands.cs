@@ -234,7 +234,7 @@ internal static class AclCommands
         for (var i = 0; i < args.Count; i++)
         {
             var sign = i > 2 && args[i] is [(byte)'>' or (byte)'<', ..] ? args[i][0] : 0;
-            writer.Bulk(sign == 0 ? args[i] : Encoding.ASCII.GetBytes((sign == '>' ? "#" : "!") + UserRights.Hash(args[i][1..])));
+            writer.Bulk(sign == 0 ? args[i] : Encoding.ASCII.GetBytes((sign == '>' ? "#" : "!") + PasswordHash.Of(args[i][1..])));
         }
 
         return writer.Written.ToArray();

@@ -75,6 +75,6 @@ internal static class AclFile
     private static int CommentAt(List<byte[]> words)
     {
         var at = words.FindIndex(2, static word => word is [(byte)'#']);
-        return at < 0 || (at + 1 < words.Count && UserRights.IsHash("#" + Encoding.Latin1.GetString(words[at + 1]))) ? words.Count : at;
+        return at < 0 || (at + 1 < words.Count && PasswordHash.IsRule("#" + Encoding.Latin1.GetString(words[at + 1]))) ? words.Count : at;
     }
 }

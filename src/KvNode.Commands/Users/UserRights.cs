@@ -15,7 +15,6 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     private const string SkipsSanitizing = "skip-sanitize-payload";
 
     private static readonly SearchValues<char> Blanks = SearchValues.Create(" \t\n\v\f\r\0");
-    private static readonly SearchValues<char> HexDigits = SearchValues.Create("0123456789abcdef");
 
     private readonly List<string> _passwords = [];
     private string _sanitizing = "";
@@ -113,21 +112,10 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <summary>Redis has none in names and patterns, so that all rules fit in a line.</summary>
     public static bool HasBlanks(string text) => text.AsSpan().ContainsAny(Blanks);
 
-    /// <summary>The SHA-256 of a password, as rules have it.</summary>
-    public static string Hash(ReadOnlySpan<byte> password) => Convert.ToHexStringLower(SHA256.HashData(password));
-
-    /// <summary>The rule for a value of <c>requirepass</c>. The value may be that rule already, because CONFIG GET shows it so.</summary>
-    public static string PasswordRule(ReadOnlySpan<byte> password) =>
-        Encoding.Latin1.GetString(password) is var text && (text is "" || (text[0] == '#' && IsHash(text))) ? text : "#" + Hash(password);
-
-    /// <summary>Whether a rule names a password by its hash.</summary>
-    public static bool IsHash(string rule) =>
-        rule.Length == 1 + (2 * SHA256.HashSizeInBytes) && rule[0] is ('#' or '!') && !rule.AsSpan(1).ContainsAnyExcept(HexDigits);
-
     /// <summary>Takes as long for each password.</summary>
     public bool Accepts(ReadOnlySpan<byte> password)
     {
-        var hash = Encoding.ASCII.GetBytes(Hash(password));
+        var hash = Encoding.ASCII.GetBytes(PasswordHash.Of(password));
         var isKnown = HasNoPassword;
         foreach (var own in _passwords)
         {
@@ -224,12 +212,12 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     private string? ApplyPassword(string rule)
     {
         var isClear = rule[0] is '>' or '<';
-        if (!isClear && !IsHash(rule))
+        if (!isClear && !PasswordHash.IsRule(rule))
         {
             return RuleProblem.Hash;
         }
 
-        var hash = isClear ? Hash(Encoding.Latin1.GetBytes(rule[1..])) : rule[1..];
+        var hash = isClear ? PasswordHash.Of(Encoding.Latin1.GetBytes(rule[1..])) : rule[1..];
 
         if (rule[0] is '<' or '!')
         {

@@ -68,7 +68,7 @@ internal sealed class CommandsAhead(CommandTable table)
     }
 
     private static int DatabaseOf(CommandArgs args) =>
-        args.Count == 2 && ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out var database)
+        args.Count == 2 && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database)
             ? database
             : throw new InvalidDataException("a log entry selects a database that there is not");
 

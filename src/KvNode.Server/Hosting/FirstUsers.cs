@@ -51,7 +51,7 @@ internal sealed class FirstUsers
         }
 
         var listed = lines.Finish();
-        var password = options.Password.Length == 0 ? null : UserRights.PasswordRule(Encoding.UTF8.GetBytes(options.Password));
+        var password = options.Password.Length == 0 ? null : PasswordHash.Rule(Encoding.UTF8.GetBytes(options.Password));
 
         // Redis's CONFIG REWRITE writes both.
         if (password is not null && listed.Index().FirstOrDefault(static one => IsDefault(one.Item)) is (var at, { } ofDefault)

@@ -109,7 +109,8 @@ internal sealed class Node : IAsyncDisposable
             _security,
             PeerLog.To(log),
             fatal.End);
-        _engine.NotesReader = _executor.Channels.Others = new OtherNodes(_executor.Channels, _engine);
+        var others = new OtherNodes(_executor.Channels, _engine);
+        (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _sentinel = new SentinelNews(Announce);
         _engine.LeaderChanged += OnLeaderChanged;

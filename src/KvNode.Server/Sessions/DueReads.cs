@@ -38,7 +38,7 @@ internal static class DueReads
             }
             else if (spec is LocalCommand)
             {
-                _ = ConnectionCommands.NamesDatabase(args[1], isClusterMode: false, out database);
+                _ = DatabaseNumber.TryParse(args[1], isClusterMode: false, out database);
             }
             else if (MayFind(spec, args, view, timeMs))
             {

@@ -197,7 +197,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
 
     private void AddLocal(CommandSpec spec, CommandArgs args, bool isClusterMode)
     {
-        if (spec.Name == "SELECT" && ConnectionCommands.NamesDatabase(args[1], isClusterMode, out var database))
+        if (spec.Name == "SELECT" && DatabaseNumber.TryParse(args[1], isClusterMode, out var database))
         {
             _database = database;
         }

@@ -7,19 +7,6 @@ namespace KvNode.Transfer.Replicas;
 /// <summary>Takes the next bytes of a copy, and may wait until the replica has taken them.</summary>
 internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 
-/// <summary>The parts of the data that a file holds.</summary>
-[Flags]
-internal enum CopyParts
-{
-    None = 0,
-
-    /// <summary>All keys except streams.</summary>
-    Keys = 1,
-    Streams = 2,
-    Functions = 4,
-    All = Keys | Streams | Functions,
-}
-
 /// <summary>The data of a view as an RDB file. Every Redis reads it unless it has streams or functions, which need Redis 7.
 /// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
 /// <remarks>It holds one string or one piece of a collection in memory.

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 
 namespace KvNode.Server.Admin;
@@ -65,14 +64,6 @@ internal static class ClientCommands
         CommandHelp.Row("CLIENT", "connection", "5.0.0"),
     ];
 
-    /// <summary>A connection as CLIENT LIST shows it.</summary>
-    public static string Describe(ClientInfo client)
-    {
-        var text = new StringBuilder();
-        Describe(text, client);
-        return text.ToString().TrimEnd('\n');
-    }
-
     private static void GetName(ref LocalContext cx) =>
         cx.Reply.BulkOrNull(cx.Client.Info.Name.Length > 0, Encoding.ASCII.GetBytes(cx.Client.Info.Name));
 
@@ -130,7 +121,7 @@ internal static class ClientCommands
         cx.Reply.Ok();
     }
 
-    private static void Info(ref LocalContext cx) => cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(Describe(cx.Client.Info) + "\n"));
+    private static void Info(ref LocalContext cx) => cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(cx.Client.Info.Describe() + "\n"));
 
     private static void List(ref LocalContext cx)
     {
@@ -144,50 +135,10 @@ internal static class ClientCommands
         {
             if (filter.Includes(client))
             {
-                Describe(text, client);
+                _ = text.Append(client.Describe()).Append('\n');
             }
         }
 
         cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
-    }
-
-    /// <summary>One line of CLIENT LIST, as Redis 7.0 writes it, with 7.2's library fields at its end.</summary>
-    private static void Describe(StringBuilder text, ClientInfo client)
-    {
-        var now = Environment.TickCount64;
-        var subscriptions = client.Subscriptions;
-        var flags = FlagsOf(client);
-        var events = client.OutputBufferBytes > 0 ? "rw" : "r";
-        var age = Math.Max(0, now - client.ConnectedAtMs) / 1000;
-        var idle = Math.Max(0, now - client.LastActiveMs) / 1000;
-        text.Append(CultureInfo.InvariantCulture, $"id={client.Id} addr={client.RemoteAddress} ");
-        text.Append(CultureInfo.InvariantCulture, $"laddr={client.LocalAddress} fd={client.FileDescriptor} ");
-        text.Append(CultureInfo.InvariantCulture, $"name={client.Name} age={age} idle={idle} flags={flags} ");
-        text.Append(CultureInfo.InvariantCulture, $"db={client.Database} sub={subscriptions?.Count(TopicKind.Channel) ?? 0} ");
-        text.Append(CultureInfo.InvariantCulture, $"psub={subscriptions?.Count(TopicKind.Pattern) ?? 0} ");
-        text.Append(CultureInfo.InvariantCulture, $"ssub={subscriptions?.Count(TopicKind.ShardChannel) ?? 0} multi={client.QueuedCommands} ");
-        text.Append(CultureInfo.InvariantCulture, $"qbuf={client.QueryBufferBytes} qbuf-free=0 ");
-        text.Append(CultureInfo.InvariantCulture, $"argv-mem=0 multi-mem={client.QueuedBytes} ");
-        text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={client.OutputBufferBytes} oll=0 omem=0 ");
-        text.Append(CultureInfo.InvariantCulture, $"tot-mem={client.QueryBufferBytes + client.OutputBufferBytes} ");
-        text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={client.LastCommand} user={client.User} redir={TrackingCommands.RedirectOf(client)} ");
-        text.Append(CultureInfo.InvariantCulture, $"resp={client.Protocol} lib-name={client.LibraryName} ");
-        text.Append(CultureInfo.InvariantCulture, $"lib-ver={client.LibraryVersion}\n");
-    }
-
-    private static string FlagsOf(ClientInfo client)
-    {
-        var flags = (client.IsMonitor ? "O" : "")
-            + (client.Replica is { IsReplica: true } ? "S" : "")
-            + (client.Wait is not null ? "b" : "")
-            + (client.QueuedCommands >= 0 ? "x" : "")
-            + (client.Subscriptions is { Total: > 0 } ? "P" : "")
-            + (client.Tracking is { IsOn: true } ? "t" : "")
-            + (client.Tracking is { IsOn: true, IsRedirectBroken: true } ? "R" : "")
-            + (client.Tracking?.Options is { } options && options.Has(TrackingModes.Broadcast) ? "B" : "")
-            + (client.RemoteAddress.StartsWith('/') ? "U" : "")
-            + (client.NoEvict ? "e" : "")
-            + (client.NoTouch ? "T" : "");
-        return flags.Length > 0 ? flags : "N";
     }
 }

@@ -20,12 +20,14 @@ internal static class ConnectionCommands
             Syntax = "[message]",
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = static (args, reply) => args.Count <= 2 || RespError.WrongArity(reply, "ping"u8),
+            RunInScript = static (args, _, reply) => Pong(args, reply),
             IsIndependent = true,
             IsForSubscribers = true,
         },
         new LocalCommand("ECHO", 2, Anytime, "connection", "Returns the message.", static (ref cx) => cx.Reply.Bulk(cx.Args[1]))
         {
             Syntax = "message",
+            RunInScript = static (args, _, reply) => reply.Bulk(args[1]),
             IsIndependent = true,
         },
         new LocalCommand("QUIT", -1, Handshake, "connection",
@@ -43,6 +45,7 @@ internal static class ConnectionCommands
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
             Syntax = "index",
+            RunInScript = SelectInScript,
             IsIndependent = true,
         },
         new LocalCommand("READONLY", 1, Anytime, "cluster",
@@ -77,13 +80,21 @@ internal static class ConnectionCommands
             cx.Reply.Bulk("pong"u8);
             cx.Reply.Bulk(cx.Args.Count == 1 ? default : cx.Args[1]);
         }
-        else if (cx.Args.Count == 1)
+        else
         {
-            cx.Reply.SimpleString("PONG"u8);
+            Pong(cx.Args, cx.Reply);
+        }
+    }
+
+    private static void Pong(CommandArgs args, RespWriter reply)
+    {
+        if (args.Count == 1)
+        {
+            reply.SimpleString("PONG"u8);
         }
         else
         {
-            cx.Reply.Bulk(cx.Args[1]);
+            reply.Bulk(args[1]);
         }
     }
 
@@ -120,27 +131,23 @@ internal static class ConnectionCommands
         cx.Reply.Ok();
     }
 
-    /// <summary>Whether SELECT would select a database for this argument, and which.</summary>
-    public static bool NamesDatabase(ReadOnlySpan<byte> argument, bool isClusterMode, out int database)
-    {
-        var isNumber = CommandNumbers.TryParse(argument, out var index);
-        database = (int)index;
-        return isNumber && index is >= 0 and < StoreLimits.Databases && (index == 0 || !isClusterMode);
-    }
-
     private static void Select(ref LocalContext cx)
     {
-        if (NamesDatabase(cx.Args[1], cx.Node.IsClusterMode, out var database))
+        if (DatabaseNumber.TryRead(cx.Args[1], cx.Node.IsClusterMode, cx.Reply, out var database))
         {
             cx.Client.SelectDatabase(database);
             cx.Reply.Ok();
-            return;
         }
+    }
 
-        cx.Reply.Error(
-            !CommandNumbers.TryParse(cx.Args[1], out _) ? RespError.NotInteger
-            : cx.Node.IsClusterMode ? RespError.SelectInClusterMode
-            : RespError.DbIndexOutOfRange);
+    /// <summary>For the rest of the script.</summary>
+    private static void SelectInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        if (DatabaseNumber.TryRead(args[1], isClusterMode: false, reply, out var database))
+        {
+            view.Database = database;
+            reply.Ok();
+        }
     }
 
     private static async ValueTask HelloAsync(AsyncContext cx)

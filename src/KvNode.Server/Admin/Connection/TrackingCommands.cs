@@ -11,14 +11,11 @@ internal static class TrackingCommands
     [
         Row("CACHING", 3, "<YES | NO>", "6.0.0", "Says whether this connection caches what its next command reads.", Caching),
         Row("GETREDIR", 2, "", "6.0.0", "Returns the number of the connection that hears of changed keys; 0: this one, -1: none.",
-            (ref LocalContext cx) => cx.Reply.Integer(RedirectOf(cx.Client.Info))),
+            (ref LocalContext cx) => cx.Reply.Integer(cx.Client.Info.Redirect)),
         Row("TRACKING", -3, "<ON | OFF> [REDIRECT client-id] [<PREFIX prefix> [<PREFIX prefix> ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]", "6.0.0",
             "Tells this connection when keys that it has cached change, at any node.", Tracking),
         Row("TRACKINGINFO", 2, "", "6.2.0", "Returns what this connection has asked for with CLIENT TRACKING.", TrackingInfo),
     ];
-
-    /// <summary>As CLIENT LIST and CLIENT GETREDIR show it.</summary>
-    public static long RedirectOf(ClientInfo client) => client.Tracking?.Options?.Redirect ?? -1;
 
     private static LocalCommand Row(string name, int arity, string syntax, string since, string summary, LocalHandler run) =>
         new($"CLIENT|{name}", arity, Anytime, "connection", summary, run)
@@ -208,7 +205,7 @@ internal static class TrackingCommands
             cx.Reply.Bulk(Encoding.ASCII.GetBytes(flag));
         }
 
-        cx.Reply.Pair("redirect"u8, RedirectOf(cx.Client.Info));
+        cx.Reply.Pair("redirect"u8, cx.Client.Info.Redirect);
         cx.Reply.Bulk("prefixes"u8);
         cx.Reply.ArrayHeader(options?.Prefixes.Length ?? 0);
         foreach (var prefix in options?.Prefixes ?? [])

@@ -170,11 +170,3 @@ internal static class LatencyCommands
         }
     }
 }
-
-/// <summary>Redis's names for the events that are noted here.</summary>
-internal static class LatencyEventNames
-{
-    public const string Command = "command";
-    public const string FastCommand = "fast-command";
-    public const string LogSync = "aof-fsync-always";
-}

@@ -152,7 +152,7 @@ internal static class ConfigCommands
         writer.ArrayHeader(args.Count);
         for (var i = 0; i < args.Count; i++)
         {
-            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(UserRights.PasswordRule(args[i])) : args[i]);
+            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(PasswordHash.Rule(args[i])) : args[i]);
         }
 
         return writer.Written.ToArray();
