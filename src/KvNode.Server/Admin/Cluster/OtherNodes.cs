@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using KvNode.Raft;
 using KvNode.Storage;
 
-namespace KvNode.Commands.PubSub;
+namespace KvNode.Server.Admin;
 
 /// <summary>
 /// Tells the other nodes how many subscribers each channel and pattern has here, and hears of theirs. So PUBLISH and PUBSUB answer
