@@ -21,7 +21,7 @@ public sealed class DamagedInputTests
 
         void Read(byte[] replies)
         {
-            using var connection = new ServerConnection(AddressOf(listener));
+            using var connection = Protocol.Client.RespClient.Connect(AddressOf(listener));
             using var server = Answer(listener, replies);
             _ = Assert.ThrowsAny<IOException>(void () =>
             {
@@ -30,6 +30,42 @@ public sealed class DamagedInputTests
                     _ = connection.Read().Texts().ToArray();
                 }
             });
+        }
+    });
+
+    /// <summary>The reader checks nothing, so it must be able to read whatever the scanner lets through.</summary>
+    [Fact]
+    public void TheScannerAndTheReaderAgreeHoweverAReplyArrives() => Fuzz.Run(nameof(TheScannerAndTheReaderAgreeHoweverAReplyArrives), random =>
+    {
+        var samples = Bytes("+\r\n", "-ERR no\r\n", "$-1\r\n", "*3\r\n$3\r\nACK\r\n$1\r\n0\r\n$0\r\n\r\n", "*2\r\n*-1\r\n*2\r\n:1\r\n$4\r\na\r\nb\r\n");
+        Fuzz.Feed(random, samples, 20 * Inputs, bytes =>
+        {
+            var length = Scan(bytes, step: bytes.Length);
+            Assert.Equal(length, Scan(bytes, step: 1));
+            Assert.True(length == 0 || length == ReplyReader.LengthOfFirst(bytes));
+        });
+
+        // 0: the reply is refused, or incomplete.
+        static long Scan(byte[] bytes, int step)
+        {
+            var scanner = new ReplyScanner(bytesMax: 1000);
+            scanner.Begin(1);
+            try
+            {
+                for (var end = step; end > 0 && end <= bytes.Length; end += step)
+                {
+                    if (scanner.TryScan(new(bytes.AsMemory((int)scanner.Length..end)), out _))
+                    {
+                        return scanner.Length;
+                    }
+                }
+
+                return 0;
+            }
+            catch (IOException)
+            {
+                return 0;
+            }
         }
     });
 

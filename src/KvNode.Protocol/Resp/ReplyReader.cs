@@ -1,8 +1,10 @@
 using System.Buffers.Text;
+using System.Text;
 
 namespace KvNode.Protocol.Resp;
 
-/// <summary>Walks over replies in RESP2 or RESP3, one token at a time. They are complete.</summary>
+/// <summary>Walks over replies in RESP2 or RESP3, one token at a time. They are complete and well-formed: this process has written
+/// them, or a <see cref="ReplyScanner"/> has checked them.</summary>
 internal ref struct ReplyReader(ReadOnlySpan<byte> replies)
 {
     private ReadOnlySpan<byte> _rest = replies;
@@ -29,6 +31,9 @@ internal ref struct ReplyReader(ReadOnlySpan<byte> replies)
 
         return replies.Length - reader._rest.Length;
     }
+
+    /// <summary>The text of a status, an error, an integer or a string, with one character for each byte.</summary>
+    public static string TextOf(ReadOnlySpan<byte> reply) => Encoding.Latin1.GetString(new ReplyReader(reply).ReadText());
 
     /// <summary>Reads a status, an error, an integer's digits or a string. The header of an array, a set or a map gives an empty text.</summary>
     /// <param name="count">The elements or pairs that follow such a header; -1: null.</param>

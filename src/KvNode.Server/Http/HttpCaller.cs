@@ -104,17 +104,19 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     public async ValueTask<ReadOnlySequence<byte>> ReadAsync(int count)
     {
         _scanner.Begin(count);
+        SequencePosition? scanned = null;
         while (true)
         {
             var result = await _replies.Reader.ReadAsync();
             Hold(result.Buffer.Length);
-            if (_scanner.TryFindEnd(result.Buffer, out var end))
+            if (_scanner.TryScan(result.Buffer.Slice(scanned ?? result.Buffer.Start), out var end))
             {
                 _taken = result.Buffer.Slice(result.Buffer.Start, end);
                 await LeaveLoopAsync(_taken.Length);
                 return _taken;
             }
 
+            scanned = end;
             _replies.Reader.AdvanceTo(result.Buffer.Start, result.Buffer.End);
             if (result.IsCompleted || result.IsCanceled)
             {

@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Text;
 using KvNode.Storage;
 
@@ -101,40 +100,27 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
     }
 
     /// <returns>No connection and no problem: nobody listens there.</returns>
-    private async ValueTask<(TargetConnection? Connection, string? Problem)> ConnectAsync()
+    private async ValueTask<(MoveConnection? Connection, string? Problem)> ConnectAsync()
     {
         var kept = cx.Node.Moves.Take(_database);
-        if (kept?.Name == target.Name && kept.IsReady)
+        if (kept?.Name == target.Name && kept.Client.IsReady)
         {
             return (kept, null);
         }
 
         kept?.Dispose();
-        var (addresses, unknown) = await MoveAddress.FindAsync(target.Host, _canceled.Token);
-        if (unknown is null && MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses))
+        var hurried = target with { TimeoutMs = Math.Min(Limits.MoveConnectMilliseconds, target.TimeoutMs) };
+        var (connection, failure, _) = await MoveConnection.OpenAsync(cx, hurried, mayBeOwn: false, _canceled.Token);
+        return (connection, failure switch
         {
-            return (null, "the target is this cluster itself");
-        }
-
-        using var soon = CancellationTokenSource.CreateLinkedTokenSource(_canceled.Token);
-        soon.CancelAfter(Math.Min(Limits.MoveConnectMilliseconds, target.TimeoutMs));
-        try
-        {
-            return unknown is null
-                ? (await TargetConnection.OpenAsync(target.Name, addresses, target.Port, soon.Token), null)
-                : (null, $"create client to {target.Name} failed");
-        }
-        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
-        {
-            return (null, null);
-        }
-        catch (Exception e) when (e is SocketException || (e is OperationCanceledException && !cx.Gone.IsCancellationRequested))
-        {
-            return (null, _canceled.IsCancellationRequested ? "interrupted: canceled" : $"create client to {target.Name} failed");
-        }
+            ConnectFailure.None or ConnectFailure.Refused => null,
+            ConnectFailure.OwnCluster => MoveConnection.OwnCluster,
+            not ConnectFailure.UnknownHost when _canceled.IsCancellationRequested => "interrupted: canceled",
+            _ => $"create client to {target.Name} failed",
+        });
     }
 
-    private void Keep(TargetConnection? connection)
+    private void Keep(MoveConnection? connection)
     {
         if (connection is not null)
         {
@@ -144,11 +130,11 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
 
     /// <summary>Sends messages.</summary>
     /// <returns>The reason why not all were confirmed; null: they were.</returns>
-    private async ValueTask<string?> SendAsync(TargetConnection connection, SlotBatch batch, Func<RespWriter, IEnumerable<bool>> messages)
+    private async ValueTask<string?> SendAsync(MoveConnection connection, SlotBatch batch, Func<RespWriter, IEnumerable<bool>> messages)
     {
         using var writer = new RespWriter();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_canceled.Token);
-        var transfer = new MoveTransfer(connection, chunkBytes, stop);
+        var transfer = new MoveTransfer(connection.Client, chunkBytes, stop);
         _transfer = transfer;
         var problem = await batch.HoldWhileAsync(transfer.RunAsync(writer, WriteGreeting(writer, connection).Concat(messages(writer))), stop, () =>
         {
@@ -162,7 +148,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
         return problem == MoveTransfer.Canceled && batch.IsLost && !_canceled.IsCancellationRequested ? "the batch is over" : problem;
     }
 
-    private IEnumerable<bool> WriteGreeting(RespWriter writer, TargetConnection connection)
+    private IEnumerable<bool> WriteGreeting(RespWriter writer, MoveConnection connection)
     {
         if (connection.Database == _database)
         {

@@ -1,14 +1,14 @@
-using System.Net.Sockets;
-
 namespace KvNode.Transfer.Codis;
 
 /// <summary>Sends messages to another server, and reads the answers meanwhile. It waits for none before it sends the next.</summary>
 /// <param name="chunkBytes">So much is written at a time.</param>
 /// <param name="stop">Ends it; it ends itself by this too.</param>
-internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, CancellationTokenSource stop)
+internal sealed class MoveTransfer(RespClient connection, int chunkBytes, CancellationTokenSource stop)
 {
     /// <summary>The reason when nothing else was wrong.</summary>
     public const string Canceled = "canceled";
+
+    private const string NotTheProtocol = "the target does not speak the protocol";
 
     private long _messages;
     private long _answers;
@@ -24,6 +24,8 @@ internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, 
     /// <summary>Since the last answer, or the beginning.</summary>
     public long SilenceMs => Environment.TickCount64 - Volatile.Read(ref _lastAnswerMs);
 
+    private bool IsDone => _isAllSent && Unanswered <= 0;
+
     /// <summary>Ends it with this error.</summary>
     public void Stop(string problem)
     {
@@ -36,8 +38,15 @@ internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, 
     /// <returns>The reason why not all were confirmed; null: they were.</returns>
     public async Task<string?> RunAsync(RespWriter writer, IEnumerable<bool> messages)
     {
-        var reading = GuardAsync(ReadAnswersAsync);
+        using var done = CancellationTokenSource.CreateLinkedTokenSource(stop.Token);
+        var reading = GuardAsync(() => ReadAnswersAsync(done.Token));
         await GuardAsync(() => SendAsync(writer, messages));
+        if (IsDone)
+        {
+            // The reader may wait for an answer that nobody owes.
+            await done.CancelAsync();
+        }
+
         await reading;
         return _problem;
     }
@@ -48,15 +57,19 @@ internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, 
         {
             await run();
         }
+        catch (OperationCanceledException) when (IsDone && !stop.IsCancellationRequested)
+        {
+            // The reader has waited for nothing.
+        }
         catch (OperationCanceledException)
         {
             Stop(Canceled);
         }
-        catch (Exception e) when (e is TargetRefusedException or InvalidDataException)
+        catch (ReplyFormatException)
         {
-            Stop(e.Message);
+            Stop(NotTheProtocol);
         }
-        catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
+        catch (Exception e) when (e is IOException or ObjectDisposedException)
         {
             Stop("connection closed");
         }
@@ -80,11 +93,6 @@ internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, 
         await FlushAsync(writer);
         _isAllSent = true;
         Interlocked.MemoryBarrier();
-        if (Unanswered == 0)
-        {
-            // The reader may wait for an answer that nobody owes.
-            connection.EndRead();
-        }
     }
 
     private async ValueTask FlushAsync(RespWriter writer)
@@ -102,13 +110,31 @@ internal sealed class MoveTransfer(TargetConnection connection, int chunkBytes, 
         writer.Reset();
     }
 
-    private async Task ReadAnswersAsync()
+    private async Task ReadAnswersAsync(CancellationToken done)
     {
-        while (!_isAllSent || Unanswered > 0)
+        while (!IsDone)
         {
-            var count = await connection.ReadConfirmationsAsync(stop.Token);
-            _ = Interlocked.Add(ref _answers, count);
+            if (RefusalIn((await connection.ReadAsync(done)).Span) is { } refusal)
+            {
+                Stop(refusal);
+                return;
+            }
+
+            _ = Interlocked.Increment(ref _answers);
             Volatile.Write(ref _lastAnswerMs, Environment.TickCount64);
         }
+    }
+
+    /// <summary>Reads <c>SLOTSRESTORE-ASYNC-ACK errno text</c>.</summary>
+    /// <returns>Null: the target has confirmed the message.</returns>
+    private static string? RefusalIn(ReadOnlySpan<byte> answer)
+    {
+        var reader = new ReplyReader(answer);
+        if (reader.ReadArray() != 3 || !reader.ReadText().SequenceEqual("SLOTSRESTORE-ASYNC-ACK"u8))
+        {
+            return answer[0] == (byte)'-' ? ReplyReader.TextOf(answer) : NotTheProtocol;
+        }
+
+        return reader.ReadText().SequenceEqual("0"u8) ? null : ReplyReader.TextOf(reader.Rest);
     }
 }

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace KvNode.Transfer.Codis;
 
 /// <summary>A batch of keys that leaves for another server, as the node that moves it sees it. <see cref="SlotBatchCommands"/> are its steps in
@@ -132,9 +129,7 @@ internal sealed class SlotBatch(AsyncContext cx, long number, long slotKeys, lon
     private static bool TryReadPair(byte[] reply, out long first, out long second)
     {
         (first, second) = (0, 0);
-        var lines = Encoding.ASCII.GetString(reply).Split("\r\n");
-        return lines is ["*2", [':', ..], [':', ..], ""]
-            && long.TryParse(lines[1].AsSpan(1), CultureInfo.InvariantCulture, out first)
-            && long.TryParse(lines[2].AsSpan(1), CultureInfo.InvariantCulture, out second);
+        var reader = new ReplyReader(reply);
+        return reader.ReadArray() == 2 && CommandNumbers.TryParse(reader.ReadText(), out first) && CommandNumbers.TryParse(reader.ReadText(), out second);
     }
 }

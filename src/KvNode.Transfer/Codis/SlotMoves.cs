@@ -1,4 +1,3 @@
-using System.Net;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
@@ -7,33 +6,36 @@ namespace KvNode.Transfer.Codis;
 internal sealed class SlotMoves
 {
     private readonly Lock _lock = new();
-    private readonly List<TargetConnection> _idle = [];
+    private readonly List<MoveConnection> _idle = [];
     private readonly AsyncMove?[] _running = new AsyncMove?[StoreLimits.Databases];
-    private readonly TargetConnection?[] _ofDatabase = new TargetConnection?[StoreLimits.Databases];
+    private readonly MoveConnection?[] _ofDatabase = new MoveConnection?[StoreLimits.Databases];
     private bool _isClosing;
 
     /// <summary>For each database a turn: the commands that wait for their target's answer go one after another.</summary>
     public SemaphoreSlim[] Turns { get; } = [.. Enumerable.Range(0, StoreLimits.Databases).Select(static _ => new SemaphoreSlim(1))];
 
-    /// <summary>Takes an idle connection, or opens one.</summary>
-    /// <inheritdoc cref="TargetConnection.OpenAsync"/>
-    public async Task<TargetConnection> ConnectAsync(MoveTarget target, IPAddress[] addresses, CancellationToken cancellation)
+    /// <summary>Takes an idle connection that still works; null: there is none.</summary>
+    public MoveConnection? TakeIdle(string name)
     {
-        while (TakeIdle(target.Name) is { } kept)
+        lock (_lock)
         {
-            if (kept.IsReady)
+            while (_idle.Find(connection => connection.Name == name) is { } kept)
             {
-                return kept;
+                _ = _idle.Remove(kept);
+                if (kept.Client.IsReady)
+                {
+                    return kept;
+                }
+
+                kept.Dispose();
             }
 
-            kept.Dispose();
+            return null;
         }
-
-        return await TargetConnection.OpenAsync(target.Name, addresses, target.Port, cancellation);
     }
 
     /// <summary>Keeps a connection for the next command that needs it.</summary>
-    public void GiveBack(TargetConnection connection)
+    public void GiveBack(MoveConnection connection)
     {
         connection.LastUsedMs = Environment.TickCount64;
         lock (_lock)
@@ -54,10 +56,10 @@ internal sealed class SlotMoves
     public AsyncMove? Running(int database) => Volatile.Read(ref _running[database]);
 
     /// <summary>Takes the connection for the asynchronous moves of a database, if there is one.</summary>
-    public TargetConnection? Take(int database) => Interlocked.Exchange(ref _ofDatabase[database], null);
+    public MoveConnection? Take(int database) => Interlocked.Exchange(ref _ofDatabase[database], null);
 
     /// <summary>Keeps it for the next move.</summary>
-    public void Keep(int database, TargetConnection connection)
+    public void Keep(int database, MoveConnection connection)
     {
         connection.LastUsedMs = Environment.TickCount64;
         Volatile.Write(ref _ofDatabase[database], connection);
@@ -65,21 +67,7 @@ internal sealed class SlotMoves
     }
 
     /// <summary>The connection that <see cref="Keep"/> keeps.</summary>
-    public TargetConnection? Kept(int database) => Volatile.Read(ref _ofDatabase[database]);
-
-    private TargetConnection? TakeIdle(string name)
-    {
-        lock (_lock)
-        {
-            var kept = _idle.Find(connection => connection.Name == name);
-            if (kept is not null)
-            {
-                _ = _idle.Remove(kept);
-            }
-
-            return kept;
-        }
-    }
+    public MoveConnection? Kept(int database) => Volatile.Read(ref _ofDatabase[database]);
 
     /// <summary>Looks at the connections once a second while there are any.</summary>
     private async void CloseUnusedLater()

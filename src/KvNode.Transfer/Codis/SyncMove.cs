@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Text;
 
 namespace KvNode.Transfer.Codis;
@@ -23,7 +22,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
     /// <summary>Sends the keys of a batch, and deletes them here.</summary>
     public async ValueTask<SyncOutcome> RunAsync(SlotBatch batch)
     {
-        TargetConnection? connection = null;
+        MoveConnection? connection = null;
         try
         {
             string? error;
@@ -37,7 +36,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
             var (moved, changed, refusal) = await batch.DeleteAsync();
             if (refusal is not null || (changed > 0 && (error = await TakeBackAsync(connection, batch, keys)) is not null))
             {
-                return new SyncOutcome(moved, Error: error ?? Encoding.UTF8.GetString(refusal!).Trim('-', '\r', '\n'));
+                return new SyncOutcome(moved, Error: error ?? Encoding.UTF8.GetString(new ReplyReader(refusal).ReadText()));
             }
 
             cx.Node.Moves.GiveBack(connection);
@@ -51,37 +50,26 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         }
     }
 
-    private async ValueTask<(TargetConnection? Connection, string? Error)> ConnectAsync()
+    private async ValueTask<(MoveConnection? Connection, string? Error)> ConnectAsync()
     {
-        var (addresses, unknown) = await MoveAddress.FindAsync(target.Host, cx.Gone);
-        if (unknown is not null)
+        if (cx.Node.Moves.TakeIdle(target.Name) is { } idle)
         {
-            return (null, $"ERR Can't connect to target node: {unknown}");
+            return (idle, null);
         }
 
-        if (MoveAddress.IsOwn(cx.Node, cx.Client, target, addresses))
+        var (connection, failure, reason) = await MoveConnection.OpenAsync(cx, target, mayBeOwn: false, cx.Gone);
+        return (connection, failure switch
         {
-            return (null, "ERR the target is this cluster itself");
-        }
-
-        using var soon = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
-        soon.CancelAfter(target.TimeoutMs);
-        try
-        {
-            return (await cx.Node.Moves.ConnectAsync(target, addresses, soon.Token), null);
-        }
-        catch (SocketException)
-        {
-            return (null, Writing);
-        }
-        catch (OperationCanceledException) when (!cx.Gone.IsCancellationRequested)
-        {
-            return (null, Connecting);
-        }
+            ConnectFailure.None => null,
+            ConnectFailure.UnknownHost => $"ERR Can't connect to target node: {reason}",
+            ConnectFailure.OwnCluster => "ERR " + MoveConnection.OwnCluster,
+            ConnectFailure.TimedOut => Connecting,
+            _ => Writing,
+        });
     }
 
     /// <returns>The error, or null.</returns>
-    private async ValueTask<string?> SendAsync(TargetConnection connection, SlotBatch batch, List<byte[]> keys)
+    private async ValueTask<string?> SendAsync(MoveConnection connection, SlotBatch batch, List<byte[]> keys)
     {
         using var writer = new RespWriter();
         var asked = WriteGreeting(writer, connection);
@@ -101,7 +89,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
     }
 
     /// <summary>The keys stay here, so the other server must not have them.</summary>
-    private async ValueTask<string?> TakeBackAsync(TargetConnection connection, SlotBatch batch, List<byte[]> keys)
+    private async ValueTask<string?> TakeBackAsync(MoveConnection connection, SlotBatch batch, List<byte[]> keys)
     {
         using var writer = new RespWriter();
         foreach (var key in keys)
@@ -112,7 +100,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         return await ExchangeAsync(connection, batch, writer.Written.ToArray(), [.. keys.Select(static _ => "deletion")]);
     }
 
-    private List<string> WriteGreeting(RespWriter writer, TargetConnection connection)
+    private List<string> WriteGreeting(RespWriter writer, MoveConnection connection)
     {
         var asked = new List<string>();
         if (connection.Database < 0 && MoveAddress.PasswordFor(cx.Node) is { Length: > 0 } password)
@@ -155,31 +143,31 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         return next;
     }
 
-    private async ValueTask<string?> ExchangeAsync(TargetConnection connection, SlotBatch batch, byte[] bytes, List<string> asked)
+    private async ValueTask<string?> ExchangeAsync(MoveConnection connection, SlotBatch batch, byte[] bytes, List<string> asked)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
         return await batch.HoldWhileAsync(Task.Run(() => ExchangeAsync(connection, bytes, asked, stop.Token)), stop);
     }
 
-    private async Task<string?> ExchangeAsync(TargetConnection connection, byte[] bytes, List<string> asked, CancellationToken stop)
+    private async Task<string?> ExchangeAsync(MoveConnection connection, byte[] bytes, List<string> asked, CancellationToken stop)
     {
         using var soon = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var step = Writing;
+        var (step, answered) = (Writing, 0);
         try
         {
             for (var at = 0; at < bytes.Length; at += PieceBytes)
             {
                 soon.CancelAfter(target.TimeoutMs);
-                await connection.SendAsync(bytes.AsMemory(at, Math.Min(PieceBytes, bytes.Length - at)), soon.Token);
+                await connection.Client.SendAsync(bytes.AsMemory(at, Math.Min(PieceBytes, bytes.Length - at)), soon.Token);
             }
 
             step = Reading;
-            foreach (var what in asked)
+            for (; answered < asked.Count; answered++)
             {
                 soon.CancelAfter(target.TimeoutMs);
-                if (await connection.ReadLineAsync(soon.Token) is not ['+' or ':', ..])
+                if ((await connection.Client.ReadAsync(soon.Token)).Span is not [(byte)'+' or (byte)':', ..])
                 {
-                    return $"ERR error on slotsrestore, {what} failed";
+                    return Failed();
                 }
             }
 
@@ -188,9 +176,11 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
 
             return null;
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidDataException or OperationCanceledException)
+        catch (Exception e) when (e is IOException or OperationCanceledException)
         {
-            return step;
+            return e is ReplyFormatException ? Failed() : step;
         }
+
+        string Failed() => $"ERR error on slotsrestore, {asked[answered]} failed";
     }
 }

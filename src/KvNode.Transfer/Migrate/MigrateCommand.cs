@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Text;
 
 namespace KvNode.Transfer.Migrate;
@@ -125,7 +124,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
     private const string Connecting = "IOERR error or timeout connecting to the client";
     private const string Writing = "IOERR error or timeout writing to target instance";
     private const string Reading = "IOERR error or timeout reading to target instance";
-    private const string Itself = "ERR the target is this cluster itself";
+    private const string Itself = "ERR " + MoveConnection.OwnCluster;
 
     private bool _isBroken;
 
@@ -135,14 +134,19 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
     /// <returns>The first error. The other keys have moved all the same, if the connection has not failed.</returns>
     public async ValueTask<string?> RunAsync()
     {
-        var (connection, error) = await ConnectAsync();
+        var (connection, failure, _) = await MoveConnection.OpenAsync(cx, order.Target, mayBeOwn: order.Database != cx.Client.Database, cx.Gone);
         using var end = connection;
         if (connection is null)
         {
-            return error;
+            return failure switch
+            {
+                ConnectFailure.OwnCluster => Itself,
+                ConnectFailure.UnknownHost or ConnectFailure.TimedOut => Connecting,
+                _ => Writing,
+            };
         }
 
-        error = await AskAsync(connection, Greeting()) ?? await RefuseOwnAsync(connection);
+        var error = await AskAsync(connection, Greeting()) ?? await RefuseOwnAsync(connection);
         for (var i = 0; i < order.Keys.Count && !_isBroken && (i > 0 || error is null); i++)
         {
             var problem = order.IsCopy ? await SendAsync(connection, order.Keys[i], order.Replaces) : await MoveAsync(connection, order.Keys[i]);
@@ -152,38 +156,9 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         return error;
     }
 
-    private async ValueTask<(TargetConnection? Connection, string? Error)> ConnectAsync()
-    {
-        var (addresses, unknown) = await MoveAddress.FindAsync(order.Target.Host, cx.Gone);
-        if (unknown is not null)
-        {
-            return (null, Connecting);
-        }
-
-        if (order.Database == cx.Client.Database && MoveAddress.IsOwn(cx.Node, cx.Client, order.Target, addresses))
-        {
-            // The key would be written here while it leaves, again and again.
-            return (null, Itself);
-        }
-
-        using var soon = Soon(cx.Gone);
-        try
-        {
-            return (await TargetConnection.OpenAsync(order.Target.Name, addresses, order.Target.Port, soon.Token), null);
-        }
-        catch (SocketException)
-        {
-            return (null, Writing);
-        }
-        catch (OperationCanceledException) when (!cx.Gone.IsCancellationRequested)
-        {
-            return (null, Connecting);
-        }
-    }
-
     /// <summary>A name or a proxy may lead to this cluster, too. There the old value that is sent could replace a newer one.</summary>
     /// <returns>The error, or null.</returns>
-    private async ValueTask<string?> RefuseOwnAsync(TargetConnection connection)
+    private async ValueTask<string?> RefuseOwnAsync(MoveConnection connection)
     {
         if (order.Database != cx.Client.Database)
         {
@@ -193,18 +168,18 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         try
         {
             using var soon = Soon(cx.Gone);
-            await connection.SendAsync("*2\r\n$8\r\nSENTINEL\r\n$4\r\nMYID\r\n"u8.ToArray(), soon.Token);
-            var id = await connection.ReadLineAsync(soon.Token) is ['$', ..] ? await connection.ReadLineAsync(soon.Token) : "";
+            await connection.Client.SendAsync("*2\r\n$8\r\nSENTINEL\r\n$4\r\nMYID\r\n"u8.ToArray(), soon.Token);
+            var id = ReplyReader.TextOf((await connection.Client.ReadAsync(soon.Token)).Span);
             return cx.Node.Status.Members.Any(member => ClusterCommands.IdOf(member.Id) == id) ? Itself : null;
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidDataException or OperationCanceledException)
+        catch (Exception e) when (e is IOException or OperationCanceledException)
         {
             return Reading;
         }
     }
 
     /// <summary>Sends a key until nobody writes it meanwhile, and deletes it here.</summary>
-    private async ValueTask<string?> MoveAsync(TargetConnection connection, byte[] key)
+    private async ValueTask<string?> MoveAsync(MoveConnection connection, byte[] key)
     {
         var began = Environment.TickCount64;
         _hasCopy = false;
@@ -214,7 +189,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
             if (batch is not { HasKeys: true })
             {
                 // Without a refusal, the key has gone by itself. Then the other server must not have it either.
-                return refusal.Length > 0 ? TextOf(refusal) : _hasCopy ? await TakeBackAsync(connection, key) : null;
+                return refusal.Length > 0 ? ReplyReader.TextOf(refusal) : _hasCopy ? await TakeBackAsync(connection, key) : null;
             }
 
             var (isAgain, error) = await MoveAsync(connection, batch, key, _hasCopy || order.Replaces);
@@ -233,7 +208,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
     }
 
     /// <summary>Deletes the key at the other server, which has an old value of it.</summary>
-    private ValueTask<string?> TakeBackAsync(TargetConnection connection, byte[] key)
+    private ValueTask<string?> TakeBackAsync(MoveConnection connection, byte[] key)
     {
         var command = new RespWriter();
         command.Command("DEL"u8, key);
@@ -241,7 +216,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
     }
 
     /// <returns>Whether somebody has written the key meanwhile, so that it must be sent again; else the error, or null.</returns>
-    private async ValueTask<(bool IsAgain, string? Error)> MoveAsync(TargetConnection connection, SlotBatch batch, byte[] key, bool replaces)
+    private async ValueTask<(bool IsAgain, string? Error)> MoveAsync(MoveConnection connection, SlotBatch batch, byte[] key, bool replaces)
     {
         try
         {
@@ -252,7 +227,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
             }
 
             var (_, changed, problem) = await batch.DeleteAsync();
-            return (changed > 0, problem is null ? null : TextOf(problem));
+            return (changed > 0, problem is null ? null : ReplyReader.TextOf(problem));
         }
         finally
         {
@@ -260,7 +235,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         }
     }
 
-    private ValueTask<string?> SendAsync(TargetConnection connection, byte[] key, bool replaces, CancellationToken stop = default)
+    private ValueTask<string?> SendAsync(MoveConnection connection, byte[] key, bool replaces, CancellationToken stop = default)
     {
         var command = new RespWriter();
         using (var view = cx.Node.OpenView())
@@ -306,7 +281,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
 
     /// <summary>Sends commands, and waits for their answers.</summary>
     /// <returns>The first error, or null.</returns>
-    private async ValueTask<string?> AskAsync(TargetConnection connection, RespWriter[] commands, CancellationToken stop = default)
+    private async ValueTask<string?> AskAsync(MoveConnection connection, RespWriter[] commands, CancellationToken stop = default)
     {
         string? error = null;
         var step = Writing;
@@ -317,7 +292,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
                 using (command)
                 {
                     using var soon = Soon(stop);
-                    await connection.SendAsync(command.Written.ToArray(), soon.Token);
+                    await connection.Client.SendAsync(command.Written.ToArray(), soon.Token);
                 }
             }
 
@@ -325,20 +300,20 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
             foreach (var _ in commands)
             {
                 using var soon = Soon(stop);
-                var answer = await connection.ReadLineAsync(soon.Token);
-                error ??= answer switch
+                var reply = await connection.Client.ReadAsync(soon.Token);
+                error ??= (char)reply.Span[0] switch
                 {
-                    ['+' or ':', ..] => null,
-                    ['-', ..] => $"ERR Target instance replied with error: {answer[1..]}",
+                    '+' or ':' => null,
+                    '-' => $"ERR Target instance replied with error: {ReplyReader.TextOf(reply.Span)}",
 
-                    // A web server answers too, and has not stored the key.
-                    _ => throw new InvalidDataException("the target does not speak the protocol"),
+                    // Such a target has not stored the key.
+                    _ => throw new ReplyFormatException(ReplyReader.TextOf(reply.Span)),
                 };
             }
 
             return error;
         }
-        catch (Exception e) when (e is IOException or SocketException or InvalidDataException or OperationCanceledException)
+        catch (Exception e) when (e is IOException or OperationCanceledException)
         {
             _isBroken = true;
             return step;
@@ -351,6 +326,4 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         soon.CancelAfter(order.Target.TimeoutMs);
         return soon;
     }
-
-    private static string TextOf(byte[] reply) => Encoding.Latin1.GetString(reply).Trim('-', '\r', '\n');
 }

@@ -4,13 +4,15 @@ using System.Text;
 
 namespace KvNode.Transfer.ReplicaOf;
 
-/// <summary>The connection to a source. All that the source sends goes to a spool at once, whoever reads it.</summary>
+/// <summary>The connection to a source. From PSYNC on, all that the source sends goes to a spool at once, whoever reads it.</summary>
 /// <remarks>One thread reads. Any thread sends and disposes.</remarks>
 internal sealed class PsyncConnection : IDisposable
 {
     private const int LineBytesMax = 1024;
+    private const string Silent = "it has been silent for too long";
 
-    private readonly Stream _source;
+    private readonly ServerAddress _address;
+    private readonly RespClient _source;
     private readonly Spool _spool;
     private readonly ManualResetEventSlim _news = new();
     private volatile bool _hasEnded;
@@ -20,10 +22,10 @@ internal sealed class PsyncConnection : IDisposable
     /// <exception cref="IOException">There is no such source.</exception>
     public PsyncConnection(ServerAddress address, string directory)
     {
-        _source = ServerStream.Open(address, Limits.SourceSilenceMilliseconds);
+        _address = address;
+        _source = RespClient.Connect(address, Limits.SourceSilenceMilliseconds, LineBytesMax);
         _spool = new Spool(directory);
         Input = new RdbInput(_spool.Read);
-        new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
     }
 
     public RdbInput Input { get; }
@@ -39,7 +41,12 @@ internal sealed class PsyncConnection : IDisposable
 
     public void Dispose()
     {
-        _source.Dispose();
+        _source.Close();
+        lock (_source)
+        {
+            _source.Dispose();
+        }
+
         _spool.Dispose();
     }
 
@@ -60,35 +67,29 @@ internal sealed class PsyncConnection : IDisposable
         return true;
     }
 
-    public void Send(params string[] words) => Send(CommandArgs.Encode(Array.ConvertAll(words, Encoding.Latin1.GetBytes)));
-
-    public void Send(ReadOnlySpan<byte> bytes)
-    {
-        lock (_source)
-        {
-            _source.Write(bytes);
-        }
-    }
-
     /// <summary>Logs in, and says that this is a replica.</summary>
     /// <param name="port">The source shows it as the replica's; 0: there is none.</param>
     /// <exception cref="IOException">The source does not let it in.</exception>
-    public void Greet(string user, string password, int port)
+    public void Greet(int port)
     {
-        if (password.Length > 0)
+        try
         {
-            Require(user.Length > 0 ? Ask("AUTH", user, password) : Ask("AUTH", password));
+            lock (_source)
+            {
+                if (_source.LogIn(_address) is { } refusal)
+                {
+                    throw new IOException($"it does not let the cluster in: {refusal}");
+                }
+
+                // An old source does not know all of these, and need not.
+                _ = port > 0 ? _source.Ask("REPLCONF", "listening-port", port.ToString(CultureInfo.InvariantCulture)) : null;
+                _ = _source.Ask("REPLCONF", "capa", "eof", "capa", "psync2");
+            }
         }
-
-        Require(Ask("PING"));
-
-        // An old source does not know all of these, and need not.
-        if (port > 0)
+        catch (IOException e) when (IsTimeout(e))
         {
-            _ = Ask("REPLCONF", "listening-port", port.ToString(CultureInfo.InvariantCulture));
+            throw new IOException(Silent);
         }
-
-        _ = Ask("REPLCONF", "capa", "eof", "capa", "psync2");
     }
 
     /// <summary>Asks for all that the source has written since a place, or for all of its keys.</summary>
@@ -97,7 +98,9 @@ internal sealed class PsyncConnection : IDisposable
     /// <exception cref="IOException">The source accepts no replica now.</exception>
     public (bool IsCopy, string Id, long Offset) Follow(string? id, long offset)
     {
-        var answer = Ask("PSYNC", id ?? "?", id is null ? "-1" : (offset + 1).ToString(CultureInfo.InvariantCulture));
+        new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
+        Send("PSYNC", id ?? "?", id is null ? "-1" : (offset + 1).ToString(CultureInfo.InvariantCulture));
+        var answer = ReadLine();
         return answer.Split(' ') switch
         {
             ["+CONTINUE", var newId, ..] => (false, newId, offset),
@@ -109,13 +112,6 @@ internal sealed class PsyncConnection : IDisposable
 
     /// <summary>Says up to which place all is stored.</summary>
     public void Acknowledge(long offset) => Send("REPLCONF", "ACK", offset.ToString(CultureInfo.InvariantCulture));
-
-    /// <summary>Sends a command and returns its reply, which is one line.</summary>
-    public string Ask(params string[] words)
-    {
-        Send(words);
-        return ReadLine();
-    }
 
     /// <summary>Reads a line, and passes over the line feeds before it: a source sends them while it prepares.</summary>
     public string ReadLine()
@@ -138,36 +134,33 @@ internal sealed class PsyncConnection : IDisposable
         }
     }
 
-    private static void Require(string answer)
+    private static bool IsTimeout(Exception e) => e.InnerException is SocketException { SocketErrorCode: SocketError.TimedOut or SocketError.WouldBlock };
+
+    private void Send(params string[] words)
     {
-        if (answer.StartsWith('-'))
+        lock (_source)
         {
-            throw new IOException($"it does not let the cluster in: {answer[1..]}");
+            _source.Send(words);
+            _source.Flush();
         }
     }
 
     private void Receive()
     {
-        var buffer = new byte[64 * 1024];
         try
         {
             while (true)
             {
-                var count = _source.Read(buffer);
-                if (count == 0)
-                {
-                    throw new IOException("it has closed the connection");
-                }
-
-                _ = Interlocked.Add(ref _received, count);
-                _spool.Write(buffer.AsSpan(0, count));
+                var bytes = _source.Receive();
+                _ = Interlocked.Add(ref _received, bytes.Length);
+                _spool.Write(bytes);
                 _news.Set();
             }
         }
         catch (Exception e)
         {
             // The thread that reads learns it.
-            _spool.End(e.InnerException is SocketException { SocketErrorCode: SocketError.TimedOut or SocketError.WouldBlock } ? new IOException("it has been silent for too long") : e);
+            _spool.End(IsTimeout(e) ? new IOException(Silent) : e);
             _hasEnded = true;
             _news.Set();
         }

@@ -165,10 +165,10 @@ internal sealed class SourceLink : IDisposable
             return;
         }
 
-        using var line = new PsyncConnection(new ServerAddress(source.Host, source.Port), _directory);
-        _line = line;
         var settings = ClusterSettings.Of(_store);
-        line.Greet(settings.ForeignUser, settings.ForeignPassword, _port);
+        using var line = new PsyncConnection(new ServerAddress(source.Host, source.Port, settings.ForeignUser, settings.ForeignPassword), _directory);
+        _line = line;
+        line.Greet(_port);
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;
         using var log = new SourceLog(_proposer) { Place = source, Skipped = skipped };
         var (isCopy, id, offset) = line.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);

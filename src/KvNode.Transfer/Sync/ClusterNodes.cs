@@ -9,7 +9,7 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
 {
     private const int RedirectionsMax = 8;
 
-    private readonly Dictionary<ServerAddress, ServerConnection> _connections = [];
+    private readonly Dictionary<ServerAddress, RespClient> _connections = [];
     private readonly ServerAddress?[] _owners = new ServerAddress?[ClusterSlots.Count];
 
     // Null: the owners have changed.
@@ -42,7 +42,7 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
         {
             try
             {
-                using var connection = ServerConnection.Open(node);
+                using var connection = RespClient.Open(node);
                 var ranges = connection.Require("CLUSTER", "SLOTS").Items;
                 Array.Clear(_owners);
                 _lastSlots = null;
@@ -122,11 +122,11 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
         ? new TargetBusyException($"the target: {error}")
         : new SyncException($"the target refuses to write: {error}");
 
-    public ServerConnection ConnectionTo(ServerAddress node)
+    public RespClient ConnectionTo(ServerAddress node)
     {
         if (!_connections.TryGetValue(node, out var connection))
         {
-            connection = ServerConnection.Open(node);
+            connection = RespClient.Open(node);
             _connections.Add(node, connection);
             _ = connection.Ask("CLIENT", "SETNAME", name);
         }
@@ -141,7 +141,7 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
         var mark = $" name={name} ";
         foreach (var node in Masters)
         {
-            using var connection = ServerConnection.Open(node);
+            using var connection = RespClient.Open(node);
             foreach (var client in connection.Ask("CLIENT", "LIST").ToString().Split('\n').Where(line => line.Contains(mark, StringComparison.Ordinal)))
             {
                 _ = connection.Ask("CLIENT", "KILL", "ID", client["id=".Length..client.IndexOf(' ', StringComparison.Ordinal)]);

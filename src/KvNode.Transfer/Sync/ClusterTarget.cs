@@ -199,7 +199,7 @@ internal sealed class ClusterTarget : ISyncTarget
         return isDone;
     }
 
-    private void Send(ServerConnection connection, IEnumerable<int> slots, SyncCheckpoint place, Dictionary<int, ServerAddress> asked)
+    private void Send(RespClient connection, IEnumerable<int> slots, SyncCheckpoint place, Dictionary<int, ServerAddress> asked)
     {
         foreach (var slot in slots)
         {

@@ -14,7 +14,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     // The server that was connected last.
     private ServerAddress? _server;
-    private ServerConnection? _connection;
+    private RespClient? _connection;
     private readonly HashSet<int> _databases = [];
     private string _place = "";
     private Backoff _backoff = new(minMs: 10, maxMs: 5000);
@@ -30,7 +30,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public int Bytes => _gathering.Bytes;
 
-    private ServerConnection Connection => _connection ?? throw new IOException("the target is away");
+    private RespClient Connection => _connection ?? throw new IOException("the target is away");
 
     public void Dispose()
     {
@@ -283,7 +283,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             return ServerAddress.Parse(text.Split(' ')[^1]) is { } named ? server with { Host = named.Host, Port = named.Port } : null;
         }
 
-        using var connection = ServerConnection.Open(server);
+        using var connection = RespClient.Open(server);
         return connection.Ask("ROLE").Items is [_, var host, var port, ..] && int.TryParse(port.ToString(), out var number)
             ? RequireHeir(server with { Host = host.ToString(), Port = number })
             : null;

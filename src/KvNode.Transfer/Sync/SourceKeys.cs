@@ -188,18 +188,18 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
     {
         if (!_peers.TryGetValue(node, out var peer))
         {
-            _peers.Add(node, peer = new Peer(ServerConnection.Open(node)));
+            _peers.Add(node, peer = new Peer(RespClient.Open(node)));
             peer.Id = IsCluster && IsReadable ? peer.Connection.Require("CLUSTER", "MYID").ToString() : "";
         }
 
         return peer;
     }
 
-    private sealed class Peer(ServerConnection connection)
+    private sealed class Peer(RespClient connection)
     {
         private int _database;
 
-        public ServerConnection Connection => connection;
+        public RespClient Connection => connection;
 
         public string Id { get; set; } = "";
 

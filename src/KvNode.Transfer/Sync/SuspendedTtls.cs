@@ -62,11 +62,11 @@ internal static class SuspendedTtls
     /// <exception cref="IOException">The server is away.</exception>
     public static void Release(ServerAddress server, bool isFinal)
     {
-        using var connection = ServerConnection.Open(server);
+        using var connection = RespClient.Open(server);
 
         // A node of a cluster may refuse this key, and knows the command all the same. A user may not have the right to it.
         var knowsMoments = !connection.Ask("PEXPIRETIME", "x").IsUnavailable;
-        foreach (var database in ServerConnection.DatabasesIn(connection.Require("INFO", "keyspace").ToString()))
+        foreach (var database in ServerReply.DatabasesIn(connection.Require("INFO", "keyspace").ToString()))
         {
             _ = connection.Require("SELECT", database);
             var cursor = "0";
@@ -80,7 +80,7 @@ internal static class SuspendedTtls
         }
     }
 
-    private static void Release(ServerConnection connection, byte[][] keys, bool knowsMoments, bool isFinal)
+    private static void Release(RespClient connection, byte[][] keys, bool knowsMoments, bool isFinal)
     {
         foreach (var key in keys)
         {
@@ -107,7 +107,7 @@ internal static class SuspendedTtls
     }
 
     /// <exception cref="IOException">It is an error. The key would keep its time far away, so all keys are looked at again.</exception>
-    private static string Answer(ServerConnection connection)
+    private static string Answer(RespClient connection)
     {
         var reply = connection.Read();
         return reply.IsError ? throw new IOException($"the target: {reply}") : reply.ToString();

@@ -103,7 +103,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         try
         {
             line = new PsyncConnection(source, directory);
-            line.Greet(source.User, source.Password, port: 0);
+            line.Greet(port: 0);
             return line;
         }
         catch (IOException e)

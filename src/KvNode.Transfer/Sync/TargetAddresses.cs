@@ -11,7 +11,7 @@ internal sealed class TargetAddresses(ServerAddress named)
 
     /// <summary>Connects with the first one that answers.</summary>
     /// <exception cref="IOException">None does.</exception>
-    public ServerConnection Connect(out ServerAddress address)
+    public RespClient Connect(out ServerAddress address)
     {
         IOException? problem = null;
         foreach (var candidate in All)
@@ -19,7 +19,7 @@ internal sealed class TargetAddresses(ServerAddress named)
             try
             {
                 address = candidate;
-                return ServerConnection.Open(candidate);
+                return RespClient.Open(candidate);
             }
             catch (IOException e)
             {

@@ -51,6 +51,8 @@ public sealed class SourceStreamTests
             using var directory = new TempDirectory("stream");
             using var line = new PsyncConnection(new ServerAddress("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port), directory.Path);
             using var source = listener.AcceptSocket();
+            _ = source.Send("+CONTINUE\r\n"u8);
+            _ = line.Follow("id", 0);
             var sending = new Thread(() =>
             {
                 for (var rest = stream.ToArray().AsSpan(); !rest.IsEmpty;)

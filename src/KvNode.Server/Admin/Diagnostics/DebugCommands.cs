@@ -78,10 +78,7 @@ internal static class DebugCommands
 
         cx.Reply.SimpleString(Encoding.ASCII.GetBytes(string.Create(
             CultureInfo.InvariantCulture,
-            $"Value at:0x0 refcount:1 encoding:{Encoding.ASCII.GetString(TextOf(encoding))} "
-            + $"serializedlength:{TextOf(dump).Length - DumpFrameBytes} lru:0 lru_seconds_idle:0")));
+            $"Value at:0x0 refcount:1 encoding:{ReplyReader.TextOf(encoding)} "
+            + $"serializedlength:{new ReplyReader(dump).ReadText().Length - DumpFrameBytes} lru:0 lru_seconds_idle:0")));
     }
-
-    /// <summary>The payload of a bulk reply.</summary>
-    private static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> bulk) => bulk[(bulk.IndexOf((byte)'\n') + 1)..^2];
 }

@@ -10,7 +10,7 @@ namespace KvNode.Server.Hosting;
 /// in pages, so its memory does not grow with the servers.
 /// </summary>
 /// <remarks>The servers may be in use. So a key that differs is looked at again a few times before it is said.</remarks>
-internal sealed class CompareTool(ServerConnection first, ServerConnection second, TextWriter output)
+internal sealed class CompareTool(RespClient first, RespClient second, TextWriter output)
 {
     private const int PageKeys = 200;
     private const int EntriesAtOnce = 1000;
@@ -31,8 +31,8 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     /// <exception cref="IOException">A server does not answer.</exception>
     public static int Run(string addressOfFirst, string addressOfSecond, TextWriter output)
     {
-        using var first = ServerConnection.Open(addressOfFirst);
-        using var second = ServerConnection.Open(addressOfSecond);
+        using var first = RespClient.Open(addressOfFirst);
+        using var second = RespClient.Open(addressOfSecond);
         var clock = Stopwatch.StartNew();
         var tool = new CompareTool(first, second, output);
         var last = Math.Max(LastDatabase(first), LastDatabase(second));
@@ -55,14 +55,14 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     }
 
     /// <summary>The last database with keys. A server would count the question for a later one as an error.</summary>
-    private static int LastDatabase(ServerConnection server) => ServerConnection.DatabasesIn(server.Require("INFO", "keyspace").ToString())
+    private static int LastDatabase(RespClient server) => ServerReply.DatabasesIn(server.Require("INFO", "keyspace").ToString())
         .Select(static database => int.Parse(database, CultureInfo.InvariantCulture))
         .DefaultIfEmpty(0)
         .Max();
 
     /// <summary>A server in cluster mode has one database.</summary>
     /// <exception cref="IOException">The server shows nothing at all.</exception>
-    private static bool TrySelect(ServerConnection server, int database)
+    private static bool TrySelect(RespClient server, int database)
     {
         server.Send("SELECT", database.ToString(CultureInfo.InvariantCulture));
         var reply = Read(server);
@@ -71,13 +71,13 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
 
     /// <summary>An error can be the answer to a question about one key. The key then counts as different.</summary>
     /// <exception cref="IOException">The server refuses to answer, and would do so for all keys.</exception>
-    private static ServerReply Read(ServerConnection server)
+    private static ServerReply Read(RespClient server)
     {
         var reply = server.Read();
         return reply.IsError && TargetError.KindOf(reply.ToString()) == TargetErrorKind.Final ? throw new IOException($"a server refuses to answer: {reply}") : reply;
     }
 
-    private void Walk(ServerConnection server, int database, Func<byte[][], IEnumerable<byte[]>> findDifferent)
+    private void Walk(RespClient server, int database, Func<byte[][], IEnumerable<byte[]>> findDifferent)
     {
         var cursor = "0";
         do
@@ -100,7 +100,7 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     private IEnumerable<byte[]> CompareValues(byte[][] keys)
     {
         _compared += keys.Length;
-        foreach (var server in (ServerConnection[])[first, second])
+        foreach (var server in (RespClient[])[first, second])
         {
             foreach (var key in keys)
             {
@@ -180,19 +180,19 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     }
 
     /// <returns>Null: the key is no stream any more.</returns>
-    private static string? LastId(ServerConnection server, byte[] key)
+    private static string? LastId(RespClient server, byte[] key)
     {
         server.Send("XINFO"u8.ToArray(), "STREAM"u8.ToArray(), key);
         return Read(server).Items.Chunk(2).FirstOrDefault(static pair => pair[0].ToString() == "last-generated-id")?[1].ToString();
     }
 
-    private static string[] Entries(ServerConnection server, byte[] key, StreamId from)
+    private static string[] Entries(RespClient server, byte[] key, StreamId from)
     {
         server.Send("XRANGE"u8.ToArray(), key, Encoding.ASCII.GetBytes($"{from.Ms}-{from.Number}"), "+"u8.ToArray(), "COUNT"u8.ToArray(), Encoding.ASCII.GetBytes($"{EntriesAtOnce}"));
         return [.. Read(server).Items.Select(static entry => $"{entry.Items[0]} {string.Join('\n', entry.Items[1].Items.Select(static word => $"{word.Text!.Length} {word}"))}")];
     }
 
-    private static string[] Groups(ServerConnection server, byte[] key)
+    private static string[] Groups(RespClient server, byte[] key)
     {
         server.Send("XINFO"u8.ToArray(), "GROUPS"u8.ToArray(), key);
         return [.. Read(server).Items.Select(static group => string.Join(' ', group.Items.Chunk(2)
@@ -214,7 +214,7 @@ internal sealed class CompareTool(ServerConnection first, ServerConnection secon
     }
 
     /// <summary>The other server has no such database, so it lacks all keys of this one.</summary>
-    private void ReportAll(ServerConnection server, int database)
+    private void ReportAll(RespClient server, int database)
     {
         server.Send("DBSIZE");
         var keys = long.Parse(Read(server).ToString(), CultureInfo.InvariantCulture);

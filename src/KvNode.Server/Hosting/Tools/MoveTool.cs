@@ -23,7 +23,7 @@ internal sealed class MoveTool(ListenAddress source, ListenAddress target, strin
     private static readonly TimeSpan PatienceMax = TimeSpan.FromMinutes(1);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
-    private ServerConnection? _client;
+    private RespClient? _client;
     private TimeSpan _reported;
     private TimeSpan _moved;
     private string _database = "0";
@@ -105,7 +105,7 @@ internal sealed class MoveTool(ListenAddress source, ListenAddress target, strin
             $"database {_database}: {_done} of {_total} keys, {(SentBytes() - _bytesBefore) / (1024.0 * 1024):f1} MB, {left:hh\\:mm\\:ss} left"));
     }
 
-    private string[] Databases() => ServerConnection.DatabasesIn(Ask("INFO", "keyspace")[0]);
+    private string[] Databases() => ServerReply.DatabasesIn(Ask("INFO", "keyspace")[0]);
 
     /// <summary>All that the source has sent to anybody: it does not say how much of it were keys.</summary>
     private long SentBytes()
@@ -132,7 +132,7 @@ internal sealed class MoveTool(ListenAddress source, ListenAddress target, strin
     {
         if (_client is null)
         {
-            _client = new ServerConnection(new ServerAddress(source.Host, source.Port));
+            _client = RespClient.Connect(new ServerAddress(source.Host, source.Port));
             if (password.Length > 0)
             {
                 _ = _client.Require("AUTH", password);

@@ -62,7 +62,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
 
         dry.Databases.UnionWith(plan.DumpDatabases.Select(database => options.Rules.DatabaseOf(plan.LastNumberOf(database), dry)));
         dry.Names.UnionWith(plan.HasLibraries ? ["FUNCTION"] : []);
-        using var server = ServerConnection.Open(options.Target);
+        using var server = RespClient.Open(options.Target);
         var about = server.Ask("INFO").ToString();
         if (plan.ModuleNotes > 0)
         {
@@ -84,7 +84,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
         }
 
-        var isEmpty = options.Pair.Flushes || (!target.IsCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerConnection.DatabasesIn(about).Length == 0);
+        var isEmpty = options.Pair.Flushes || (!target.IsCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerReply.DatabasesIn(about).Length == 0);
         return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? isEmpty
             : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or --flush");
     }

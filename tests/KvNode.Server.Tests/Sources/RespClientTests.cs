@@ -7,7 +7,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>Something else than a Redis is at the address of another server. A node that copies to it lives on.</summary>
-public sealed class ServerConnectionTests
+public sealed class RespClientTests
 {
     public static TheoryData<string> Answers { get; } =
     [
@@ -20,14 +20,42 @@ public sealed class ServerConnectionTests
     public void AnAnswerThatMakesNoSenseIsAnError(string answer)
     {
         using var server = new Server(_ => answer, isBrief: true);
-        _ = Assert.ThrowsAny<IOException>(() => ServerConnection.Open(server.Address).Dispose());
+        _ = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
+    }
+
+    [Theory]
+    [InlineData("*1048577\r\n", 1, "")]
+    [InlineData("*1000000\r\n", 2, "")]
+    [InlineData("*1\r\n", 17, ":1\r\n")]
+    [InlineData("+", 70_000, "")]
+    [InlineData("+\n", 1, "")]
+    public void AnAnswerBeyondALimitIsRefusedWithoutWaitingForMore(string part, int times, string end)
+    {
+        using var server = new Server(_ => string.Concat(Enumerable.Repeat(part, times)) + end, isBrief: true);
+        var refusal = Assert.Throws<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
+        _ = Assert.IsType<ReplyFormatException>(refusal.InnerException);
+    }
+
+    [Fact]
+    public async Task RepliesOfAnyLengthFollowEachOther()
+    {
+        string[] texts = [.. ((int[])[0, 65_000, 1000, 3_000_000, 1, 70_000, 300_000, 5]).Select(static (length, i) => new string((char)('a' + i), length))];
+        var replies = string.Concat(texts.Select(static text => $"${text.Length}\r\n{text}\r\n"));
+        using var server = new Server(command => command.Contains("PING", StringComparison.Ordinal) ? "+PONG\r\n" : replies + replies);
+        using var client = Protocol.Client.RespClient.Open(server.Address);
+        client.Send("GET");
+        Assert.All(texts, text => Assert.Equal(text, client.Read().ToString()));
+        foreach (var text in texts)
+        {
+            Assert.Equal(text, ReplyReader.TextOf((await client.ReadAsync(TestContext.Current.CancellationToken)).Span));
+        }
     }
 
     [Fact]
     public void ThePartsOfAnAnswerShareOneLimit()
     {
         using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${Limits.ReplyBytesMax - 99}\r\n", isBrief: true);
-        var refusal = Assert.ThrowsAny<IOException>(() => ServerConnection.Open(server.Address).Dispose());
+        var refusal = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
         Assert.Contains("its reply is longer", refusal.Message, StringComparison.Ordinal);
     }
 

@@ -1,0 +1,244 @@
+using System.Buffers;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Text;
+using KvNode.Sockets;
+
+namespace KvNode.Protocol.Client;
+
+/// <summary>A connection to another server, KvNode or Redis, in RESP2.</summary>
+/// <remarks>One thread may read while another one sends. Blocking calls fail after the connection's timeout; asynchronous calls end by their token.</remarks>
+internal sealed class RespClient : IDisposable
+{
+    private const int ConnectMilliseconds = 10_000;
+
+    // Longer than any server lets a command of a tool wait.
+    private const int ToolTimeoutMilliseconds = 120_000;
+    private const int BufferBytes = 64 * 1024;
+    private const int ReadBytesMin = 4096;
+
+    private readonly Socket _socket;
+    private readonly Stream _stream;
+    private readonly ReplyScanner _scanner;
+    private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
+
+    // The bytes from start to end have arrived, and no caller has got them.
+    private byte[] _buffer = new byte[BufferBytes];
+    private int _start;
+    private int _end;
+
+    private RespClient(Socket socket, bool hasTls, int replyBytesMax)
+    {
+        var stream = new NetworkStream(socket, ownsSocket: true);
+        (_socket, _stream, _scanner) = (socket, hasTls ? new SslStream(stream) : stream, new ReplyScanner(replyBytesMax));
+        _scanner.Begin(1);
+    }
+
+    /// <summary>The server has neither closed the idle connection nor sent anything.</summary>
+    public bool IsReady => _start == _end && !_socket.Poll(0, SelectMode.SelectRead);
+
+    /// <summary>Connects and logs in, with the timeout and the limits of a tool.</summary>
+    /// <param name="address"><c>host:port</c>, or <c>redis://user:password@host:port</c>.</param>
+    /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
+    public static RespClient Open(string address) =>
+        Open(ServerAddress.Parse(address) ?? throw new IOException($"'{address}' is no address of a server: host:port or redis://user:password@host:port"));
+
+    /// <inheritdoc cref="Open(string)"/>
+    public static RespClient Open(ServerAddress address)
+    {
+        RespClient? client = null;
+        try
+        {
+            client = Connect(address);
+            return client.LogIn(address) is { } refusal ? throw new IOException(refusal) : client;
+        }
+        catch (IOException e)
+        {
+            client?.Dispose();
+            throw new IOException($"{address}: {e.Message}", e);
+        }
+    }
+
+    /// <summary>Connects, without a login.</summary>
+    /// <param name="timeoutMs">A blocking call fails when no byte moves for so long.</param>
+    /// <exception cref="IOException">There is no such server, or this machine does not trust its certificate.</exception>
+    public static RespClient Connect(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds, int replyBytesMax = Limits.ReplyBytesMax)
+    {
+        var client = new RespClient(Dial(address), address.HasTls, replyBytesMax);
+        try
+        {
+            client._socket.ReceiveTimeout = client._socket.SendTimeout = timeoutMs;
+            (client._stream as SslStream)?.AuthenticateAsClient(address.Host);
+            return client;
+        }
+        catch (AuthenticationException e)
+        {
+            client.Dispose();
+            throw new IOException($"{e.Message}. If the authority is your own, name its certificate in the variable SSL_CERT_FILE", e);
+        }
+        catch
+        {
+            client.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Connects without TLS. Closing this connection drops the bytes that are not sent yet.</summary>
+    /// <exception cref="SocketException">Nobody listens there.</exception>
+    public static async Task<RespClient> ConnectAsync(IPAddress[] addresses, int port, int replyBytesMax, CancellationToken cancellation)
+    {
+        var socket = await Dialer.ConnectAsync(addresses, port, isUnseen: false, cancellation);
+        socket.LingerState = new LingerOption(enable: true, seconds: 0);
+        return new RespClient(socket, hasTls: false, replyBytesMax);
+    }
+
+    /// <summary>Ends the connection, and with it each call that waits. Any thread.</summary>
+    public void Close() => _stream.Dispose();
+
+    public void Dispose()
+    {
+        _commands.Dispose();
+        _stream.Dispose();
+    }
+
+    /// <summary>Sends AUTH if the address has a password, and then PING.</summary>
+    /// <returns>The server's error; null: it accepts commands.</returns>
+    public string? LogIn(ServerAddress address)
+    {
+        var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
+        var reply = login is { IsError: true } ? login : Ask("PING");
+        return reply.IsError ? reply.ToString() : null;
+    }
+
+    /// <summary>Adds a command. <see cref="Read"/> returns the replies in the same order.</summary>
+    public void Send(params ReadOnlySpan<byte[]> words) => _commands.Command(words);
+
+    /// <summary>Adds commands that are RESP already.</summary>
+    public void Send(ReadOnlySpan<byte> commands) => _commands.Raw(commands);
+
+    /// <summary>Adds a command.</summary>
+    public void Send(params string[] words) => _commands.Command(Array.ConvertAll(words, Encoding.Latin1.GetBytes));
+
+    /// <summary>Sends all that was added.</summary>
+    public void Flush()
+    {
+        if (_commands.Length > 0)
+        {
+            _stream.Write(_commands.Written);
+            _commands.Reset();
+        }
+    }
+
+    /// <summary>Sends commands that are RESP already, at once.</summary>
+    public ValueTask SendAsync(ReadOnlyMemory<byte> commands, CancellationToken cancellation) => _stream.WriteAsync(commands, cancellation);
+
+    public ServerReply Ask(params string[] words)
+    {
+        Send(words);
+        return Read();
+    }
+
+    /// <summary>The server says that it has no such command.</summary>
+    public bool Lacks(string command) => Ask("COMMAND", "INFO", command).Items is [{ Items: [] }];
+
+    /// <exception cref="IOException">The reply is an error, or there is none.</exception>
+    public ServerReply Require(params string[] words)
+    {
+        var reply = Ask(words);
+        return reply.IsError ? throw new IOException(reply.ToString()) : reply;
+    }
+
+    /// <summary>Sends all that was added, and returns the next reply.</summary>
+    /// <exception cref="IOException">There is no reply, it is too long, or it is no RESP (<see cref="ReplyFormatException"/>).</exception>
+    public ServerReply Read()
+    {
+        Flush();
+        ReadOnlyMemory<byte> reply;
+        while (!TryTake(out reply))
+        {
+            Advance(_stream.Read(MakeRoom().Span));
+        }
+
+        return ServerReply.Parse(reply.Span);
+    }
+
+    /// <summary>Returns the bytes of the next reply, for a <see cref="ReplyReader"/>. They are valid until the next read.</summary>
+    /// <inheritdoc cref="Read"/>
+    public async ValueTask<ReadOnlyMemory<byte>> ReadAsync(CancellationToken cancellation)
+    {
+        ReadOnlyMemory<byte> reply;
+        while (!TryTake(out reply))
+        {
+            Advance(await _stream.ReadAsync(MakeRoom(), cancellation));
+        }
+
+        return reply;
+    }
+
+    /// <summary>Returns the next bytes as they come, for a connection on which no more replies follow.</summary>
+    /// <exception cref="IOException">There are none.</exception>
+    public ReadOnlySpan<byte> Receive()
+    {
+        if (_start == _end)
+        {
+            Advance(_stream.Read(MakeRoom().Span));
+        }
+
+        var bytes = _buffer.AsSpan(_start.._end);
+        _start = _end;
+        return bytes;
+    }
+
+    private static Socket Dial(ServerAddress address)
+    {
+        using var time = new CancellationTokenSource(ConnectMilliseconds);
+        try
+        {
+            return Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
+        }
+        catch (OperationCanceledException e)
+        {
+            throw new IOException("no connection in time", e);
+        }
+        catch (Exception e) when (e is SocketException or ArgumentException)
+        {
+            throw new IOException(e.Message, e);
+        }
+    }
+
+    private bool TryTake(out ReadOnlyMemory<byte> reply)
+    {
+        var isWhole = _scanner.TryScan(new ReadOnlySequence<byte>(_buffer.AsMemory((_start + (int)_scanner.Length).._end)), out _);
+        reply = _buffer.AsMemory(_start, (int)_scanner.Length);
+        if (isWhole)
+        {
+            _start += reply.Length;
+            _scanner.Begin(1);
+            if (_start == _end && _buffer.Length > RespWriter.KeepBytesMax)
+            {
+                (_buffer, _start, _end) = (new byte[BufferBytes], 0, 0);
+            }
+        }
+
+        return isWhole;
+    }
+
+    /// <summary>Moves the beginning of the next reply to the front of a buffer that also holds the string at hand.</summary>
+    private Memory<byte> MakeRoom()
+    {
+        var held = _buffer.AsSpan(_start.._end);
+        var needed = held.Length + _scanner.BytesAnnounced + ReadBytesMin;
+        if (needed > _buffer.Length || _start > 0)
+        {
+            _buffer = needed <= _buffer.Length ? _buffer : new byte[Math.Max(needed + BufferBytes, Math.Min(2L * _buffer.Length, Limits.ReplyBytesMax))];
+            held.CopyTo(_buffer);
+            (_start, _end) = (0, held.Length);
+        }
+
+        return _buffer.AsMemory(_end);
+    }
+
+    private void Advance(int count) => _end += count > 0 ? count : throw new IOException("it has closed the connection");
+}

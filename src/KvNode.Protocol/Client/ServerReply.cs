@@ -1,0 +1,61 @@
+using System.Text;
+
+namespace KvNode.Protocol.Client;
+
+/// <summary>A reply of a server.</summary>
+/// <param name="Type">The first letter of its form in RESP2.</param>
+/// <param name="Text">Of a string, a number or an error; null for none.</param>
+internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
+{
+    // No reply that is asked for is nested more deeply. The limit protects the stack.
+    private const int DepthMax = 16;
+
+    public bool IsError => Type == '-';
+
+    public bool IsNull => Text is null && Items.Length == 0 && Type == '$';
+
+    /// <summary>The server has no such command, or the user has no right to it. A redirection is no such error.</summary>
+    public bool IsUnavailable => IsError && (Text.AsSpan().StartsWith("ERR"u8) || Text.AsSpan().StartsWith("NOPERM"u8));
+
+    /// <param name="reply">One whole reply that a <see cref="ReplyScanner"/> has checked.</param>
+    /// <exception cref="ReplyFormatException">It is nested too deeply.</exception>
+    public static ServerReply Parse(ReadOnlySpan<byte> reply)
+    {
+        var reader = new ReplyReader(reply);
+        return Read(ref reader, DepthMax);
+    }
+
+    /// <summary>The numbers of the databases that have keys.</summary>
+    /// <param name="keyspace">The reply to <c>INFO keyspace</c>.</param>
+    public static string[] DatabasesIn(string keyspace) =>
+    [
+        .. keyspace.Split('\n').Where(static line => line.StartsWith("db", StringComparison.Ordinal))
+            .Select(static line => line[2..line.IndexOf(':', StringComparison.Ordinal)]),
+    ];
+
+    /// <summary>A field of the reply to INFO; null: there is none.</summary>
+    public string? Field(string name) =>
+        ToString().Split('\n').FirstOrDefault(line => line.StartsWith(name + ":", StringComparison.Ordinal))?[(name.Length + 1)..].TrimEnd('\r');
+
+    /// <summary>The strings and numbers, in order, without the arrays around them.</summary>
+    public IEnumerable<string> Texts() => Type == '*' ? Items.SelectMany(static item => item.Texts()) : [ToString()];
+
+    public override string ToString() => Text is null ? "" : Encoding.Latin1.GetString(Text);
+
+    private static ServerReply Read(ref ReplyReader reader, int depthLeft)
+    {
+        var kind = (char)reader.Read(out var text, out var count);
+        if (kind != '*')
+        {
+            return new ServerReply(kind, count < 0 ? null : text.ToArray(), []);
+        }
+
+        var items = depthLeft > 0 ? new ServerReply[Math.Max(count, 0)] : throw new ReplyFormatException($"*{count}");
+        for (var i = 0; i < items.Length; i++)
+        {
+            items[i] = Read(ref reader, depthLeft - 1);
+        }
+
+        return new ServerReply(kind, Text: null, items);
+    }
+}
