@@ -26,6 +26,7 @@ public class StoreBenchmarks
     {
         _store = Store.Open(_directory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             WriteBufferBytes = 1L << 30,
             FlushInterval = TimeSpan.FromHours(1),
             Fatal = static e => Environment.FailFast("the store failed", e),
@@ -109,7 +110,7 @@ public class StoreApplyBenchmarks
 
     [GlobalSetup]
     public void Open() => _store = Store.Open(
-        _directory, new StoreOptions { Fatal = static e => Environment.FailFast("the store failed", e) });
+        _directory, new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static e => Environment.FailFast("the store failed", e) });
 
     [GlobalCleanup]
     public void Close()

@@ -32,6 +32,7 @@ internal sealed class RigNode : IAsyncDisposable
         Address = advertise ?? $"127.0.0.1:{Port}";
         _store = Store.Open(directory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             EnsureLogDurable = index =>
             {
                 mayFlush?.Wait();

@@ -24,6 +24,7 @@ internal sealed class LoneNode : IDisposable
     {
         Store = Store.Open(_directory.Sub("data"), new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             Fatal = e => throw new InvalidOperationException("the store gave up", e),
         });
         fill?.Invoke(Store);

@@ -11,6 +11,7 @@ internal sealed class MachineNode : IDisposable
     {
         Store = Store.Open(directory, options ?? new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             WriteBufferBytes = 1 << 20,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });

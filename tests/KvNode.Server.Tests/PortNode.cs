@@ -27,6 +27,7 @@ internal sealed class PortNode : IAsyncDisposable
         Directory.CreateDirectory(data);
         _store = Store.Open(data, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             EnsureLogDurable = index => _engine!.EnsureLogDurable(index),
             Fatal = static _ => { },
         });

@@ -270,6 +270,7 @@ public sealed class RandomLogTests : IDisposable
 
         private static MachineNode Open(string directory, Random random) => new(directory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             WriteBufferBytes = random.Next(2) == 0 ? 64 * 1024 : 4 * 1024 * 1024,
             FlushInterval = TimeSpan.FromMilliseconds(random.Next(5, 200)),
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),

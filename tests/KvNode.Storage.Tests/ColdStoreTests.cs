@@ -138,6 +138,7 @@ public sealed class ColdStoreTests : IDisposable
 
     private Store Open() => Store.Open(_directory.Path, new StoreOptions
     {
+        Layouts = TestLayouts.All,
         FlushInterval = TimeSpan.FromHours(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

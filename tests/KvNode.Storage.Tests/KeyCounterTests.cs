@@ -16,6 +16,7 @@ public sealed class KeyCounterTests : IDisposable
     {
         using var store = Store.Open(_directory, new StoreOptions
         {
+            Layouts = TestLayouts.All,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
         var met = 0;
@@ -55,6 +56,7 @@ public sealed class KeyCounterTests : IDisposable
         const int Keys = 10_000;
         using var store = Store.Open(_directory, new StoreOptions
         {
+            Layouts = TestLayouts.All,
             FlushInterval = TimeSpan.FromHours(1),
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
@@ -90,6 +92,7 @@ public sealed class KeyCounterTests : IDisposable
         var keys = new HashSet<int>();
         using var store = Store.Open(_directory, new StoreOptions
         {
+            Layouts = TestLayouts.All,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
         for (var i = 1UL; i <= 100; i++)

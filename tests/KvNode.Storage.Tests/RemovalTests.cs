@@ -23,7 +23,7 @@ public sealed class RemovalTests : IDisposable
         Write(store, view =>
         {
             Assert.True(view.Remove("h"u8));
-            using var again = view.Hash("h"u8);
+            using var again = view.Map("h"u8);
             Assert.Equal(0, again.Count);
             Assert.False(again.TryGet("f0"u8, out _));
             Assert.True(again.Set("f0"u8, "new"u8));
@@ -31,7 +31,7 @@ public sealed class RemovalTests : IDisposable
         store.Checkpoint();
         Eventually(() => Records(Data, "c") == 1);
         using var view = store.OpenView();
-        using var hash = view.Hash("h"u8);
+        using var hash = view.Map("h"u8);
         Assert.True(hash.TryGet("f0"u8, out var value));
         Assert.True(value.SequenceEqual("new"u8));
     }
@@ -49,7 +49,7 @@ public sealed class RemovalTests : IDisposable
             store.Checkpoint();
         }
 
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
     }
 
     [Fact]
@@ -75,7 +75,7 @@ public sealed class RemovalTests : IDisposable
             Eventually(() => Records(Data, "c") == 0);
         }
 
-        Assert.Empty(Store.Verify(image).Findings);
+        Assert.Empty(Store.Verify(image, TestLayouts.All).Findings);
         Assert.InRange(Records(image, "c"), FlushPass.RemovalsMax, 3 * FlushPass.RemovalsMax);
         using var again = NamedState.Open(image);
         Write(again, view => view.SetString("a"u8, "1"u8));
@@ -91,7 +91,7 @@ public sealed class RemovalTests : IDisposable
         using var removing = new ManualResetEventSlim();
         using var disk = new ManualResetEventSlim();
         using var store = Store.Open(
-            Data, new StoreOptions { WriteBufferBytes = BufferBytes, Fatal = static e => throw new InvalidOperationException("the store gave up", e) });
+            Data, new StoreOptions { Layouts = TestLayouts.All, WriteBufferBytes = BufferBytes, Fatal = static e => throw new InvalidOperationException("the store gave up", e) });
         Write(store, view => FillHash(view, "h"u8, 3 * FlushPass.RemovalsMax));
         store.Checkpoint();
         Write(store, view => view.Remove("h"u8));
@@ -231,7 +231,7 @@ public sealed class RemovalTests : IDisposable
 
     private static void FillHash(WriteView view, ReadOnlySpan<byte> key, int fields)
     {
-        using var hash = view.Hash(key);
+        using var hash = view.Map(key);
         for (var i = 0; i < fields; i++)
         {
             Assert.True(hash.Set(Encoding.ASCII.GetBytes($"f{i}"), "v"u8));
@@ -250,7 +250,7 @@ public sealed class RemovalTests : IDisposable
     private void CloseAndVerify(Store store)
     {
         store.Dispose();
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
     }
 
     // Read past LMDB's lock file, for the store may be open.

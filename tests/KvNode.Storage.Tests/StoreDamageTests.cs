@@ -89,7 +89,7 @@ public sealed class StoreDamageTests : IDisposable
         Fill();
         Damage(item);
         Assert.Contains(
-            Store.Verify(_directory.Path).Findings,
+            Store.Verify(_directory.Path, TestLayouts.All).Findings,
             finding => finding.Contains($"of key \"{key}\" does not match its checksum", StringComparison.Ordinal));
         using var store = Open();
         using var view = store.OpenView();
@@ -112,7 +112,7 @@ public sealed class StoreDamageTests : IDisposable
         File.WriteAllBytes(DataFile, data);
         using var store = Open();
         using var view = store.OpenView();
-        Fails("hash", () => view.Hash("hash"u8).TryGet("f1"u8, out _));
+        Fails("hash", () => view.Map("hash"u8).TryGet("f1"u8, out _));
     }
 
     [Fact]
@@ -171,9 +171,9 @@ public sealed class StoreDamageTests : IDisposable
 
     private static void ReadItems(StoreReadView view)
     {
-        _ = view.Hash("hash"u8).TryGet("f1"u8, out _);
-        _ = view.List("list"u8)[0];
-        using var members = view.Set("set"u8).Scan();
+        _ = view.Map("hash"u8).TryGet("f1"u8, out _);
+        _ = view.Map("list"u8).TryGet("0"u8, out _);
+        using var members = view.Map("set"u8).Scan();
         while (members.MoveNext())
         {
             _ = members.Name.Length;
@@ -187,22 +187,22 @@ public sealed class StoreDamageTests : IDisposable
         var view = batch.View;
         view.SetString("string"u8, "string 77"u8);
         view.SetString("long"u8, [.. new byte[10_000], .. "long 77"u8]);
-        using (var hash = view.Hash("hash"u8))
+        using (var hash = view.Map("hash"u8))
         {
             _ = hash.Set("f1"u8, "hash 77"u8);
             _ = hash.Set("f2"u8, "hash 78"u8);
         }
 
-        using (var list = view.List("list"u8))
+        using (var list = view.Map("list"u8))
         {
-            list.Push("list 77"u8, isFront: false);
+            _ = list.Set("0"u8, "list 77"u8);
         }
 
-        using var set = view.Set("set"u8);
-        _ = set.Add("member 77"u8);
+        using var set = view.Map("set"u8);
+        _ = set.Set("member 77"u8, default);
     }
 
-    private Store Open() => Store.Open(_directory.Path, new StoreOptions { MapBytes = 64 << 20, Fatal = _fatal.Add });
+    private Store Open() => Store.Open(_directory.Path, new StoreOptions { Layouts = TestLayouts.All, MapBytes = 64 << 20, Fatal = _fatal.Add });
 
     private void Truncate(long length)
     {

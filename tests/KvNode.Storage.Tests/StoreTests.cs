@@ -449,6 +449,7 @@ public sealed class StoreTests : IDisposable
 
     private Store Open(long bufferBytes, Action<ulong>? ensure = null) => Store.Open(_directory, new StoreOptions
     {
+        Layouts = TestLayouts.All,
         WriteBufferBytes = bufferBytes,
         FlushInterval = TimeSpan.FromMilliseconds(20),
         EnsureLogDurable = ensure,

@@ -18,6 +18,7 @@ public sealed class WornBufferTests : IDisposable
 
     public WornBufferTests() => _store = Store.Open(_directory.Path, new StoreOptions
     {
+        Layouts = TestLayouts.All,
         FlushInterval = TimeSpan.FromDays(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });
@@ -50,10 +51,10 @@ public sealed class WornBufferTests : IDisposable
     {
         using var batch = new TestBatch(_store, ++_index);
         batch.View.BeginCommand();
-        using var set = batch.View.Set(Key);
+        using var set = batch.View.Map(Key);
         foreach (var number in added)
         {
-            _ = set.Add(Name(number));
+            _ = set.Set(Name(number), default);
         }
 
         foreach (var number in removed)
@@ -65,7 +66,7 @@ public sealed class WornBufferTests : IDisposable
     private void Walk()
     {
         using var view = _store.OpenView();
-        using var set = view.Set(Key);
+        using var set = view.Map(Key);
         using var members = set.Scan();
         while (members.MoveNext())
         {
@@ -77,7 +78,7 @@ public sealed class WornBufferTests : IDisposable
     private int Steps()
     {
         using var view = _store.OpenView();
-        using var set = view.Set(Key);
+        using var set = view.Map(Key);
         using var members = set.Scan();
         var steps = 0;
         while (members.Step())

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types;
 
@@ -16,6 +17,9 @@ internal static class DataTypes
         new SortedSetType(),
         new StreamType(),
     ];
+
+    /// <summary>What a store and a reader of snapshots must know of them.</summary>
+    public static ValueLayouts Layouts { get; } = new(All.Select(static type => type.Layout));
 
     /// <summary>The rows of all types.</summary>
     public static CommandSpec[] Commands => [.. All.SelectMany(static type => type.Commands)];

@@ -1,7 +1,9 @@
-namespace KvNode.Storage;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types;
 
 /// <summary>Tells a watcher of a key as if it were made now.</summary>
-public static class WholeValue
+internal static class WholeValue
 {
     public static void Tell(IValueWatcher watcher, KeyspaceView view, ReadOnlySpan<byte> key)
     {
@@ -20,10 +22,10 @@ public static class WholeValue
         watcher.Remove(view.Database, key);
         switch (info.Kind)
         {
-            case ValueKind.List:
+            case ListType.Tag:
                 TellList(watcher, view, key);
                 break;
-            case ValueKind.Stream:
+            case StreamType.Tag:
                 TellStream(watcher, view, key);
                 break;
             default:

@@ -59,6 +59,7 @@ internal sealed class Node : IAsyncDisposable
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         _store = Store.Open(options.DataDirectory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             WriteBufferBytes = options.WriteBufferBytes,
             FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
             EnsureLogDurable = index => _engine!.EnsureLogDurable(index),

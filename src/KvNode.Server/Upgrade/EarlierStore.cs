@@ -75,7 +75,7 @@ internal sealed class EarlierStore
     public void CopyTo(string directory)
     {
         // The install reports each failure to its caller too.
-        using var target = Store.Open(directory, new StoreOptions { Fatal = static _ => { } });
+        using var target = Store.Open(directory, new StoreOptions { Layouts = ValueLayouts.OnlyStrings, Fatal = static _ => { } });
         if (Applied.Index == 0)
         {
             return;

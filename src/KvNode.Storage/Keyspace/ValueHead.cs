@@ -23,8 +23,8 @@ public readonly record struct KeyInfo(ValueKind Kind, long Revision, long Expire
 /// <summary>The front of every value of a user key, and the checksum behind it. PERSISTED.</summary>
 /// <remarks>
 /// <code>
-/// tag 1 | revision 8 | expire-at 8 (if tag &amp; 0x10) | string: its bytes           | CRC-32C 4 of key and all before it
-///                                                    | others: id 8, count 8, notes |
+/// tag 1 | revision 8 | expire-at 8 (if tag &amp; 0x10) | string: its bytes              | CRC-32C 4 of key and all before it
+///                                                    | others: id 8, count 8, metadata |
 /// </code>
 /// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). Reserved tag bits, not written at
 /// level 1: 0x20 items inline, 0x40 extensions.
@@ -34,10 +34,16 @@ internal static class ValueHead
     /// <summary>Tag, revision, expire-at.</summary>
     public const int BytesMax = 17;
 
-    /// <summary>The longest payload of a collection: id, number of items, and notes.</summary>
-    public const int CollectionBytesMax = IdAndCountBytes + NotesBytesMax;
+    /// <summary>The longest payload of a collection: id, number of items, and metadata.</summary>
+    public const int CollectionBytesMax = IdAndCountBytes + MetadataBytesMax;
 
-    public const int NotesBytesMax = 80;
+    /// <summary>The shortest head of a collection, with its payload.</summary>
+    public const int CollectionBytesMin = ShortBytes + IdAndCountBytes;
+
+    public const int MetadataBytesMax = 80;
+
+    /// <summary>So many types of value fit in a tag.</summary>
+    public const int Tags = KindMask + 1;
 
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
@@ -74,16 +80,8 @@ internal static class ValueHead
     /// <summary>Number of items of a collection.</summary>
     public static long ItemCount(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(Payload(stored)[8..]);
 
-    /// <summary>The length of what the head of a collection notes beside the number of its items.</summary>
-    public static int NotesBytes(ValueKind kind) => kind switch
-    {
-        ValueKind.List => 8,
-        ValueKind.Stream => 80,
-        _ => 0,
-    };
-
-    /// <summary>Notes of the collection's type.</summary>
-    public static ReadOnlySpan<byte> Notes(ReadOnlySpan<byte> stored) => Payload(stored)[IdAndCountBytes..];
+    /// <summary>What the collection's type keeps beside the number of items.</summary>
+    public static ReadOnlySpan<byte> Metadata(ReadOnlySpan<byte> stored) => Payload(stored)[IdAndCountBytes..];
 
     /// <summary>Writes the head.</summary>
     /// <returns>Its length.</returns>
@@ -103,14 +101,13 @@ internal static class ValueHead
 
     /// <summary>Writes the head of a collection with its payload.</summary>
     /// <returns>The length of both.</returns>
-    public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> notes)
+    public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
     {
-        Invariant.Check(notes.Length == NotesBytes(info.Kind), "a head has the notes of its type");
         var length = Write(target, info);
         BinaryPrimitives.WriteUInt64BigEndian(target[length..], id);
         BinaryPrimitives.WriteInt64BigEndian(target[(length + 8)..], count);
-        notes.CopyTo(target[(length + IdAndCountBytes)..]);
-        return length + IdAndCountBytes + notes.Length;
+        metadata.CopyTo(target[(length + IdAndCountBytes)..]);
+        return length + IdAndCountBytes + metadata.Length;
     }
 
     /// <summary>Gives a collection's payload another id.</summary>
@@ -118,7 +115,7 @@ internal static class ValueHead
 
     /// <summary>Takes a value from disk apart and verifies it.</summary>
     /// <returns>The fault, in words; null when all is well.</returns>
-    public static string? Verify(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record)
+    public static string? Verify(ReadOnlySpan<byte> key, ReadOnlySpan<byte> record, ValueLayouts layouts)
     {
         if (record.Length < ShortBytes + RecordChecksum.Bytes)
         {
@@ -131,15 +128,15 @@ internal static class ValueHead
         }
 
         var stored = record[..^RecordChecksum.Bytes];
-        var known = (stored[0] & ~(KindMask | ExpiryFlag)) == 0 && Enum.IsDefined(Kind(stored));
-        return known && HasRightLength(stored) ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
+        var known = (stored[0] & ~(KindMask | ExpiryFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
+        return known ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
     }
 
-    private static bool HasRightLength(ReadOnlySpan<byte> stored)
+    private static bool HasRightLength(ReadOnlySpan<byte> stored, ValueLayout layout)
     {
         var payload = stored.Length - ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax);
         return Kind(stored) == ValueKind.String
             ? payload is >= 0 and <= StoreLimits.ValueBytesMax
-            : payload == IdAndCountBytes + NotesBytes(Kind(stored));
+            : payload == IdAndCountBytes + layout.MetadataBytes;
     }
 }

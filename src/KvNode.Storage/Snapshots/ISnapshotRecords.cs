@@ -13,8 +13,8 @@ public interface ISnapshotRecords : IDisposable
     /// <summary>Items of the key's collection; 0 for a string.</summary>
     long ItemCount => 0;
 
-    /// <summary>The notes of the collection's type, beside the number of items.</summary>
-    ReadOnlySpan<byte> Notes => default;
+    /// <summary>See <see cref="Collection.Metadata"/>.</summary>
+    ReadOnlySpan<byte> Metadata => default;
 
     /// <summary>Valid until the next move.</summary>
     ReadOnlySpan<byte> ItemName => default;

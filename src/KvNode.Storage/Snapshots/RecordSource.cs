@@ -20,20 +20,22 @@ public interface IRecordSource : IDisposable
 
     KeyInfo Info { get; }
 
+    /// <summary>Of the key's value.</summary>
+    ValueLayout Layout => ValueLayout.OfStrings;
+
     /// <summary>A string's bytes.</summary>
     ReadOnlySpan<byte> Value { get; }
 
     /// <summary>Items of a collection.</summary>
     long ItemCount { get; }
 
-    /// <summary>The notes of a collection's type; empty for most.</summary>
-    ReadOnlySpan<byte> Notes => default;
+    /// <summary>See <see cref="Collection.Metadata"/>.</summary>
+    ReadOnlySpan<byte> Metadata => default;
 
     /// <summary>Goes to the key's next item; the first call goes to the first.</summary>
     bool MoveNextItem();
 
-    /// <summary>The field, the member, or the position of an element. In a sorted set and a stream the kind of the item
-    /// stands before it.</summary>
+    /// <summary>If the layout has several kinds of items, the kind stands before the name.</summary>
     ReadOnlySpan<byte> ItemName { get; }
 
     ReadOnlySpan<byte> ItemValue { get; }
@@ -53,11 +55,13 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     public KeyInfo Info => _keys!.Info;
 
+    public ValueLayout Layout => view.Layouts[Info.Kind];
+
     public ReadOnlySpan<byte> Value => _keys!.Value;
 
     public long ItemCount => ValueHead.ItemCount(_keys!.Records.Stored);
 
-    public ReadOnlySpan<byte> Notes => ValueHead.Notes(_keys!.Records.Stored);
+    public ReadOnlySpan<byte> Metadata => ValueHead.Metadata(_keys!.Records.Stored);
 
     public ReadOnlySpan<byte> ItemName => _items!.Name;
 
@@ -107,7 +111,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 /// <remarks>A source that breaks its promises is a mistake of ours and throws: no reader would take the file.</remarks>
 internal sealed class RecordEncoder(IRecordSource source)
 {
-    // Kind, database, tag, revision, expire-at, lengths, count and notes: less than 120 bytes beside the key.
+    // Kind, database, tag, revision, expire-at, lengths, count and metadata: less than 120 bytes beside the key.
     private readonly byte[] _head = new byte[StoreLimits.KeyBytesMax + 120];
     private readonly byte[] _previousKey = new byte[StoreLimits.KeyBytesMax];
     private int _previousKeyLength = -1;
@@ -225,13 +229,15 @@ internal sealed class RecordEncoder(IRecordSource source)
             return;
         }
 
+        var layout = source.Layout;
+        Promise(layout.Tag == info.Kind, "a collection without its layout");
         _itemsLeft = source.ItemCount;
-        Promise(_itemsLeft > 0 || info.Kind == ValueKind.Stream, "an empty collection");
+        Promise(_itemsLeft > 0 || layout.MayBeEmpty, "an empty collection");
         BinaryPrimitives.WriteInt64LittleEndian(_head.AsSpan(_headLength), _itemsLeft);
         _headLength += sizeof(long);
-        Promise(source.Notes.Length == ValueHead.NotesBytes(info.Kind), "a collection without its notes");
-        source.Notes.CopyTo(_head.AsSpan(_headLength));
-        _headLength += source.Notes.Length;
+        Promise(source.Metadata.Length == layout.MetadataBytes, "a collection without its metadata");
+        source.Metadata.CopyTo(_head.AsSpan(_headLength));
+        _headLength += source.Metadata.Length;
     }
 
     private void BeginItem()

@@ -11,8 +11,9 @@ namespace KvNode.Storage.Snapshots;
 public sealed class SnapshotReader : ISnapshotRecords
 {
     private readonly BufferedInput _input;
+    private readonly ValueLayouts _layouts;
     private readonly byte[] _item = new byte[Collection.NameBytesMax];
-    private readonly byte[] _notes = new byte[ValueHead.NotesBytesMax];
+    private readonly byte[] _metadata = new byte[ValueHead.MetadataBytesMax];
 
     // Two buffers that change roles: the key in hand and the one before it.
     private byte[] _key = new byte[StoreLimits.KeyBytesMax];
@@ -26,8 +27,9 @@ public sealed class SnapshotReader : ISnapshotRecords
 
     /// <summary>Reads and checks the header.</summary>
     /// <exception cref="SnapshotFormatException">Not a snapshot of this format.</exception>
-    public SnapshotReader(Stream source)
+    public SnapshotReader(Stream source, ValueLayouts layouts)
     {
+        _layouts = layouts;
         _input = new BufferedInput(new Lz4FrameReader(source));
         try
         {
@@ -49,11 +51,14 @@ public sealed class SnapshotReader : ISnapshotRecords
 
     public KeyInfo Info { get; private set; }
 
+    /// <summary>Of the key's value.</summary>
+    public ValueLayout Layout { get; private set; } = ValueLayout.OfStrings;
+
     /// <summary>Items of the key's collection; 0 for a string.</summary>
     public long ItemCount { get; private set; }
 
-    /// <summary>The notes of the type of the key's value; empty for most.</summary>
-    public ReadOnlySpan<byte> Notes => _notes.AsSpan(0, ValueHead.NotesBytes(Info.Kind));
+    /// <summary>See <see cref="Collection.Metadata"/>.</summary>
+    public ReadOnlySpan<byte> Metadata => _metadata.AsSpan(0, Layout.MetadataBytes);
 
     /// <inheritdoc cref="IRecordSource.ItemName"/>
     public ReadOnlySpan<byte> ItemName => _item.AsSpan(0, _itemLength);
@@ -160,12 +165,14 @@ public sealed class SnapshotReader : ISnapshotRecords
         var revision = (long)_input.ReadUInt64("a record");
         var expires = (tag & SnapshotFormat.ExpiryFlag) != 0;
         var expireAt = expires ? (long)_input.ReadUInt64("a record") : 0;
-        if (database > KeyspaceView.SystemDatabase || !Enum.IsDefined(kind) || revision < 0 ||
+        if (database > KeyspaceView.SystemDatabase || (int)kind >= ValueHead.Tags || revision < 0 ||
             expireAt < 0 || expires != (expireAt != 0))
         {
             throw new SnapshotFormatException($"corrupt: a key with impossible numbers at byte {at} of the content");
         }
 
+        Layout = _layouts.Find(kind) ?? throw new SnapshotFormatException(
+            $"value of the unknown type {(int)kind} at byte {at} of the content: written by a newer program?");
         ReadName(at, database, _input.ReadUInt32("a key"));
         Info = new KeyInfo(kind, revision, expireAt);
         ItemCount = 0;
@@ -177,12 +184,12 @@ public sealed class SnapshotReader : ISnapshotRecords
         }
 
         ItemCount = _itemsLeft = (long)_input.ReadUInt64("a number of items");
-        if (ItemCount < (kind == ValueKind.Stream ? 0 : 1))
+        if (ItemCount < (Layout.MayBeEmpty ? 0 : 1))
         {
             throw new SnapshotFormatException($"corrupt: a collection of {ItemCount} items at byte {at} of the content");
         }
 
-        _input.ReadExactly(_notes.AsSpan(0, ValueHead.NotesBytes(kind)), "a collection");
+        _input.ReadExactly(_metadata.AsSpan(0, Layout.MetadataBytes), "a collection");
     }
 
     private void ReadName(long at, int database, uint length)

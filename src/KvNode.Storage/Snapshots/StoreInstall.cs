@@ -191,7 +191,7 @@ public sealed class StoreInstall : IDisposable
 
     private void Load()
     {
-        using var reader = new SnapshotReader(_pipe);
+        using var reader = new SnapshotReader(_pipe, _store.Layouts);
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
         var writer = _disk.BeginWrite();
@@ -307,7 +307,7 @@ public sealed class StoreInstall : IDisposable
         var id = _nextCollectionId++;
         Reserve(writer, reader.Key.Length);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
-        writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Notes)]);
+        writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
 
         // Ids and names ascend, so the table of items is filled from front to back.
         var name = new byte[sizeof(ulong) + Collection.NameBytesMax];
@@ -315,7 +315,7 @@ public sealed class StoreInstall : IDisposable
         {
             Reserve(writer, reader.ItemName.Length + reader.ValueLength);
             var length = ReadValue(reader, default);
-            writer.PutStored(Tables.Items, Collection.NameItem(name, id, reader.Info.Kind, reader.ItemName), _value.AsSpan(0, length));
+            writer.PutStored(Tables.Items, Collection.NameItem(name, id, reader.Layout, reader.ItemName), _value.AsSpan(0, length));
         }
     }
 

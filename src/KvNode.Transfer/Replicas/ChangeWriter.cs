@@ -202,6 +202,8 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
 
     public void Replace() => Break();
 
+    public void SetWhole(KeyspaceView view, ReadOnlySpan<byte> key) => WholeValue.Tell(this, view, key);
+
     public void SetItem(int database, ReadOnlySpan<byte> key, ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         switch (kind)

@@ -54,7 +54,7 @@ public sealed class RecordedClusterTests
         var newest = Directory.GetDirectories(Path.Combine(node.Options.DataDirectory, "snapshots"))
             .MaxBy(static path => long.Parse(path.Split('-')[^1]))!;
         var bytes = File.ReadAllBytes(Path.Combine(newest, "state.bin"));
-        using var reader = new SnapshotReader(new MemoryStream(bytes));
+        using var reader = new SnapshotReader(new MemoryStream(bytes), DataTypes.Layouts);
         return (reader.Header.Index, Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(bytes)));
     }
 }

@@ -86,6 +86,7 @@ internal sealed class TestKeyspace : IDisposable
         _directory = Directory.CreateTempSubdirectory("kvnode-keyspace-").FullName;
         return Store.Open(_directory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             FlushInterval = TimeSpan.FromHours(1),
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });

@@ -227,7 +227,7 @@ public sealed partial class CheckToolTests : IDisposable
     }
 
     private static Store OpenStore(string directory) =>
-        Store.Open(directory, new StoreOptions { Fatal = static e => throw new InvalidOperationException("the store gave up", e) });
+        Store.Open(directory, new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static e => throw new InvalidOperationException("the store gave up", e) });
 
     private static KvStateMachine Machine(Store store) =>
         new(store, new Executor(CommandTable.Default, new ServerStats()));

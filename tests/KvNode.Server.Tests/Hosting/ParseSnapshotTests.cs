@@ -143,7 +143,7 @@ public sealed class ParseSnapshotTests : IDisposable
         var members = Enumerable.Range(10_000, 40_000).Select(i => (Name: $"{i:d9}", Score: i * 99_999_999_977L)).ToArray();
         var result = Run(OwnOf(new Record(Encoding.ASCII.GetBytes(key), [])
         {
-            Kind = ValueKind.SortedSet,
+            Kind = SortedSetType.Tag,
             Fields = [.. members.Select(member => Item("m" + member.Name, member.Score)), .. members.Select(member => Item("s" + member.Name, 0))],
         }));
         var expected = members.Chunk(100).Select(chunk => Command(
@@ -383,9 +383,11 @@ public sealed class ParseSnapshotTests : IDisposable
         public ReadOnlySpan<byte> Key => records[_index].Key;
 
         public KeyInfo Info => new(
-            records[_index].Kind ?? (ItemCount > 0 ? ValueKind.Hash : ValueKind.String), 0, records[_index].ExpireAtMs);
+            records[_index].Kind ?? (ItemCount > 0 ? HashType.Tag : ValueKind.String), 0, records[_index].ExpireAtMs);
 
         public ReadOnlySpan<byte> Value => records[_index].Value;
+
+        public ValueLayout Layout => DataTypes.Layouts[Info.Kind];
 
         public long ItemCount => records[_index].Fields.Length;
 

@@ -25,6 +25,7 @@ public sealed class ChunkedRepliesTests : IDisposable
     {
         _store = Store.Open(_directory.Sub("data"), new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             WriteBufferBytes = MiB,
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });

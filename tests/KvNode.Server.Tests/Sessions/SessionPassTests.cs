@@ -22,7 +22,7 @@ public sealed class SessionPassTests : IDisposable
     private readonly Store _store;
     private string? _aborted;
 
-    public SessionPassTests() => _store = Store.Open(_directory.Sub("data"), new StoreOptions { Fatal = static e => Assert.Fail(e.ToString()) });
+    public SessionPassTests() => _store = Store.Open(_directory.Sub("data"), new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static e => Assert.Fail(e.ToString()) });
 
     public void Dispose()
     {

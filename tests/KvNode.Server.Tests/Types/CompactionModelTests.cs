@@ -1,8 +1,10 @@
+using KvNode.Storage;
 using KvNode.Storage.Snapshots;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>Compactions beside random writes and flushes: the store holds what a model holds, or a store that is never compacted.</summary>
 public sealed class CompactionModelTests : IDisposable
@@ -27,7 +29,7 @@ public sealed class CompactionModelTests : IDisposable
             }
         }
 
-        Assert.Empty(Store.Verify(path).Findings);
+        Assert.Empty(Store.Verify(path, DataTypes.Layouts).Findings);
     });
 
     [Fact]
@@ -50,7 +52,7 @@ public sealed class CompactionModelTests : IDisposable
                 }
             }
 
-            Assert.Empty(Store.Verify(path).Findings);
+            Assert.Empty(Store.Verify(path, DataTypes.Layouts).Findings);
         });
 
     /// <summary>Each step of the compaction waits a moment for another batch, so flushes meet the watermark at many places.</summary>
@@ -139,6 +141,7 @@ public sealed class CompactionModelTests : IDisposable
 
     private static Store Open(string path, long bufferBytes) => Store.Open(path, new StoreOptions
     {
+        Layouts = DataTypes.Layouts,
         WriteBufferBytes = bufferBytes,
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

@@ -1,7 +1,9 @@
+using KvNode.Storage;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>Large sorted sets: what a node remembers of them must never change an answer.</summary>
 public sealed class SortedSetTests : IDisposable
@@ -15,6 +17,7 @@ public sealed class SortedSetTests : IDisposable
 
     public SortedSetTests() => _store = Store.Open(_directory.Path, new StoreOptions
     {
+        Layouts = DataTypes.Layouts,
         FlushInterval = TimeSpan.FromHours(1),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),
     });

@@ -1,6 +1,7 @@
+using KvNode.Storage;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>Lists beside plain ones: see <see cref="TypedModel"/>.</summary>
 internal static class TypedLists

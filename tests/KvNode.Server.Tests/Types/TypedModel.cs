@@ -1,6 +1,8 @@
+using KvNode.Storage;
+using KvNode.Storage.Tests;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>What the databases hold, in plain dictionaries.</summary>
 internal sealed class TypedModel
@@ -79,7 +81,7 @@ internal sealed class TypedModel
     public void CheckFields(KeyspaceView view, byte[] key, Value value)
     {
         using var hash = view.Hash(key);
-        Assert.Equal(value.Info.Kind != ValueKind.Hash, hash.IsWrongType);
+        Assert.Equal(value.Info.Kind != HashType.Tag, hash.IsWrongType);
         if (hash.IsWrongType)
         {
             return;
@@ -113,10 +115,10 @@ internal sealed class TypedModel
         public StreamModel? Stream { get; init; }
 
         public KeyInfo Info => new(
-            Elements is not null ? ValueKind.List
-            : Scores is not null ? ValueKind.SortedSet
-            : Stream is not null ? ValueKind.Stream
-            : Text is null ? ValueKind.Hash
+            Elements is not null ? ListType.Tag
+            : Scores is not null ? SortedSetType.Tag
+            : Stream is not null ? StreamType.Tag
+            : Text is null ? HashType.Tag
             : ValueKind.String,
             Revision, ExpireAtMs);
     }
@@ -328,7 +330,7 @@ internal static class TypedCommands
         var value = keys?.GetValueOrDefault(key);
         if (keys is not null)
         {
-            Assert.Equal(value is not null && value.Info.Kind != ValueKind.Hash, hash.IsWrongType);
+            Assert.Equal(value is not null && value.Info.Kind != HashType.Tag, hash.IsWrongType);
         }
 
         if (hash.IsWrongType)

@@ -1,6 +1,7 @@
+using KvNode.Storage;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>Sorted sets beside plain ones: see <see cref="TypedModel"/>.</summary>
 internal static class TypedSortedSets
@@ -40,7 +41,7 @@ internal static class TypedSortedSets
     {
         using var set = view.SortedSet(key);
         var value = keys?.GetValueOrDefault(key);
-        Assert.True(keys is null || (value is not null && value.Info.Kind != ValueKind.SortedSet) == set.IsWrongType);
+        Assert.True(keys is null || (value is not null && value.Info.Kind != SortedSetType.Tag) == set.IsWrongType);
         if (set.IsWrongType)
         {
             return;

@@ -1,8 +1,10 @@
+using KvNode.Storage;
 using KvNode.Storage.Snapshots;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>
 /// Random batches of commands on strings, hashes, times of expiry and databases: against a plain model in memory, and in
@@ -42,7 +44,7 @@ public sealed class TypedStoreModelTests : IDisposable
                 }
             }
 
-            Assert.Empty(Store.Verify(path).Findings);
+            Assert.Empty(Store.Verify(path, DataTypes.Layouts).Findings);
         }
     });
 
@@ -98,7 +100,7 @@ public sealed class TypedStoreModelTests : IDisposable
             // A flush must not change the file while it is copied.
             var before = store.Status.Flushes;
             NamedState.CopyDirectory($"{path}-{number - 1}", image);
-            if (store.Status.Flushes == before && Store.Verify(image).Findings.Count == 0)
+            if (store.Status.Flushes == before && Store.Verify(image, DataTypes.Layouts).Findings.Count == 0)
             {
                 break;
             }
@@ -128,6 +130,7 @@ public sealed class TypedStoreModelTests : IDisposable
 
     private static Store Open(string path, Random random) => Store.Open(path, new StoreOptions
     {
+        Layouts = DataTypes.Layouts,
         WriteBufferBytes = random.Next(2) == 0 ? 64 * 1024 : 4 * 1024 * 1024,
         FlushInterval = TimeSpan.FromMilliseconds(random.Next(5, 200)),
         Fatal = static e => throw new InvalidOperationException("the store gave up", e),

@@ -1,7 +1,8 @@
 using System.Text;
+using KvNode.Storage;
 using Xunit;
 
-namespace KvNode.Storage.Tests;
+namespace KvNode.Server.Tests;
 
 /// <summary>A stream with its groups, in plain collections.</summary>
 internal sealed class StreamModel

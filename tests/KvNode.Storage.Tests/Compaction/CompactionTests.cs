@@ -62,7 +62,7 @@ public sealed class CompactionTests : IDisposable
         using var swapped = new ManualResetEventSlim();
         store.Write(static view =>
         {
-            using var hash = view.Hash("big"u8);
+            using var hash = view.Map("big"u8);
             for (var field = 0; field < FlushPass.RemovalsMax * 3 / 2; field++)
             {
                 _ = hash.Set(Key(field), "value"u8);
@@ -322,7 +322,7 @@ public sealed class CompactionTests : IDisposable
         Assert.InRange(images.Count, 10, 30);
         foreach (var image in images)
         {
-            Assert.Empty(Store.Verify(image).Findings);
+            Assert.Empty(Store.Verify(image, TestLayouts.All).Findings);
             using var found = NamedState.Open(image);
             Assert.Equal(digest, Digest(found));
             Assert.Equal(["data.mdb", "lock.mdb"], NamedState.Names(Path.Combine(image, "lmdb")));
@@ -393,7 +393,7 @@ public sealed class CompactionTests : IDisposable
     {
         store.Dispose();
         Assert.Empty(_fatal);
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
         using var again = Open();
         Assert.Equal(digest, Digest(again));
     }
@@ -406,5 +406,5 @@ public sealed class CompactionTests : IDisposable
     }
 
     private Store Open(long bufferBytes = BufferBytes) =>
-        Store.Open(Data, new StoreOptions { WriteBufferBytes = bufferBytes, FlushInterval = TimeSpan.FromHours(1), Fatal = _fatal.Enqueue });
+        Store.Open(Data, new StoreOptions { Layouts = TestLayouts.All, WriteBufferBytes = bufferBytes, FlushInterval = TimeSpan.FromHours(1), Fatal = _fatal.Enqueue });
 }

@@ -32,7 +32,7 @@ public sealed class DiskKeyspaceModelTests
             }
         }
 
-        Assert.Empty(DiskVerifier.Verify(directory.Path).Findings);
+        Assert.Empty(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings);
     }
 
     [Fact]

@@ -60,7 +60,7 @@ public sealed class DiskKeyspaceTests
         Assert.Equal(Batches * 100, reader.State.Revision);
         disk.ReturnReader(reader);
         disk.Dispose();
-        Assert.Empty(DiskVerifier.Verify(directory.Path).Findings);
+        Assert.Empty(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings);
     }
 
     /// <summary>LMDB maps them: with a full disk, the first use of one without a place there would end the process.</summary>
@@ -276,7 +276,7 @@ public sealed class DiskKeyspaceTests
             Commit(disk, new DiskState { AppliedIndex = 3, AppliedTerm = 1, InstalledIndex = 3, InstalledTerm = 1 }, []);
         }
 
-        var report = DiskVerifier.Verify(directory.Path);
+        var report = DiskVerifier.Verify(directory.Path, TestLayouts.All);
         Assert.Empty(report.Findings);
         Assert.Equal((3ul, 1ul), (report.InstalledIndex, report.InstalledTerm));
     }

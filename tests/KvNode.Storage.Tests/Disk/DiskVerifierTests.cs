@@ -13,7 +13,7 @@ public sealed class DiskVerifierTests
     {
         using var directory = Sound();
         var before = File.ReadAllBytes(Path.Combine(directory.Path, "data.mdb"));
-        var report = DiskVerifier.Verify(directory.Path);
+        var report = DiskVerifier.Verify(directory.Path, TestLayouts.All);
         Assert.Empty(report.Findings);
         Assert.Equal((5, 42ul, 3ul), (report.Keys, report.AppliedIndex, report.AppliedTerm));
         Assert.Equal(before.Length, report.FileBytes);
@@ -37,7 +37,7 @@ public sealed class DiskVerifierTests
             Assert.Equal(0, transaction.Commit());
         }
 
-        var findings = DiskVerifier.Verify(directory.Path).Findings;
+        var findings = DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings;
         Assert.Equal(["bucket 1 is linked but does not exist"], findings);
     }
 
@@ -113,7 +113,7 @@ public sealed class DiskVerifierTests
             file.SetLength(file.Length - 4096);
         }
 
-        Assert.Contains("cut short", Assert.Single(DiskVerifier.Verify(directory.Path).Findings), StringComparison.Ordinal);
+        Assert.Contains("cut short", Assert.Single(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings), StringComparison.Ordinal);
     }
 
     /// <summary>LMDB trusts each page. It would crash the process, or walk in circles.</summary>
@@ -135,7 +135,7 @@ public sealed class DiskVerifierTests
                     byte[] spoilt = [.. sound];
                     spoilt[at] ^= bits;
                     File.WriteAllBytes(path, spoilt);
-                    flaws.UnionWith(DiskVerifier.Verify(directory.Path).Findings.Select(static finding => finding.Split(": ")[^1]));
+                    flaws.UnionWith(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings.Select(static finding => finding.Split(": ")[^1]));
                 }
             }
         }
@@ -147,10 +147,10 @@ public sealed class DiskVerifierTests
     public void AbsentAndForeignFilesAreFound()
     {
         using var directory = new DiskTestDirectory();
-        var missing = Assert.Single(DiskVerifier.Verify(directory.Path).Findings);
+        var missing = Assert.Single(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings);
         Assert.Contains("does not exist", missing, StringComparison.Ordinal);
         File.WriteAllBytes(Path.Combine(directory.Path, "data.mdb"), LayoutTests.Filled(1, 9000));
-        var foreign = Assert.Single(DiskVerifier.Verify(directory.Path).Findings);
+        var foreign = Assert.Single(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings);
         Assert.Contains("not an LMDB file", foreign, StringComparison.Ordinal);
     }
 
@@ -169,7 +169,7 @@ public sealed class DiskVerifierTests
             writer.Commit();
         }
 
-        var findings = DiskVerifier.Verify(directory.Path).Findings;
+        var findings = DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings;
         Assert.Equal(DiskVerifyReport.FindingsMax, findings.Count);
         Assert.Equal("and more", findings[^1]);
     }
@@ -197,7 +197,7 @@ public sealed class DiskVerifierTests
     {
         using var directory = Sound();
         DiskKeyspaceTests.Raw(directory.Path, database, key, value);
-        var findings = DiskVerifier.Verify(directory.Path).Findings;
+        var findings = DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings;
         Assert.Contains(findings, finding => finding.Contains(expected, StringComparison.Ordinal));
     }
 }

@@ -65,7 +65,7 @@ public sealed class LayoutTests
             view.SetString("t"u8, "with a time"u8, expireAtMs: 0x112233445566);
             view.Database = 5;
             view.BeginCommand();
-            using (var hash = view.Hash("h"u8))
+            using (var hash = view.Map("h"u8))
             {
                 _ = hash.Set("f"u8, "1"u8);
                 _ = hash.Set("g"u8, ""u8);

@@ -148,7 +148,7 @@ public sealed class SnapshotCorruptionTests
         var bomb = Compress([.. Content(1, head)[..^13], .. new byte[64 << 20]]);
         Assert.InRange(bomb.Length, 1, 1 << 20);
         var before = GC.GetAllocatedBytesForCurrentThread();
-        using (var reader = new SnapshotReader(new MemoryStream(bomb)))
+        using (var reader = new SnapshotReader(new MemoryStream(bomb), TestLayouts.All))
         {
             Assert.True(reader.MoveNext());
             Assert.Contains("truncated", Assert.Throws<SnapshotFormatException>(() => reader.MoveNext()).Message);

@@ -63,7 +63,7 @@ public sealed class SnapshotRoundTripTests
     public void ValuesNotReadArePassedOverAndStillVerified()
     {
         var records = RandomRecords(new Random(12), 300);
-        using var reader = new SnapshotReader(new MemoryStream(Write(records)));
+        using var reader = new SnapshotReader(new MemoryStream(Write(records)), TestLayouts.All);
         var count = 0;
         var some = new byte[10];
         while (reader.MoveNext())
@@ -104,7 +104,7 @@ public sealed class SnapshotRoundTripTests
         using var source = new HugeValueSource(StoreLimits.ValueBytesMax);
         var before = GC.GetAllocatedBytesForCurrentThread();
         using var stream = new SnapshotStream(HeaderFor(1), source);
-        using var reader = new SnapshotReader(new SnapshotStreamAsStream(stream));
+        using var reader = new SnapshotReader(new SnapshotStreamAsStream(stream), TestLayouts.All);
         Assert.True(reader.MoveNext());
         Assert.Equal(StoreLimits.ValueBytesMax, reader.ValueLength);
         var piece = new byte[1 << 20];
@@ -138,7 +138,7 @@ public sealed class SnapshotRoundTripTests
         }
 
         file.Position = 0;
-        using (var reader = new SnapshotReader(file))
+        using (var reader = new SnapshotReader(file, TestLayouts.All))
         {
             while (reader.MoveNext())
             {

@@ -8,7 +8,7 @@ internal sealed record SnapshotRecord(byte[] Key, byte[] Value, int Database = 0
 {
     public List<(byte[] Name, byte[] Value)> Fields { get; init; } = [];
 
-    public KeyInfo Info => new(Fields.Count == 0 ? ValueKind.String : ValueKind.Hash, Revision, ExpireAtMs);
+    public KeyInfo Info => new(Fields.Count == 0 ? ValueKind.String : TestLayouts.OfMaps.Tag, Revision, ExpireAtMs);
 }
 
 /// <summary>What the snapshot tests share: files from records and records from files.</summary>
@@ -38,7 +38,7 @@ internal static class SnapshotSupport
 
     public static (SnapshotHeader Header, List<SnapshotRecord> Records) Read(byte[] file, int pieceBytes = 10_000)
     {
-        using var reader = new SnapshotReader(new MemoryStream(file));
+        using var reader = new SnapshotReader(new MemoryStream(file), TestLayouts.All);
         var records = new List<SnapshotRecord>();
         var piece = new byte[pieceBytes];
         while (reader.MoveNext())
@@ -190,6 +190,8 @@ internal abstract class StringSource : IRecordSource
     public virtual KeyInfo Info => default;
 
     public abstract ReadOnlySpan<byte> Value { get; }
+
+    public ValueLayout Layout => TestLayouts.All[Info.Kind];
 
     public virtual long ItemCount => 0;
 

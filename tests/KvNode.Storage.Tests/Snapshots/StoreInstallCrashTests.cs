@@ -84,6 +84,7 @@ public sealed class StoreInstallCrashTests : IDisposable
             var fatal = new List<Exception>();
             var store = Store.Open(data, new StoreOptions
             {
+                Layouts = TestLayouts.All,
                 FlushInterval = TimeSpan.FromHours(1),
                 Fatal = fatal.Add,
             });

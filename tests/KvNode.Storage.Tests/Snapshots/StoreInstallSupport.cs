@@ -111,12 +111,13 @@ internal static class NamedState
             Assert.Equal(["data.mdb", "lock.mdb"], Names(Path.Combine(directory, "lmdb")));
         }
 
-        Assert.Empty(Store.Verify(directory).Findings);
+        Assert.Empty(Store.Verify(directory, TestLayouts.All).Findings);
         return found;
     }
 
     public static Store Open(string directory, long mapBytes = 1L << 40) => Store.Open(directory, new StoreOptions
     {
+        Layouts = TestLayouts.All,
         WriteBufferBytes = 1 << 20,
         FlushInterval = TimeSpan.FromHours(1),
         MapBytes = mapBytes,

@@ -44,7 +44,7 @@ public sealed class StoreInstallTests : IDisposable
             Assert.Equal((18ul, 17ul), (durable.Index, durable.InstalledIndex));
         }
 
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
         using var again = Open(Data);
         Assert.Equal((18ul, 17ul), (again.DurablePosition.Index, again.DurablePosition.InstalledIndex));
         Assert.Equal(Engine(18), again.DurablePosition.EngineState.ToArray());
@@ -245,7 +245,7 @@ public sealed class StoreInstallTests : IDisposable
             Assert.Equal(records.Count, view.Count);
         }
 
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
     });
 
     [Fact]
@@ -280,7 +280,7 @@ public sealed class StoreInstallTests : IDisposable
             Assert.Equal(70 + more, now.Count);
         }
 
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
     }
 
     [Fact]
@@ -353,7 +353,7 @@ public sealed class StoreInstallTests : IDisposable
             store.Checkpoint();
         }
 
-        Assert.Empty(Store.Verify(Data).Findings);
+        Assert.Empty(Store.Verify(Data, TestLayouts.All).Findings);
     }
 
     [Fact]

@@ -11,9 +11,7 @@ internal sealed class HashType : DataType
     private const int PackedFieldsMax = 512;
     private const int PackedBytesMax = 64;
 
-    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "m" };
-
-    public override ValueLayout Layout => Stored;
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m" };
 
     public override ReadOnlySpan<byte> Name => "hash"u8;
 

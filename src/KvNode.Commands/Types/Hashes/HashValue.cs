@@ -1,12 +1,14 @@
-namespace KvNode.Storage;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Hashes;
 
 /// <summary>A hash at a key, or the empty hash where there is none. Dispose it: that writes the key, once for all changes.</summary>
 /// <remarks>One item <c>m field</c> for each field. In a read view it can only be read.</remarks>
-public ref struct HashValue : ICollectionValue
+internal ref struct HashValue : ICollectionValue
 {
     private Collection _items;
 
-    internal HashValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, ValueKind.Hash);
+    public HashValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, HashType.Tag);
 
     /// <summary>The key holds something else; nothing but Dispose may follow.</summary>
     public readonly bool IsWrongType => _items.IsWrongType;
@@ -27,4 +29,14 @@ public ref struct HashValue : ICollectionValue
     public readonly ItemCursor Scan(KeyRange fields = default) => _items.Scan(Collection.Member, fields);
 
     public void Dispose() => _items.Save();
+}
+
+/// <summary>Opens a hash. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
+internal static class HashAccess
+{
+    public static HashValue Hash(this KeyspaceView db, ReadOnlySpan<byte> key) => new(db, key);
+
+    public static HashValue Hash(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Hash(key));
+
+    public static HashValue Hash(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Hash(key));
 }

@@ -7,9 +7,7 @@ internal sealed class ListType : DataType
 {
     public const ValueKind Tag = (ValueKind)2;
 
-    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8 };
-
-    public override ValueLayout Layout => Stored;
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8 };
 
     public override ReadOnlySpan<byte> Name => "list"u8;
 

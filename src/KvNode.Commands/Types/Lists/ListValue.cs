@@ -1,28 +1,27 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Lists;
 
 /// <summary>A list at a key, or the empty list where there is none. Dispose it: that writes the key, once for all changes.</summary>
-/// <remarks>One item <c>l position</c> for each element. Positions have no gaps, so one read finds the element at an index. The head
-/// notes the first position. A change in the middle moves the elements of the shorter side.</remarks>
-public ref struct ListValue : ICollectionValue
+/// <remarks>One item <c>l position</c> for each element. Positions have no gaps, so one read finds the element at an index. The
+/// metadata is the first position. A change in the middle moves the elements of the shorter side.</remarks>
+internal ref struct ListValue : ICollectionValue
 {
     private const byte Element = (byte)'l';
 
     // PERSISTED: the first element of a new list. As many positions lie before it as behind it.
     private const long Middle = 1L << 62;
 
-    private readonly KeyspaceView _view;
     private Collection _items;
     private long _first;
 
-    internal ListValue(KeyspaceView view, ReadOnlySpan<byte> key)
+    public ListValue(KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        _view = view;
-        _items = new Collection(view, key, ValueKind.List);
+        _items = new Collection(view, key, ListType.Tag);
         if (_items.Exists)
         {
-            _first = BinaryPrimitives.ReadInt64BigEndian(_items.Notes);
+            _first = BinaryPrimitives.ReadInt64BigEndian(_items.Metadata);
         }
         else if (!_items.IsWrongType)
         {
@@ -42,7 +41,7 @@ public ref struct ListValue : ICollectionValue
     {
         get
         {
-            var isFound = _items.TryGet(Element, NameOf(index), out var element);
+            var isFound = _items.TryGet(Element, NameOf(stackalloc byte[sizeof(long)], index), out var element);
             Invariant.Check(isFound, "a list has an element at each of its positions");
             return element;
         }
@@ -173,7 +172,7 @@ public ref struct ListValue : ICollectionValue
 
     public void Dispose() => _items.Save();
 
-    private void Put(long index, ReadOnlySpan<byte> element) => _ = _items.Put(Element, NameOf(index), element);
+    private void Put(long index, ReadOnlySpan<byte> element) => _ = _items.Put(Element, NameOf(stackalloc byte[sizeof(long)], index), element);
 
     private void KeepMiddle(long first, long last)
     {
@@ -184,7 +183,11 @@ public ref struct ListValue : ICollectionValue
         }
     }
 
-    private readonly ReadOnlySpan<byte> NameOf(long index) => _view.NamePosition(_first + index);
+    private readonly ReadOnlySpan<byte> NameOf(Span<byte> name, long index)
+    {
+        BinaryPrimitives.WriteInt64BigEndian(name, _first + index);
+        return name;
+    }
 
     /// <summary>The first and the last of the equal elements, and their number.</summary>
     private readonly (long First, long Last, long Found) Find(ReadOnlySpan<byte> element, long most)
@@ -208,14 +211,15 @@ public ref struct ListValue : ICollectionValue
 
     private void RemoveEnds(long first, long last)
     {
+        Span<byte> name = stackalloc byte[sizeof(long)];
         for (; last > 0; last--)
         {
-            _ = _items.Delete(Element, NameOf(Count - 1));
+            _ = _items.Delete(Element, NameOf(name, Count - 1));
         }
 
         for (; first > 0; first--)
         {
-            _ = _items.Delete(Element, NameOf(0));
+            _ = _items.Delete(Element, NameOf(name, 0));
             SetFirst(_first + 1);
         }
     }
@@ -223,6 +227,16 @@ public ref struct ListValue : ICollectionValue
     private void SetFirst(long position)
     {
         _first = position;
-        BinaryPrimitives.WriteInt64BigEndian(_items.Notes, _first);
+        BinaryPrimitives.WriteInt64BigEndian(_items.Metadata, _first);
     }
+}
+
+/// <summary>Opens a list. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
+internal static class ListAccess
+{
+    public static ListValue List(this KeyspaceView db, ReadOnlySpan<byte> key) => new(db, key);
+
+    public static ListValue List(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.List(key));
+
+    public static ListValue List(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.List(key));
 }

@@ -10,9 +10,7 @@ internal sealed class SetType : DataType
     // Redis's set-max-intset-entries.
     private const int PackedNumbersMax = 512;
 
-    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "m" };
-
-    public override ValueLayout Layout => Stored;
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m" };
 
     public override ReadOnlySpan<byte> Name => "set"u8;
 

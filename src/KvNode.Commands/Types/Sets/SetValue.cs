@@ -1,12 +1,14 @@
-namespace KvNode.Storage;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Sets;
 
 /// <summary>A set at a key, or the empty set where there is none. Dispose it: that writes the key, once for all changes.</summary>
 /// <remarks>One item <c>m member</c> without a value for each member. In a read view it can only be read.</remarks>
-public ref struct SetValue : ICollectionValue
+internal ref struct SetValue : ICollectionValue
 {
     private Collection _items;
 
-    internal SetValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, ValueKind.Set);
+    public SetValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, SetType.Tag);
 
     public readonly bool IsWrongType => _items.IsWrongType;
 
@@ -35,4 +37,14 @@ public ref struct SetValue : ICollectionValue
     public readonly ItemCursor Scan(KeyRange members = default) => _items.Scan(Collection.Member, members);
 
     public void Dispose() => _items.Save();
+}
+
+/// <summary>Opens a set. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
+internal static class SetAccess
+{
+    public static SetValue Set(this KeyspaceView db, ReadOnlySpan<byte> key) => new(db, key);
+
+    public static SetValue Set(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Set(key));
+
+    public static SetValue Set(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Set(key));
 }

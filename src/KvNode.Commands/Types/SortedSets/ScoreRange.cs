@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>Scores from one bound to the other.</summary>
-public readonly record struct ScoreRange(double Min, double Max)
+internal readonly record struct ScoreRange(double Min, double Max)
 {
     public static ScoreRange All => new(double.NegativeInfinity, double.PositiveInfinity);
 

@@ -11,9 +11,11 @@ internal sealed class SortedSetType : DataType
     private const int PackedMembersMax = 128;
     private const int PackedBytesMax = 64;
 
-    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "ms" };
-
-    public override ValueLayout Layout => Stored;
+    public override ValueLayout Layout { get; } = new(Tag)
+    {
+        ItemKinds = "ms",
+        Check = new(SortedSetValue.Fingerprint, static id => $"sorted set {id} has members whose scores do not agree with its order"),
+    };
 
     public override ReadOnlySpan<byte> Name => "zset"u8;
 

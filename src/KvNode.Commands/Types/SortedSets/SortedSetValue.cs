@@ -1,4 +1,7 @@
-namespace KvNode.Storage;
+using System.IO.Hashing;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>A sorted set at a key, or the empty one where there is none. Dispose it: that writes the key, once for all
 /// changes.</summary>
@@ -6,7 +9,7 @@ namespace KvNode.Storage;
 /// Each member has two items: <c>m member</c> with its score, and <c>s score member</c> without a value. Members of one score are in
 /// byte order. In a read view it can only be read.
 /// </remarks>
-public ref struct SortedSetValue : ICollectionValue
+internal ref struct SortedSetValue : ICollectionValue
 {
     private const byte ByScore = (byte)'s';
 
@@ -15,7 +18,7 @@ public ref struct SortedSetValue : ICollectionValue
 
     private Collection _items;
 
-    internal SortedSetValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, ValueKind.SortedSet);
+    public SortedSetValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, SortedSetType.Tag);
 
     public readonly bool IsWrongType => _items.IsWrongType;
 
@@ -133,7 +136,7 @@ public ref struct SortedSetValue : ICollectionValue
             return 0;
         }
 
-        if (Count <= ItemRanks.ItemsMin)
+        if (Order.IsSmall)
         {
             using var members = Scan(range);
             var met = 0L;
@@ -155,17 +158,8 @@ public ref struct SortedSetValue : ICollectionValue
     public void Dispose() => _items.Save();
 
     /// <summary>A number for an item. The two items of a member have the sum 0.</summary>
-    /// <param name="name">With the kind of the item.</param>
-    internal static ulong Fingerprint(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
-    {
-        if (name[0] == ByScore)
-        {
-            return 0 - KeyHash.Of(name[1..]);
-        }
-
-        byte[] ordered = [.. value, .. name[1..]];
-        return KeyHash.Of(ordered);
-    }
+    public static ulong Fingerprint(byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
+        kind == ByScore ? 0 - XxHash3.HashToUInt64(name) : XxHash3.HashToUInt64([.. value, .. name]);
 
     private void PutByScore(double score, scoped ReadOnlySpan<byte> member)
     {
@@ -191,11 +185,11 @@ public ref struct SortedSetValue : ICollectionValue
 
 /// <summary>Walks members of a sorted set by their scores, as they were when the walk was opened. One thread at a time; dispose
 /// before the view.</summary>
-public readonly struct ScoreCursor : IDisposable
+internal readonly struct ScoreCursor : IDisposable
 {
     private readonly ItemCursor? _items;
 
-    internal ScoreCursor(ItemCursor items) => _items = items;
+    public ScoreCursor(ItemCursor items) => _items = items;
 
     /// <summary>Valid until the next call on this cursor.</summary>
     public ReadOnlySpan<byte> Member => _items!.Name[ScoreBytes.Length..];
@@ -206,4 +200,14 @@ public readonly struct ScoreCursor : IDisposable
     public bool MoveNext() => _items is not null && _items.MoveNext();
 
     public void Dispose() => _items?.Dispose();
+}
+
+/// <summary>Opens a sorted set. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
+internal static class SortedSetAccess
+{
+    public static SortedSetValue SortedSet(this KeyspaceView db, ReadOnlySpan<byte> key) => new(db, key);
+
+    public static SortedSetValue SortedSet(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.SortedSet(key));
+
+    public static SortedSetValue SortedSet(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.SortedSet(key));
 }

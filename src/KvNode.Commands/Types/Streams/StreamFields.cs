@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The content of a stream's entry: fields and their values by turns. PERSISTED.</summary>
 /// <remarks>
@@ -9,7 +10,7 @@ namespace KvNode.Storage;
 /// number          | 1 byte below 255, else FF and 4 bytes, big-endian
 /// </code>
 /// </remarks>
-public ref struct StreamFields
+internal ref struct StreamFields
 {
     /// <summary>The most that a number takes.</summary>
     public const int NumberBytesMax = 1 + sizeof(int);

@@ -1,13 +1,14 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 /// <summary>A consumer group. Its stream writes it after changes.</summary>
-public struct StreamGroup
+internal struct StreamGroup
 {
     public const long UnknownCount = -1;
 
-    internal PendingIds Pending;
+    public PendingIds Pending;
 
     /// <summary>The last entry that was delivered to a consumer.</summary>
     public StreamId LastId { readonly get; set; }
@@ -18,18 +19,18 @@ public struct StreamGroup
     /// <summary>Entries that were delivered and not acknowledged.</summary>
     public readonly long PendingCount => Pending.Count;
 
-    public long ConsumerCount { readonly get; internal set; }
+    public long ConsumerCount { readonly get; set; }
 
-    internal ulong Number { readonly get; init; }
+    public ulong Number { readonly get; init; }
 }
 
 /// <summary>A consumer of a group. The stream writes it after changes.</summary>
-public struct StreamConsumer
+internal struct StreamConsumer
 {
-    internal PendingIds Pending;
+    public PendingIds Pending;
 
     /// <summary>Never 0.</summary>
-    public ulong Number { readonly get; internal init; }
+    public ulong Number { readonly get; init; }
 
     /// <summary>When it last asked for entries, in milliseconds since 1970.</summary>
     public long SeenMs { readonly get; set; }
@@ -72,14 +73,14 @@ internal struct PendingIds
 /// <param name="Consumer">The consumer's number.</param>
 /// <param name="TimeMs">Milliseconds since 1970.</param>
 /// <param name="Count">How often it was delivered.</param>
-public readonly record struct StreamDelivery(ulong Consumer, long TimeMs, long Count);
+internal readonly record struct StreamDelivery(ulong Consumer, long TimeMs, long Count);
 
 /// <summary>Walks names of groups or consumers.</summary>
-public readonly ref struct StreamNameCursor
+internal readonly ref struct StreamNameCursor
 {
     private readonly ItemCursor _items;
 
-    internal StreamNameCursor(ItemCursor items) => _items = items;
+    public StreamNameCursor(ItemCursor items) => _items = items;
 
     public ReadOnlySpan<byte> Name => _items.Name[sizeof(ulong)..];
 

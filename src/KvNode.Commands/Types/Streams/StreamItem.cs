@@ -1,9 +1,10 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 /// <summary>An item of a stream.</summary>
-public enum StreamItemKind
+internal enum StreamItemKind
 {
     /// <summary>An entry: its fields.</summary>
     Entry,
@@ -25,7 +26,7 @@ public enum StreamItemKind
 }
 
 /// <summary>The items of a stream as a snapshot shows them, in its order.</summary>
-public static class StreamItem
+internal static class StreamItem
 {
     /// <param name="name">The item's name.</param>
     /// <param name="id">Of an entry.</param>
@@ -55,8 +56,8 @@ public static class StreamItem
     public static (long TimeMs, long Count) ReadPending(ReadOnlySpan<byte> value) =>
         (BinaryPrimitives.ReadInt64BigEndian(value), BinaryPrimitives.ReadInt64BigEndian(value[sizeof(long)..]));
 
-    /// <summary>Reads what the stream's key notes.</summary>
-    public static (StreamId LastId, StreamId GreatestDeletedId, long EntriesAdded, long Length) ReadNotes(ReadOnlySpan<byte> notes) =>
-        (StreamId.Read(notes[StreamValue.LastIdAt..]), StreamId.Read(notes[StreamValue.GreatestDeletedIdAt..]),
-        BinaryPrimitives.ReadInt64BigEndian(notes[StreamValue.EntriesAddedAt..]), BinaryPrimitives.ReadInt64BigEndian(notes[StreamValue.LengthAt..]));
+    /// <summary>Reads the metadata of the stream's head.</summary>
+    public static (StreamId LastId, StreamId GreatestDeletedId, long EntriesAdded, long Length) ReadMetadata(ReadOnlySpan<byte> metadata) =>
+        (StreamId.Read(metadata[StreamValue.LastIdAt..]), StreamId.Read(metadata[StreamValue.GreatestDeletedIdAt..]),
+        BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.EntriesAddedAt..]), BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.LengthAt..]));
 }

@@ -7,9 +7,7 @@ internal sealed class StreamType : DataType
 {
     public const ValueKind Tag = (ValueKind)5;
 
-    public static ValueLayout Stored { get; } = new(Tag) { ItemKinds = "egpu", MetadataBytes = 80, MayBeEmpty = true };
-
-    public override ValueLayout Layout => Stored;
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egpu", MetadataBytes = 80, MayBeEmpty = true };
 
     public override ReadOnlySpan<byte> Name => "stream"u8;
 

@@ -1,7 +1,9 @@
-namespace KvNode.Storage;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
 
 // How far a group has read, as Redis reckons it: exact as long as no entry in the middle was deleted.
-public ref partial struct StreamValue
+internal ref partial struct StreamValue
 {
     /// <summary>How many entries a group has still to read; null when nobody can tell.</summary>
     public long? LagOf(in StreamGroup group)

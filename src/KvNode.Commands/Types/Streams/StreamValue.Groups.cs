@@ -1,15 +1,16 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 // Consumer groups. Groups and consumers have numbers, because an entry that is pending names both: a long name must not stand in
 // each of thousands of records.
-public ref partial struct StreamValue
+internal ref partial struct StreamValue
 {
     // Behind a group's or a consumer's number: what changes often, apart from the name. PERSISTED.
     private const byte StateMark = 0;
 
-    internal const int NumberBytes = sizeof(ulong);
+    public const int NumberBytes = sizeof(ulong);
     private const int GroupStateBytes = (2 * StreamId.Bytes) + (3 * sizeof(long));
     private const int ConsumerStateBytes = StreamId.Bytes + (2 * sizeof(long));
     private const int DeliveryBytes = 2 * sizeof(long);

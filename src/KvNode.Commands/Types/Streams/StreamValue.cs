@@ -1,27 +1,28 @@
 using System.Buffers.Binary;
+using KvNode.Storage;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 /// <summary>A stream at a key, or an empty one where there is none. Dispose it: that writes the key, once for all changes.</summary>
 /// <remarks>The storage README shows its items. A stream stays when its last entry goes. In a read view it can only be
 /// read.</remarks>
-public ref partial struct StreamValue : ICollectionValue
+internal ref partial struct StreamValue : ICollectionValue
 {
     /// <summary>The longest entry, as <see cref="StreamFields"/> writes it.</summary>
     public const int EntryBytesMax = StoreLimits.ValueBytesMax;
 
-    // Places in the notes of the head. PERSISTED.
-    internal const int LastIdAt = 0;
-    internal const int GreatestDeletedIdAt = 16;
+    // Offsets in the metadata. PERSISTED.
+    public const int LastIdAt = 0;
+    public const int GreatestDeletedIdAt = 16;
     private const int FirstIdAt = 32;
-    internal const int EntriesAddedAt = 48;
-    internal const int LengthAt = 56;
+    public const int EntriesAddedAt = 48;
+    public const int LengthAt = 56;
     private const int GroupCountAt = 64;
     private const int NextNumberAt = 72;
 
     // Kinds of items. PERSISTED. In this order a snapshot can be turned into commands while it is read.
-    internal const byte EntryKind = (byte)'e';
-    internal const byte GroupKind = (byte)'g';
+    public const byte EntryKind = (byte)'e';
+    public const byte GroupKind = (byte)'g';
     private const byte PendingKind = (byte)'p';
     private const byte NameKind = (byte)'u';
 
@@ -30,7 +31,7 @@ public ref partial struct StreamValue : ICollectionValue
     // The first entry was deleted, and FirstId is only a bound until the next one is looked for.
     private bool _isFirstGone;
 
-    internal StreamValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, ValueKind.Stream);
+    public StreamValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, StreamType.Tag);
 
     public readonly bool IsWrongType => _items.IsWrongType;
 
@@ -46,14 +47,14 @@ public ref partial struct StreamValue : ICollectionValue
     /// <summary>The greatest id that an entry has had, or a greater one that XSETID gave.</summary>
     public StreamId LastId
     {
-        get => StreamId.Read(_items.Notes[LastIdAt..]);
+        get => StreamId.Read(_items.Metadata[LastIdAt..]);
         private set => WriteId(LastIdAt, value);
     }
 
     /// <summary>The greatest id that XDEL has deleted.</summary>
     public StreamId GreatestDeletedId
     {
-        get => StreamId.Read(_items.Notes[GreatestDeletedIdAt..]);
+        get => StreamId.Read(_items.Metadata[GreatestDeletedIdAt..]);
         private set => WriteId(GreatestDeletedIdAt, value);
     }
 
@@ -61,7 +62,7 @@ public ref partial struct StreamValue : ICollectionValue
     /// deleted before.</summary>
     public StreamId FirstId
     {
-        get => StreamId.Read(_items.Notes[FirstIdAt..]);
+        get => StreamId.Read(_items.Metadata[FirstIdAt..]);
         private set => WriteId(FirstIdAt, value);
     }
 
@@ -240,27 +241,27 @@ public ref partial struct StreamValue : ICollectionValue
         return ids.MoveNext() ? ids.Id : default;
     }
 
-    private long ReadNumber(int at) => BinaryPrimitives.ReadInt64BigEndian(_items.Notes[at..]);
+    private long ReadNumber(int at) => BinaryPrimitives.ReadInt64BigEndian(_items.Metadata[at..]);
 
     private void WriteNumber(int at, long number)
     {
-        BinaryPrimitives.WriteInt64BigEndian(_items.Notes[at..], number);
+        BinaryPrimitives.WriteInt64BigEndian(_items.Metadata[at..], number);
         _items.Touch();
     }
 
     private void WriteId(int at, StreamId id)
     {
-        id.Write(_items.Notes[at..]);
+        id.Write(_items.Metadata[at..]);
         _items.Touch();
     }
 }
 
 /// <summary>Walks entries of a stream, or what is pending in a group.</summary>
-public readonly struct StreamCursor : IDisposable
+internal readonly struct StreamCursor : IDisposable
 {
     private readonly ItemCursor? _items;
 
-    internal StreamCursor(ItemCursor items) => _items = items;
+    public StreamCursor(ItemCursor items) => _items = items;
 
     public StreamId Id => StreamId.Read(_items!.Name[^StreamId.Bytes..]);
 
@@ -270,4 +271,14 @@ public readonly struct StreamCursor : IDisposable
     public bool MoveNext() => _items is not null && _items.MoveNext();
 
     public void Dispose() => _items?.Dispose();
+}
+
+/// <summary>Opens a stream. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
+internal static class StreamAccess
+{
+    public static StreamValue Stream(this KeyspaceView db, ReadOnlySpan<byte> key) => new(db, key);
+
+    public static StreamValue Stream(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Stream(key));
+
+    public static StreamValue Stream(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Stream(key));
 }

@@ -45,7 +45,7 @@ internal static class CheckTool
 
     private static bool CheckFiles(string dataDirectory, string logDirectory, TextWriter output)
     {
-        var storeReport = Store.Verify(dataDirectory);
+        var storeReport = Store.Verify(dataDirectory, DataTypes.Layouts);
         var storeIsSound = storeReport.Findings.Count == 0;
         var applied = storeIsSound ? new EntryId(storeReport.AppliedTerm, storeReport.AppliedIndex) : (EntryId?)null;
         // After a crash right behind the install of a received snapshot the log has not heard of it yet.

@@ -13,7 +13,7 @@ internal sealed partial class CommandWriter
 
     private void WriteStream(ReadOnlySpan<byte> key, ISnapshotRecords record)
     {
-        var (lastId, greatestDeletedId, entriesAdded, length) = StreamItem.ReadNotes(record.Notes);
+        var (lastId, greatestDeletedId, entriesAdded, length) = StreamItem.ReadMetadata(record.Metadata);
         if (length == 0)
         {
             // No command makes an empty stream without a group, so its one entry goes at once.

@@ -133,7 +133,7 @@ internal static class ParseSnapshot
     }
 
     private static ISnapshotRecords Open(Kind kind, Stream input) =>
-        kind == Kind.Own ? new SnapshotReader(input) : new LegacySnapshotReader(input);
+        kind == Kind.Own ? new SnapshotReader(input, DataTypes.Layouts) : new LegacySnapshotReader(input);
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>

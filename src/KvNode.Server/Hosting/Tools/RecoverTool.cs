@@ -29,6 +29,7 @@ internal static class RecoverTool
         ConvertEarlierFiles(dataDirectory, logDirectory, output);
         using var store = Store.Open(dataDirectory, new StoreOptions
         {
+            Layouts = DataTypes.Layouts,
             // Nothing is applied, so nothing is made durable.
             EnsureLogDurable = static _ => { },
             Fatal = static e => throw e,

@@ -4,12 +4,13 @@ namespace KvNode.Storage;
 /// <remarks>Values match their checksums; each table has as many keys as its count says; <c>e</c> names the expiring keys;
 /// each collection has one key and as many items as that says, or is listed for removal.</remarks>
 internal sealed class ContentCheck(
-    DiskReader reader, HashSet<ulong> removed, Findings findings, CancellationToken cancellation)
+    DiskReader reader, ValueLayouts layouts, HashSet<ulong> removed, Findings findings, CancellationToken cancellation)
 {
     // Collections by id: items that their heads count and the walk has not met yet.
     private readonly Dictionary<ulong, long> _collections = [];
-    // Sorted sets by id: each member has two items that say the same, so what one adds the other takes away.
-    private readonly Dictionary<ulong, ulong> _sortedSets = [];
+
+    // Collections by id whose type has a check, with the sum of their items so far.
+    private readonly Dictionary<ulong, (ItemCheck Check, ulong Sum)> _sums = [];
     private long _expiring;
 
     /// <returns>Keys met.</returns>
@@ -50,7 +51,7 @@ internal sealed class ContentCheck(
         {
             cancellation.ThrowIfCancellationRequested();
             keys++;
-            if (ValueHead.Verify(cursor.Key, cursor.Value) is { } finding)
+            if (ValueHead.Verify(cursor.Key, cursor.Value, layouts) is { } finding)
             {
                 findings.Add($"key {KeyText.Show(cursor.Key)} {finding}");
                 continue;
@@ -72,9 +73,9 @@ internal sealed class ContentCheck(
                 findings.Add($"collection {id} has two keys, one of them {KeyText.Show(cursor.Key)}");
             }
 
-            if (ValueHead.Kind(stored) == ValueKind.SortedSet)
+            if (layouts[ValueHead.Kind(stored)].Check is { } check)
             {
-                _sortedSets[id] = 0;
+                _sums[id] = (check, 0);
             }
         }
 
@@ -117,9 +118,11 @@ internal sealed class ContentCheck(
             if (_collections.TryGetValue(id, out var left))
             {
                 _collections[id] = left - 1;
-                if (_sortedSets.TryGetValue(id, out var sum))
+                if (_sums.TryGetValue(id, out var summed))
                 {
-                    _sortedSets[id] = sum + SortedSetValue.Fingerprint(cursor.Key[sizeof(ulong)..], cursor.Value[..^RecordChecksum.Bytes]);
+                    var number = summed.Check.Fingerprint(
+                        cursor.Key[sizeof(ulong)], cursor.Key[Collection.PrefixBytes..], cursor.Value[..^RecordChecksum.Bytes]);
+                    _sums[id] = summed with { Sum = summed.Sum + number };
                 }
             }
             else if (removed.Add(id))
@@ -128,11 +131,11 @@ internal sealed class ContentCheck(
             }
         }
 
-        foreach (var (id, sum) in _sortedSets)
+        foreach (var (id, (check, sum)) in _sums)
         {
             if (sum != 0)
             {
-                findings.Add($"sorted set {id} has members whose scores do not agree with its order");
+                findings.Add(check.Finding(id));
             }
         }
 

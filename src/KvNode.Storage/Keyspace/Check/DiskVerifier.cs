@@ -40,7 +40,7 @@ public static class DiskVerifier
 
     /// <summary>Reads every record.</summary>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
-    public static DiskVerifyReport Verify(string directory, CancellationToken cancellation = default)
+    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts, CancellationToken cancellation = default)
     {
         NativeLibraries.Require();
         var findings = new Findings();
@@ -78,8 +78,8 @@ public static class DiskVerifier
                 {
                     // Sound links are what a walk from key to key rests on.
                     state = structure.State;
-                    keys = new ContentCheck(
-                        new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null)), structure.Removed, findings, cancellation).Run();
+                    var reader = new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null));
+                    keys = new ContentCheck(reader, layouts, structure.Removed, findings, cancellation).Run();
                 }
             }
             else

@@ -53,8 +53,8 @@ internal static class DamagedRecord
             for (var more = cursor.SeekFirst(); more; more = cursor.MoveNext())
             {
                 var record = cursor.Value;
-                if (record.Length <= ReadVerifier.ShortBytesMax && ValueHead.Verify(cursor.Key, record) is null &&
-                    ValueHead.CollectionId(record) == id)
+                if (record.Length <= ReadVerifier.ShortBytesMax && record.Length >= ValueHead.CollectionBytesMin + RecordChecksum.Bytes &&
+                    RecordChecksum.Matches(cursor.Key, record) && ValueHead.CollectionId(record) == id)
                 {
                     return KeyText.Show(cursor.Key);
                 }

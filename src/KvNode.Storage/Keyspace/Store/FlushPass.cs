@@ -21,6 +21,7 @@ internal sealed class FlushPass
     public const int RemovalsMax = 20_000;
 
     private readonly DiskWriter _writer;
+    private readonly ValueLayouts _layouts;
     private readonly long _clockMs;
     private readonly DatabaseTables _databases;
     private TableCounts _counts;
@@ -36,9 +37,10 @@ internal sealed class FlushPass
     private readonly FlushWarmer _warmer;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
-    public FlushPass(DiskKeyspace disk, DiskWriter writer, long clockMs, in DatabaseTables databases)
+    public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, in DatabaseTables databases)
     {
         _writer = writer;
+        _layouts = layouts;
         _warmer = new FlushWarmer(disk, writer);
         _clockMs = clockMs;
         _databases = databases;
@@ -156,7 +158,7 @@ internal sealed class FlushPass
         var existed = _writer.TryGet(table, key, out var record);
         if (existed)
         {
-            if (ValueHead.Verify(key, record) is { } finding)
+            if (ValueHead.Verify(key, record, _layouts) is { } finding)
             {
                 throw DamagedRecord.Of(_databases, table, key, finding);
             }

@@ -415,7 +415,7 @@ public sealed partial class Store
         try
         {
             writer.Urgency = FindUrgency;
-            var pass = new FlushPass(_layers.Disk, writer, Math.Min(state.ClockMs, _notes.DueKeys.KeepFromMs - 1), state.Databases);
+            var pass = new FlushPass(_layers.Disk, writer, Layouts, Math.Min(state.ClockMs, _notes.DueKeys.KeepFromMs - 1), state.Databases);
             if (buffer is not null)
             {
                 Write(pass, buffer);

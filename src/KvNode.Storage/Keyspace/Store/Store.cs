@@ -59,7 +59,7 @@ public sealed partial class Store : IDisposable
     /// <summary>Reads every record of a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <param name="directory">As given to <see cref="Open"/>.</param>
     /// <exception cref="NativeLibraryMissingException">No liblmdb.</exception>
-    public static DiskVerifyReport Verify(string directory) => DiskVerifier.Verify(Path.Combine(directory, DiskFolder));
+    public static DiskVerifyReport Verify(string directory, ValueLayouts layouts) => DiskVerifier.Verify(Path.Combine(directory, DiskFolder), layouts);
 
     /// <summary>Deletes a stopped store. The caller holds the directory's <see cref="DirectoryLock"/>.</summary>
     /// <exception cref="IOException">It could not be deleted.</exception>
@@ -100,7 +100,7 @@ public sealed partial class Store : IDisposable
         _published = _durable.State;
         _publishedEngine.Set(_durable.EngineState.Span);
         _layers = new Layers(new WriteBuffer(_published.NextCollectionId), Sealed: null, disk);
-        _writer = new WriteView(_notes);
+        _writer = new WriteView(_notes, Layouts);
         Compactor = new StoreCompactor(this);
         _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
         _flushThread.Start();
@@ -350,6 +350,8 @@ public sealed partial class Store : IDisposable
     }
 
     internal KeyCounter Counter => _notes.Counter;
+
+    internal ValueLayouts Layouts => _options.Layouts;
 
     internal void ReturnView(StoreReadView view) => (t_view, t_secondView) = (view, t_view);
 

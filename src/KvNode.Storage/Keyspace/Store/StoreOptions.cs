@@ -3,6 +3,9 @@ namespace KvNode.Storage;
 /// <summary>How a store is opened.</summary>
 public sealed record StoreOptions
 {
+    /// <summary>The types of value that the store may hold.</summary>
+    public required ValueLayouts Layouts { get; init; }
+
     /// <summary>
     /// Size, in bytes, at which the write buffer is sealed and flushed to LMDB. Up to two such generations exist at
     /// once. The larger, the fewer pages LMDB writes per SET; the smaller, the less there is to replay after a crash.

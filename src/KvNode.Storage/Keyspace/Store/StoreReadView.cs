@@ -6,7 +6,8 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     private readonly Store _store;
     private bool _open;
 
-    internal StoreReadView(Store store) => _store = store;
+    internal StoreReadView(Store store)
+        : base(store.Layouts) => _store = store;
 
     /// <summary>The log position this view shows.</summary>
     public ulong Index { get; private set; }

@@ -6,18 +6,19 @@ namespace KvNode.Storage;
 
 /// <summary>The common part of all collections: a head at the user's key, and items under the collection's id.</summary>
 /// <remarks>Each type of value wraps one of these and gives its items names. A collection without items does not exist: the
-/// first item makes the key, and <see cref="Save"/> removes it with the last. Only a stream can be empty.</remarks>
-internal ref struct Collection
+/// first item makes the key, and <see cref="Save"/> removes it with the last. <see cref="ValueLayout.MayBeEmpty"/> is the exception.</remarks>
+public ref struct Collection
 {
-    public const int PrefixBytes = Layout.ItemPrefixBytes;
+    internal const int PrefixBytes = Layout.ItemPrefixBytes;
 
-    /// <summary>The longest name of an item behind the collection's id: kind, score and member.</summary>
-    public const int NameBytesMax = 1 + sizeof(double) + StoreLimits.KeyBytesMax;
+    /// <summary>The longest name of an item behind the collection's id: its kind, 8 bytes that order it, and a member.</summary>
+    internal const int NameBytesMax = 1 + sizeof(double) + StoreLimits.KeyBytesMax;
 
     /// <summary>Items of this kind have the names that clients give: fields and members. PERSISTED.</summary>
     public const byte Member = (byte)'m';
 
     private readonly KeyspaceView _view;
+    private readonly ValueLayout _layout;
     private readonly ReadOnlySpan<byte> _key;
     private KeyInfo _info;
     private ulong _id;
@@ -25,11 +26,14 @@ internal ref struct Collection
 
     // A watcher has seen the key come, or go for a moment: it does not know when it expires.
     private bool _isNewToWatcher;
-    private HeadNotes _notes;
+    private HeadMetadata _metadata;
 
+    /// <summary>Looks the key up, once.</summary>
+    /// <param name="kind">The tag of one of the view's layouts.</param>
     public Collection(KeyspaceView view, ReadOnlySpan<byte> key, ValueKind kind)
     {
         _view = view;
+        _layout = view.Layouts[kind];
         _key = key;
         if (!view.TryGetStored(key, out var stored))
         {
@@ -43,7 +47,7 @@ internal ref struct Collection
         {
             _id = ValueHead.CollectionId(stored);
             Items = ValueHead.ItemCount(stored);
-            ValueHead.Notes(stored).CopyTo(_notes);
+            ValueHead.Metadata(stored).CopyTo(_metadata);
         }
     }
 
@@ -65,13 +69,12 @@ internal ref struct Collection
 
     public readonly int Database => _view.Database;
 
-    /// <summary>The notes of the type of value in the head; see <see cref="ValueHead.NotesBytes"/>. Call <see cref="Touch"/> after a
-    /// change.</summary>
+    /// <summary>What the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
     [UnscopedRef]
-    public Span<byte> Notes => _notes[..ValueHead.NotesBytes(_info.Kind)];
+    public Span<byte> Metadata => _metadata[.._layout.MetadataBytes];
 
     /// <summary>Writes the key of an item in the table of items: id 8, kind 1, member.</summary>
-    public static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, byte kind, scoped ReadOnlySpan<byte> member)
+    internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, byte kind, scoped ReadOnlySpan<byte> member)
     {
         BinaryPrimitives.WriteUInt64BigEndian(target, id);
         target[sizeof(ulong)] = kind;
@@ -80,15 +83,15 @@ internal ref struct Collection
     }
 
     /// <summary>The same from the name that the item has in a snapshot.</summary>
-    public static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, ValueKind kind, ReadOnlySpan<byte> name) =>
-        OnlyKindOf(kind) is var only && only != 0 ? NameItem(target, id, only, name) : NameItem(target, id, name[0], name[1..]);
+    internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, ValueLayout layout, ReadOnlySpan<byte> name) =>
+        layout.HasOneItemKind ? NameItem(target, id, (byte)layout.ItemKinds[0], name) : NameItem(target, id, name[0], name[1..]);
 
     /// <summary>Walks all items of a collection, as a snapshot names them.</summary>
-    public static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueKind kind) =>
-        new(ScanId(view, id), OnlyKindOf(kind) == 0 ? sizeof(ulong) : PrefixBytes);
+    internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueKind kind) =>
+        new(ScanId(view, id), view.Layouts[kind].HasOneItemKind ? PrefixBytes : sizeof(ulong));
 
     /// <summary>Walks the items of a kind in the collection of this id.</summary>
-    public static ItemCursor Scan(KeyspaceView view, ulong id, byte kind, in KeyRange members)
+    internal static ItemCursor Scan(KeyspaceView view, ulong id, byte kind, in KeyRange members)
     {
         Span<byte> end = members.End.Length == 0 ? stackalloc byte[PrefixBytes] : new byte[PrefixBytes + members.End.Length];
         return new ItemCursor(view.Layers.ScanItems(id, new KeyRange
@@ -102,7 +105,7 @@ internal ref struct Collection
     }
 
     /// <inheritdoc cref="TryGet(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>
-    public static bool TryGet(KeyspaceView view, ulong id, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
+    internal static bool TryGet(KeyspaceView view, ulong id, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
     {
         value = default;
         if (member.Length > NameBytesMax)
@@ -116,7 +119,7 @@ internal ref struct Collection
 
     /// <summary>Copies the items of a collection, of all kinds.</summary>
     /// <returns>The id of the copy.</returns>
-    public static ulong CopyItems(WriteView writer, ulong id)
+    internal static ulong CopyItems(WriteView writer, ulong id)
     {
         using var items = ScanId(writer, id);
         var copy = writer.TakeCollectionId();
@@ -250,7 +253,7 @@ internal ref struct Collection
 
         _isChanged = false;
         var writer = Writer();
-        if (Items == 0 && _info.Kind != ValueKind.Stream)
+        if (Items == 0 && !_layout.MayBeEmpty)
         {
             _ = writer.RemoveSilently(_key);
             _id = 0;
@@ -259,20 +262,12 @@ internal ref struct Collection
 
         Create();
         _info = _info with { Revision = writer.Revision };
-        writer.PutHead(_key, _info, _id, Items, Notes);
+        writer.PutHead(_key, _info, _id, Items, Metadata);
         if (_isNewToWatcher && _info.ExpireAtMs != 0)
         {
             Watcher?.SetExpiry(writer.Database, _key, _info.ExpireAtMs);
         }
     }
-
-    /// <summary>The kind of all items of such a collection; 0 when it has several kinds. PERSISTED.</summary>
-    private static byte OnlyKindOf(ValueKind kind) => kind switch
-    {
-        ValueKind.Hash or ValueKind.Set => Member,
-        ValueKind.List => (byte)'l',
-        _ => 0,
-    };
 
     private static MergedCursor ScanId(KeyspaceView view, ulong id)
     {
@@ -286,8 +281,8 @@ internal ref struct Collection
     private readonly WriteView Writer() =>
         _view as WriteView ?? throw new InvalidOperationException("a read command does not write");
 
-    [InlineArray(ValueHead.NotesBytesMax)]
-    private struct HeadNotes
+    [InlineArray(ValueHead.MetadataBytesMax)]
+    private struct HeadMetadata
     {
         private byte _first;
     }

@@ -15,6 +15,9 @@ public interface IValueWatcher : IStreamWatcher
     /// <inheritdoc cref="SetString"/>
     void SetExpiry(int database, ReadOnlySpan<byte> key, long expireAtMs);
 
+    /// <summary>The key is a copy of another one. The view has its value.</summary>
+    void SetWhole(KeyspaceView view, ReadOnlySpan<byte> key);
+
     /// <summary>There is no such key now.</summary>
     void Remove(int database, ReadOnlySpan<byte> key);
 
@@ -49,7 +52,7 @@ public interface IValueWatcher : IStreamWatcher
     /// <summary>Adds an element beside the first one that is equal to the pivot.</summary>
     void InsertElement(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> pivot, bool isAfter, ReadOnlySpan<byte> element);
 
-    /// <summary>Removes elements, as <see cref="ListValue.Remove"/> does.</summary>
+    /// <summary>Removes elements, as LREM does.</summary>
     void RemoveElements(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long most);
 
     /// <summary>Only these elements stay in the list. A negative index counts from the end.</summary>
@@ -65,7 +68,6 @@ public interface IValueWatcher : IStreamWatcher
 /// <summary>The part of <see cref="IValueWatcher"/> that hears of streams.</summary>
 public interface IStreamWatcher
 {
-    /// <param name="fields">For <see cref="StreamFields"/>.</param>
     void AddEntry(int database, ReadOnlySpan<byte> key, StreamId id, ReadOnlySpan<byte> fields);
 
     void RemoveEntry(int database, ReadOnlySpan<byte> key, StreamId id);
@@ -80,7 +82,7 @@ public interface IStreamWatcher
     /// <summary>Adds a group, and the stream if need be.</summary>
     void AddGroup(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group);
 
-    /// <param name="entriesRead"><see cref="StreamGroup.UnknownCount"/> when nobody can tell.</param>
+    /// <param name="entriesRead">-1 when nobody can tell.</param>
     void SetGroup(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, StreamId lastId, long entriesRead);
 
     void RemoveGroup(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group);

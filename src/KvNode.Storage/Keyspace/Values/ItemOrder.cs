@@ -2,14 +2,24 @@ namespace KvNode.Storage;
 
 /// <summary>The items of one kind in a collection by their rank. In a large collection the first question counts all items; later ones
 /// take a short walk.</summary>
-internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long count)
+public readonly struct ItemOrder
 {
     // So many items from either end are passed one by one.
     private const int FewItems = 256;
 
+    private readonly KeyspaceView _view;
+    private readonly ulong _id;
+    private readonly byte _kind;
+    private readonly long _count;
+
+    internal ItemOrder(KeyspaceView view, ulong id, byte kind, long count) => (_view, _id, _kind, _count) = (view, id, kind, count);
+
+    /// <summary>There are so few items that each question walks them.</summary>
+    public bool IsSmall => _count <= ItemRanks.ItemsMin;
+
     /// <summary>A question needs no walk over a large part of the collection.</summary>
-    public bool IsQuick => count <= ItemRanks.ItemsMin
-        || (Layers.IsWriting ? Layers.HasPaidForRanks(id) : Layers.Top.Notes.Ranked.TryFind(id, out var ranks) && ranks.IsCountedAt(Layers.Sequence));
+    public bool IsQuick => IsSmall
+        || (Layers.IsWriting ? Layers.HasPaidForRanks(_id) : Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence));
 
     /// <summary>So many items have to be counted to find a rank. A write command is told so once, and pays for them.</summary>
     public long TakeUncounted(long rank)
@@ -19,24 +29,24 @@ internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long 
             return 0;
         }
 
-        Layers.PayForRanks(id);
-        return count;
+        Layers.PayForRanks(_id);
+        return _count;
     }
 
-    private LayerStack Layers => view.Layers;
+    private LayerStack Layers => _view.Layers;
 
     /// <summary>The number of items before a name, which need not be one of theirs.</summary>
     public long CountBefore(scoped ReadOnlySpan<byte> name)
     {
-        if (id == 0)
+        if (_id == 0)
         {
             return 0;
         }
 
-        var end = view.NameItem(id, kind, name).ToArray();
+        var end = _view.NameItem(_id, _kind, name).ToArray();
         var before = 0L;
         var start = Array.Empty<byte>();
-        if (count > ItemRanks.ItemsMin)
+        if (!IsSmall)
         {
             _ = CountedRanks().TryCountBefore(end, Layers.Sequence, out start, out before);
         }
@@ -54,14 +64,14 @@ internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long 
     /// <param name="rank">Counted from 0, from the end where the walk begins.</param>
     public ItemCursor ScanFrom(long rank, bool descending)
     {
-        var ascendingRank = descending ? count - 1 - rank : rank;
-        if (id == 0 || ascendingRank < 0 || rank >= count)
+        var ascendingRank = descending ? _count - 1 - rank : rank;
+        if (_id == 0 || ascendingRank < 0 || rank >= _count)
         {
             return ItemCursor.Empty;
         }
 
         var start = Array.Empty<byte>();
-        if (rank <= FewItems || count <= ItemRanks.ItemsMin || !CountedRanks().TryFind(ascendingRank, Layers.Sequence, out start, out var left))
+        if (rank <= FewItems || IsSmall || !CountedRanks().TryFind(ascendingRank, Layers.Sequence, out start, out var left))
         {
             var all = Scan([], [], descending);
             Pass(all, rank);
@@ -79,7 +89,7 @@ internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long 
         {
             // The way back begins behind the item.
             Pass(items, left + 1);
-            return Scan([], [.. view.NameItem(id, kind, items.Name), 0], descending: true);
+            return Scan([], [.. _view.NameItem(_id, _kind, items.Name), 0], descending: true);
         }
     }
 
@@ -99,10 +109,10 @@ internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long 
         }
     }
 
-    /// <summary>The counts; they may not answer for this view.</summary>
+    /// <summary>The counts; they may not answer for this _view.</summary>
     private ItemRanks CountedRanks()
     {
-        var ranks = Layers.Top.Notes.Ranked.Watch(id, kind, Layers.IsPublished ? null : Layers.Sequence);
+        var ranks = Layers.Top.Notes.Ranked.Watch(_id, _kind, Layers.IsPublished ? null : Layers.Sequence);
         if (ranks.CanCountAt(Layers.Sequence))
         {
             var counter = new ItemCounter();
@@ -119,14 +129,14 @@ internal readonly struct ItemOrder(KeyspaceView view, ulong id, byte kind, long 
     }
 
     private ItemCursor Scan(byte[] start, byte[] end, bool descending) =>
-        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Layers, id);
+        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Layers, _id);
 
     /// <param name="start">With the id and the kind; empty for the first item.</param>
     /// <param name="end">The same; empty for the last item.</param>
-    private MergedCursor ScanRecords(byte[] start, byte[] end, bool descending) => Layers.ScanItems(id, new KeyRange
+    private MergedCursor ScanRecords(byte[] start, byte[] end, bool descending) => Layers.ScanItems(_id, new KeyRange
     {
-        Start = start.Length > 0 ? start : view.NameItem(id, kind, default).ToArray(),
-        End = end.Length > 0 ? end : view.NameItem(id, (byte)(kind + 1), default).ToArray(),
+        Start = start.Length > 0 ? start : _view.NameItem(_id, _kind, default).ToArray(),
+        End = end.Length > 0 ? end : _view.NameItem(_id, (byte)(_kind + 1), default).ToArray(),
         HasEnd = true,
         Descending = descending,
     });

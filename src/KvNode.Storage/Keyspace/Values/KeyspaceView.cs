@@ -82,8 +82,12 @@ public abstract class KeyspaceView
     private readonly ulong[] _expected = new ulong[ExpectedKeysMax];
     private int _expectedCount;
     private int _database;
-    private readonly byte[] _position = new byte[sizeof(long)];
     private byte[] _itemName = new byte[256];
+
+    private protected KeyspaceView(ValueLayouts layouts) => Layouts = layouts;
+
+    /// <summary>The types of value that the store may hold.</summary>
+    public ValueLayouts Layouts { get; }
 
     internal LayerStack Layers { get; } = new();
 
@@ -195,12 +199,13 @@ public abstract class KeyspaceView
             return 0;
         }
 
-        // The kinds of items that stand in the middle: a stream's groups, and a sorted set's order by score.
-        foreach (var kind in ValueHead.Kind(stored) is ValueKind.Stream or ValueKind.SortedSet ? "\0gs\x7f"u8 : "\0\x7f"u8)
+        // The start of each kind of item, and the end of the last.
+        foreach (var kind in Layouts[ValueHead.Kind(stored)].ItemKinds)
         {
-            _ = Layers.Disk.Find(Tables.Items, NameItem(id, kind, default), out _);
+            _ = Layers.Disk.Find(Tables.Items, NameItem(id, (byte)kind, default), out _);
         }
 
+        _ = Layers.Disk.Find(Tables.Items, NameItem(id, (byte)sbyte.MaxValue, default), out _);
         return id;
     }
 
@@ -233,18 +238,6 @@ public abstract class KeyspaceView
     }
 
     public bool Exists(ReadOnlySpan<byte> key) => TryGetStored(key, out _);
-
-    // Values of each type. Each call looks the key up once.
-
-    public ListValue List(ReadOnlySpan<byte> key) => new(this, key);
-
-    public HashValue Hash(ReadOnlySpan<byte> key) => new(this, key);
-
-    public SetValue Set(ReadOnlySpan<byte> key) => new(this, key);
-
-    public SortedSetValue SortedSet(ReadOnlySpan<byte> key) => new(this, key);
-
-    public StreamValue Stream(ReadOnlySpan<byte> key) => new(this, key);
 
     /// <summary>The items of a collection of any type.</summary>
     public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, key);
@@ -290,13 +283,6 @@ public abstract class KeyspaceView
         }
 
         return Collection.NameItem(_itemName, collectionId, kind, member);
-    }
-
-    /// <summary>A position in a list as the member of an item. Valid until the next call.</summary>
-    internal ReadOnlySpan<byte> NamePosition(long position)
-    {
-        BinaryPrimitives.WriteInt64BigEndian(_position, position);
-        return _position;
     }
 
     /// <summary>A key's value as stored, if it is there and not due.</summary>

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace KvNode.Storage;
 
 /// <summary>What the store knows of a type of value. Immutable; any thread.</summary>
@@ -11,12 +13,61 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>The number of the type in each head and in snapshots: 1 to 15 for a collection.</summary>
     public ValueKind Tag { get; } = tag;
 
-    /// <summary>The length of the metadata in the head, 80 at most.</summary>
+    /// <summary>The length of <see cref="Collection.Metadata"/>, 80 at most.</summary>
     public int MetadataBytes { get; init; }
 
-    /// <summary>The kinds of its items, one ASCII letter each, ascending. A snapshot names the kind of an item only if there are several.</summary>
+    /// <summary>The kinds of its items, one ASCII letter each. A snapshot names the kind of an item only if there are several.</summary>
     public string ItemKinds { get; init; } = "";
 
     /// <summary>The key stays when its last item goes.</summary>
     public bool MayBeEmpty { get; init; }
+
+    /// <summary>For a type that keeps one fact in two items; else null.</summary>
+    public ItemCheck? Check { get; init; }
+
+    internal bool HasOneItemKind => ItemKinds.Length == 1;
+}
+
+/// <summary>Lets <see cref="Store.Verify"/> find a collection whose items contradict each other.</summary>
+/// <param name="Fingerprint">The numbers of all items of a sound collection have the sum 0.</param>
+/// <param name="Finding">Words the fault of the collection with this id.</param>
+public sealed record ItemCheck(ItemFingerprint Fingerprint, Func<ulong, string> Finding);
+
+/// <summary>A number for an item.</summary>
+public delegate ulong ItemFingerprint(byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
+
+/// <summary>The layouts of all types that a store or a snapshot may hold, by their tags. Immutable; any thread.</summary>
+public sealed class ValueLayouts
+{
+    private readonly ValueLayout?[] _byTag = new ValueLayout?[ValueHead.Tags];
+
+    /// <param name="layouts">That of strings need not be among them.</param>
+    /// <exception cref="ArgumentException">Two have one tag, or one is outside the limits of a head.</exception>
+    public ValueLayouts(params IEnumerable<ValueLayout> layouts)
+    {
+        _byTag[(int)ValueKind.String] = ValueLayout.OfStrings;
+        foreach (var layout in layouts.Where(static layout => layout != ValueLayout.OfStrings))
+        {
+            var tag = (int)layout.Tag;
+            var fault = tag >= ValueHead.Tags ? $"is over {ValueHead.Tags - 1}"
+                : _byTag[tag] is not null ? "is taken"
+                : layout.MetadataBytes is < 0 or > ValueHead.MetadataBytesMax ? $"needs 0 to {ValueHead.MetadataBytesMax} bytes of metadata"
+                : layout.ItemKinds.Length == 0 || !layout.ItemKinds.All(char.IsAsciiLetter) ? "needs ASCII letters as its item kinds"
+                : null;
+            _byTag[tag] = fault is null ? layout : throw new ArgumentException($"the tag {tag} {fault}", nameof(layouts));
+        }
+    }
+
+    /// <summary>For a store without collections.</summary>
+    public static ValueLayouts OnlyStrings { get; } = new();
+
+    /// <exception cref="DiskFormatException">No layout has this tag.</exception>
+    public ValueLayout this[ValueKind tag] => Find(tag) ?? ThrowUnknown(tag);
+
+    /// <summary>Null when no layout has this tag.</summary>
+    internal ValueLayout? Find(ValueKind tag) => (int)tag < _byTag.Length ? _byTag[(int)tag] : null;
+
+    [DoesNotReturn]
+    private static ValueLayout ThrowUnknown(ValueKind tag) =>
+        throw new DiskFormatException($"the store has a value with the tag 0x{(int)tag:x2} that this program does not know");
 }

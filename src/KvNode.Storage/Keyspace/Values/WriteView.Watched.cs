@@ -35,7 +35,7 @@ public sealed partial class WriteView
         {
             var selected = Database;
             Database = database;
-            WholeValue.Tell(watcher, this, key);
+            watcher.SetWhole(this, key);
             Database = selected;
         }
     }

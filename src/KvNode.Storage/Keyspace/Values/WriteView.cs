@@ -29,7 +29,8 @@ public sealed partial class WriteView : KeyspaceView
     private ulong _published;
     private bool _isRevisionHeld;
 
-    internal WriteView(StoreNotes notes) => _notes = notes;
+    internal WriteView(StoreNotes notes, ValueLayouts layouts)
+        : base(layouts) => _notes = notes;
 
     /// <summary>A write command runs. No walk shows it deleted or expired records: each node forgets them at its own time, and the command
     /// must do the same on all.</summary>
@@ -355,11 +356,11 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Writes a collection's head: over the one before if that is of this batch, as a busy collection needs no more
     /// than one for each batch.</summary>
-    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> notes)
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
     {
         BeginPut(Database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
-        var length = ValueHead.Write(head, info, id, count, notes);
+        var length = ValueHead.Write(head, info, id, count, metadata);
         var hash = WriteBuffer.Hash(Table, key);
         if (!Layers.Top.TryOverwrite(_published, Table, key, hash, head[..length]))
         {
