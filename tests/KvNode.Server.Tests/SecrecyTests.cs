@@ -56,7 +56,7 @@ public sealed partial class SecrecyTests
 
     /// <summary>Random choices differ, and so do figures about the node.</summary>
     private static bool IsComparable(CommandSpec row) =>
-        !CommandRunner.IsRandom(row) && row.Group is not ("server" or "connection" or "raft") && !TellingWrites.Contains(row.Name);
+        !CommandRunner.IsRandom(row) && row.Group.Name is not ("server" or "connection" or "raft") && !TellingWrites.Contains(row.Name);
 
     /// <summary>The command itself, or one that runs it. Nothing waits for keys within these.</summary>
     private static byte[][] Detour(Random random, CommandSpec row, byte[][] words)

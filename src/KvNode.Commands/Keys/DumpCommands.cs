@@ -29,6 +29,7 @@ internal static class DumpCommands
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             CopiesValue = true,
             Work = static (args, _) => EstimateWork(args[3]),
+            Event = KeyEvent.Anew("restore"),
         },
     ];
 

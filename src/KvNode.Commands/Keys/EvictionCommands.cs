@@ -9,6 +9,7 @@ internal static class EvictionCommands
             "Deletes a key unless it has changed since it had this revision.", Evict)
         {
             Syntax = "key revision",
+            Event = KeyEvent.Plain("evicted", KeyEventKinds.Evicted),
         },
     ];
 

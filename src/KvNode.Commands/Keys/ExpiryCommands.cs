@@ -18,6 +18,7 @@ internal static class ExpiryCommands
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             CopiesValue = true,
+            Event = KeyEvent.Plain("persist"),
         },
         TimeLeft("TTL", "1.0.0", "Returns the seconds until a key expires.", Round),
         TimeLeft("PTTL", "2.6.0", "Returns the milliseconds until a key expires.", static left => left),
@@ -36,6 +37,7 @@ internal static class ExpiryCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             CopiesValue = true,
             Check = ConditionFits,
+            Event = KeyEvent.Plain("expire"),
         };
 
     private static ReadCommand TimeLeft(string name, string since, string summary, Func<long, long> unit) =>

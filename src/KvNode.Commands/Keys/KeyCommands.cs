@@ -20,6 +20,7 @@ internal static class KeyCommands
             Complexity = "O(N) where N is the number of bytes in the values looked through.",
             KeyAccess = KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
             Check = NeedleFits,
+            Event = KeyEvent.Deleted,
         },
         ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
         ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, as EXISTS does."),
@@ -52,6 +53,7 @@ internal static class KeyCommands
             Since = since,
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
+            Event = KeyEvent.Deleted,
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -71,6 +73,7 @@ internal static class KeyCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
+            Event = KeyEvent.None,
         };
 
     private static void Delete(ref WriteContext cx)

@@ -20,6 +20,7 @@ internal static class MoveCommands
             FurtherAccess = KeyAccess.Overwrite | KeyAccess.Update,
             CopiesValue = true,
             LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8),
+            Event = KeyEvent.Anew("copy_to"),
         },
         new WriteCommand("MOVE", 3, KeySpec.At(1), CommandFlags.Fast, "generic",
             "Moves a key to another database, unless that has a key of this name.", Move)
@@ -29,6 +30,7 @@ internal static class MoveCommands
             CopiesValue = true,
             LeavesItems = true,
             LeavesDatabase = static _ => true,
+            Event = NotifyMove,
         },
         new WriteCommand("SWAPDB", 3, KeySpec.None, CommandFlags.Fast | CommandFlags.AnyKey, "server",
             "Gives each of two databases the keys of the other.", SwapDatabases)
@@ -37,6 +39,7 @@ internal static class MoveCommands
             Since = "4.0.0",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             LeavesDatabase = static _ => true,
+            Event = KeyEvent.None,
         },
     ];
 
@@ -48,6 +51,7 @@ internal static class MoveCommands
             FurtherAccess = KeyAccess.Overwrite | access,
             CopiesValue = true,
             LeavesItems = true,
+            Event = NotifyRename,
         };
 
     private static void Rename(ref WriteContext cx)
@@ -163,5 +167,28 @@ internal static class MoveCommands
     {
         using var selected = new SelectedDatabase(db, database);
         return db.Exists(key);
+    }
+
+    private static void NotifyRename(in CommandEvents events)
+    {
+        if (events.Changed.Count > 0)
+        {
+            events.Publish(KeyEventKinds.New, "new"u8, 2);
+            events.Publish(KeyEventKinds.Generic, "rename_from"u8, 1);
+            events.Publish(KeyEventKinds.Generic, "rename_to"u8, 2);
+        }
+    }
+
+    private static void NotifyMove(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            if (events.IsThere(key))
+            {
+                events.Publish(KeyEventKinds.New, "new"u8, key);
+                events.Publish(KeyEventKinds.Generic, "move_from"u8, 1);
+                events.Publish(KeyEventKinds.Generic, "move_to"u8, key);
+            }
+        }
     }
 }

@@ -29,6 +29,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
             NeedsAllKeys = static _ => true,
+            Event = KeyEvent.Deleted,
         },
     ];
 

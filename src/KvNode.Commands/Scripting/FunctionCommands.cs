@@ -38,12 +38,14 @@ internal static class FunctionCommands
             Work = ScriptCosts.Work,
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
+            Event = KeyEvent.None,
         },
         new WriteCommand("FUNCTION|DELETE", 3, KeySpec.None, OfChanges, "scripting", "Deletes a library.", Replicated(Delete))
         {
             Syntax = "library-name",
             AppliesSlowly = true,
             Tips = OfShards,
+            Event = KeyEvent.None,
         },
         new WriteCommand("FUNCTION|FLUSH", -2, KeySpec.None, OfChanges, "scripting", "Deletes all libraries.", Replicated(Flush))
         {
@@ -51,6 +53,7 @@ internal static class FunctionCommands
             Complexity = "O(N) where N is the number of functions deleted",
             AppliesSlowly = true,
             Tips = OfShards,
+            Event = KeyEvent.None,
         },
         new WriteCommand("FUNCTION|RESTORE", -3, KeySpec.None, OfChanges | CommandFlags.DenyOutOfSpace, "scripting",
             "Keeps the libraries that FUNCTION DUMP returned, here or at a Redis.", Replicated(FunctionPayload.Restore))
@@ -60,6 +63,7 @@ internal static class FunctionCommands
             AppliesSlowly = true,
             Work = ScriptCosts.Work,
             Tips = OfShards,
+            Event = KeyEvent.None,
         },
     ];
 

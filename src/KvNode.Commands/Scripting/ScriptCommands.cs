@@ -76,6 +76,7 @@ internal static class ScriptCommands
             KeyCountAt = KeyCountAt,
             KeyNotes = NotesOf(named, "RW and UPDATE"),
             Check = check,
+            Event = KeyEvent.None,
         };
 
     /// <summary>The same for one that only reads.</summary>
@@ -112,6 +113,7 @@ internal static class ScriptCommands
             Work = ScriptCosts.Work,
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = static (args, reply) => IsShort(args[2], reply),
+            Event = KeyEvent.None,
         },
         new ReadCommand("SCRIPT|EXISTS", -3, KeySpec.None, CommandFlags.NoScript, "scripting", "Says of each SHA-1 whether EVALSHA would find it.", Exist)
         {
@@ -128,6 +130,7 @@ internal static class ScriptCommands
             HiddenFlags = CommandFlags.Write,
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
+            Event = KeyEvent.None,
         },
         new LocalCommand("SCRIPT|KILL", 2, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",
             "Answers that no script is running: a script that takes too long ends by itself.",

@@ -7,6 +7,11 @@ namespace KvNode.Commands.Scripting;
 /// <remarks>Every node must come to the same replies: nothing here may depend on a clock, a setting of the node or its client.</remarks>
 internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScriptHost, IDisposable
 {
+    private const int DeletedKeysPrice = 16 * 1024;
+
+    /// <summary>Like <see cref="CommandGroup.WriteSteps"/>, for finding one item.</summary>
+    private const int ReadSteps = 20;
+
     private readonly RespWriter _reply = new();
     private ArgRange[] _ranges = new ArgRange[16];
     private KeyspaceView _view = null!;
@@ -170,20 +175,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             || _reply.Refuse(RespError.Compose("ERR the commands of a script may go through "u8, Limits.WriteCostMax, " bytes of values"u8));
     }
 
-    private const int DeletedKeysPrice = 16 * 1024;
-
-    /// <summary>The time of finding or changing one item, as measured; 10 ns are a step.</summary>
-    private static int StepsPerArgument(CommandSpec spec) => spec switch
-    {
-        not WriteCommand => 20,
-        { Group: "string" or "generic" } => 30,
-        { Group: "sorted-set" or "geo" } => 120,
-        _ => 80,
-    };
-
     private void Run(CommandSpec spec, CommandArgs args)
     {
-        LastCallSteps += (args.Count - 1L) * StepsPerArgument(spec);
+        LastCallSteps += (args.Count - 1L) * (spec is WriteCommand ? spec.Group.WriteSteps : ReadSteps);
         var walked = _view.KeysWalked;
         try
         {
@@ -193,7 +187,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                     _writes!.BeginInnerCommand();
                     var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state };
                     _reply.BeginWrite();
-                    KeyEventTable.Run(write, ref writing);
+                    write.RunAndNotify(ref writing);
                     _ = _reply.TryEndWrite();
                     if (write.Flags.HasFlag(CommandFlags.PubSub))
                     {

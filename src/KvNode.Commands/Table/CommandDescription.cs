@@ -122,7 +122,7 @@ internal static class CommandDescription
         reply.MapHeader(4 + (arguments.Length > 0 ? 1 : 0) + (row.Subcommands.Length > 0 ? 1 : 0));
         reply.Pair("summary"u8, row.Summary);
         reply.Pair("since"u8, row.Since);
-        reply.Pair("group"u8, row.Group);
+        reply.Pair("group"u8, row.Group.Name);
         reply.Pair("complexity"u8, row.Complexity);
         if (arguments.Length > 0)
         {

@@ -3,7 +3,8 @@ using KvNode.Storage;
 namespace KvNode.Commands.Table;
 
 /// <summary>A command that has run, for the rule that names its events.</summary>
-internal readonly ref struct CommandEvents(KeyEvents events, CommandArgs args, WriteView view)
+/// <param name="own">The class of the command's own events.</param>
+internal readonly ref struct CommandEvents(KeyEvents events, CommandArgs args, WriteView view, KeyEventKinds own)
 {
     public CommandArgs Args { get; } = args;
 
@@ -40,6 +41,44 @@ internal readonly ref struct CommandEvents(KeyEvents events, CommandArgs args, W
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, in ChangedKey key) => events.Publish(kind, name, key.Database, key.Key);
 
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int argument) => events.Publish(kind, name, view.Database, Args[argument]);
+
+    /// <summary>The same command, with its own events in another class.</summary>
+    public CommandEvents As(KeyEventKinds kind) => new(events, Args, view, kind);
+
+    /// <summary>The command's event, after <c>new</c> for a new key. A key that is gone has only <c>del</c>, whatever the command.</summary>
+    public void Plain(ReadOnlySpan<byte> name, in ChangedKey key, bool isReplaced = false)
+    {
+        if (!IsThere(key))
+        {
+            Delete(key);
+            return;
+        }
+
+        if (isReplaced || !key.Existed)
+        {
+            Publish(KeyEventKinds.New, "new"u8, key);
+        }
+
+        Publish(own, name, key);
+    }
+
+    /// <summary>The command may take the last item, and the key with it: then <c>del</c> follows its event.</summary>
+    public void Emptying(ReadOnlySpan<byte> name, in ChangedKey key)
+    {
+        Publish(own, name, key);
+        if (!IsThere(key))
+        {
+            Delete(key);
+        }
+    }
+
+    private void Delete(in ChangedKey key)
+    {
+        if (key.Existed)
+        {
+            Publish(KeyEventKinds.Generic, "del"u8, key);
+        }
+    }
 
     private bool TryGetInfo(in ChangedKey key, out KeyInfo info)
     {

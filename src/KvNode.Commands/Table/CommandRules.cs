@@ -12,7 +12,7 @@ internal static class CommandRules
         Require(row, row.Name == fullName, "has a name that does not fit its place");
         Require(row, !row.Name.Any(char.IsAsciiLetterLower), "is not named in upper case");
         Require(row, row.Arity != 0, "has no arity");
-        Require(row, row.Summary.Length > 0 && row.Group.Length > 0, "lacks a summary or a group");
+        Require(row, row.Summary.Length > 0 && row.Group.Name.Length > 0, "lacks a summary or a group");
         CheckKind(row);
         CheckKeys(row);
         CheckSyntax(row, container);

@@ -113,7 +113,7 @@ internal readonly record struct KeySpec(int First, int Last, int Step)
 /// <param name="name">Upper case.</param>
 /// <param name="arity">Arguments with the name; negative: at least that many (Redis's convention).</param>
 internal abstract class CommandSpec(
-    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary)
+    string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary)
 {
     private CommandSpec? _container;
 
@@ -125,8 +125,7 @@ internal abstract class CommandSpec(
 
     public CommandFlags Flags { get; } = flags;
 
-    /// <summary>Redis's documentation group: string, generic, connection, server, raft.</summary>
-    public string Group { get; } = group;
+    public CommandGroup Group { get; } = group;
 
     public string Summary { get; } = summary;
 
@@ -146,7 +145,7 @@ internal abstract class CommandSpec(
 
     /// <summary>ACL categories beyond those that follow from the flags (see <see cref="AllCategories"/>). Most rows have that of their
     /// group.</summary>
-    public AclCategories Acl { get; init; } = CategoryOf(group);
+    public AclCategories Acl { get; init; } = group.Acl;
 
     /// <summary>The access to the keys at <see cref="Keys"/>; a plain read unless the row says otherwise. It also
     /// decides whether the command's cost is estimated by their values, see <see cref="CommandCost"/>.</summary>
@@ -173,6 +172,12 @@ internal abstract class CommandSpec(
 
     /// <summary>How long a string may become because a number in the arguments says so; null for most.</summary>
     public Func<CommandArgs, long>? LengthAfter { get; init; }
+
+    /// <summary>How long a string of this length may be after the command; null: no longer than it was, or than the arguments say.</summary>
+    public Func<CommandArgs, long, long>? GrownLength { get; init; }
+
+    /// <summary>Its work is the product of the lengths of two strings.</summary>
+    public bool MultipliesLengths { get; init; }
 
     /// <summary>The command's work, in the unit of <see cref="CommandCost"/>; null when the lengths of its arguments,
     /// of its keys' values and of its reply show it.</summary>
@@ -291,24 +296,6 @@ internal abstract class CommandSpec(
         && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
 
     public bool ArityFits(int count) => Arity >= 0 ? count == Arity : count >= -Arity;
-
-    private static AclCategories CategoryOf(string group) => group switch
-    {
-        "generic" => AclCategories.Keyspace,
-        "string" => AclCategories.String,
-        "hash" => AclCategories.Hash,
-        "list" => AclCategories.List,
-        "set" => AclCategories.Set,
-        "sorted-set" => AclCategories.SortedSet,
-        "stream" => AclCategories.Stream,
-        "geo" => AclCategories.Geo,
-        "bitmap" => AclCategories.Bitmap,
-        "hyperloglog" => AclCategories.HyperLogLog,
-        "scripting" => AclCategories.Scripting,
-        "connection" => AclCategories.Connection,
-        "transactions" => AclCategories.Transaction,
-        _ => AclCategories.None,
-    };
 }
 
 internal delegate bool ArgumentCheck(CommandArgs args, RespWriter reply);
@@ -330,10 +317,10 @@ internal delegate ValueTask ChunkedHandler(ChunkedContext cx);
 
 /// <summary>Reads one view at one moment; never waits.</summary>
 internal sealed class ReadCommand(
-    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, ReadHandler run)
+    string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary, ReadHandler run)
     : CommandSpec(name, arity, keys, flags | CommandFlags.ReadOnly, group, summary)
 {
-    public ReadCommand(string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, LongReply reply)
+    public ReadCommand(string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary, LongReply reply)
         : this(name, arity, keys, flags, group, summary, reply.Write) => Long = reply;
 
     public ReadHandler Run { get; } = run;
@@ -351,7 +338,7 @@ internal sealed class ReadCommand(
 
 /// <summary>Reads one view and may produce a reply of any size: it writes in pieces and waits whenever the client is slow.</summary>
 internal sealed class ChunkedCommand(
-    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, ChunkedHandler run)
+    string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary, ChunkedHandler run)
     : CommandSpec(name, arity, keys, flags | CommandFlags.ReadOnly, group, summary)
 {
     public ChunkedHandler Run { get; } = run;
@@ -376,15 +363,40 @@ internal sealed class ChunkedCommand(
 
 /// <summary>Goes through the log; runs on every node, on the apply thread, with the same outcome everywhere.</summary>
 internal sealed class WriteCommand(
-    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, WriteHandler run)
+    string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary, WriteHandler run)
     : CommandSpec(name, arity, keys, flags | CommandFlags.Write, group, summary)
 {
     public WriteHandler Run { get; } = run;
+
+    /// <summary>Its keyspace events: a rule of <see cref="KeyEvent"/>, or a function beside the command. A test demands one of each write that
+    /// clients can send.</summary>
+    public KeyEventRule? Event { get; init; }
+
+    /// <summary>Runs it, and publishes its events if somebody wants to hear of keys.</summary>
+    public void RunAndNotify(ref WriteContext cx)
+    {
+        if (cx.Db.KeyWatcher is null)
+        {
+            Run(ref cx);
+            return;
+        }
+
+        var events = cx.Channels.Events;
+        events.BeginCommand(cx.Db);
+        var errors = cx.Reply.Errors;
+        Run(ref cx);
+        if (events.IsOn && errors == cx.Reply.Errors)
+        {
+            Event?.Invoke(new CommandEvents(events, cx.Args, cx.Db, Group.Events));
+        }
+
+        events.Indexes.EndCommand();
+    }
 }
 
 /// <summary>Concerns this connection or this node's own state only; answers at once.</summary>
 internal sealed class LocalCommand(
-    string name, int arity, CommandFlags flags, string group, string summary, LocalHandler run, KeySpec keys = default)
+    string name, int arity, CommandFlags flags, CommandGroup group, string summary, LocalHandler run, KeySpec keys = default)
     : CommandSpec(name, arity, keys, flags, group, summary)
 {
     /// <summary>It runs after every write that was acknowledged before it, as a read does, and by itself. While this node cannot know these
@@ -402,7 +414,7 @@ internal sealed class LocalCommand(
 
 /// <summary>May wait for anything, and run other commands. The connection's next commands wait until it has ended.</summary>
 internal sealed class AsyncCommand(
-    string name, int arity, KeySpec keys, CommandFlags flags, string group, string summary, AsyncHandler run)
+    string name, int arity, KeySpec keys, CommandFlags flags, CommandGroup group, string summary, AsyncHandler run)
     : CommandSpec(name, arity, keys, flags, group, summary)
 {
     public AsyncHandler Run { get; } = run;
@@ -429,6 +441,6 @@ internal sealed class TransactionCommand(
 /// subcommands or an error.</summary>
 internal sealed class ContainerCommand : CommandSpec
 {
-    public ContainerCommand(string name, string group, string summary)
+    public ContainerCommand(string name, CommandGroup group, string summary)
         : base(name, -2, KeySpec.None, CommandFlags.None, group, summary) => (Acl, Complexity) = (AclCategories.None, "Depends on subcommand.");
 }

@@ -35,7 +35,7 @@ internal struct TransactionCost
         !_isCostly && _readers <= (storeHoldsLongValues ? 0 : FewReaders);
 
     /// <summary>Looks at every key of the commands.</summary>
-    /// <param name="commands">As <see cref="Replication.TransactionHeader"/> describes them, without the header.</param>
+    /// <param name="commands">As the log has them, without the transaction's header.</param>
     /// <param name="view">With the database of the first command selected.</param>
     /// <param name="most">The estimate ends when it is beyond.</param>
     public static long Estimate(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax)
@@ -103,9 +103,8 @@ internal struct TransactionCost
         }
 
         var ofValues = ofStored - CommandCost.OfArguments(args);
-        if (text > 0 && spec.Name == "LCS")
+        if (text > 0 && spec.MultipliesLengths)
         {
-            // Its work is a product of two lengths.
             var values = Math.Min(text + ofValues, int.MaxValue);
             text = Math.Min(values * values, Limits.CostInFlightMax);
         }
@@ -157,10 +156,7 @@ internal struct TransactionCost
             var key = grown.GetValueOrDefault(name);
             if (!IsOfItems(spec))
             {
-                // A HyperLogLog has one length. Else only APPEND makes a string longer than its arguments say.
-                key.Text = spec.Group == "hyperloglog" ? Math.Max(key.Text, HyperLogLog.DenseBytes)
-                    : spec.Name == "APPEND" ? key.Text + args[2].Length
-                    : Math.Max(key.Text, written + taken.Text);
+                key.Text = spec.GrownLength?.Invoke(args, key.Text) ?? Math.Max(key.Text, written + taken.Text);
             }
 
             if (!IsOfText(spec))
@@ -177,9 +173,9 @@ internal struct TransactionCost
     /// <summary>The command makes its first key anew from the others, as SUNIONSTORE does.</summary>
     private static bool Replaces(CommandSpec spec) => spec.KeyAccess.HasFlag(KeyAccess.Overwrite) && spec.FurtherAccess != KeyAccess.None;
 
-    private static bool IsOfText(CommandSpec spec) => spec.Group is "string" or "bitmap" or "hyperloglog";
+    private static bool IsOfText(CommandSpec spec) => spec.Group.Values == GroupValues.Strings;
 
-    private static bool IsOfItems(CommandSpec spec) => spec.Group is "list" or "set" or "hash" or "sorted-set" or "stream" or "geo";
+    private static bool IsOfItems(CommandSpec spec) => spec.Group.Values == GroupValues.Collections;
 
     // The estimate is too high when two keys share a name.
     private static int NameOf(KeyspaceView view, ReadOnlySpan<byte> key)

@@ -49,6 +49,7 @@ internal static class AclCommands
             Check = RulesFit,
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPasswords(args), user),
+            Event = KeyEvent.None,
         },
         new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
             "Deletes users, and closes their connections.", DeleteUsers)
@@ -57,6 +58,7 @@ internal static class AclCommands
             HiddenFlags = CommandFlags.Write,
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, form: null, user),
+            Event = KeyEvent.None,
         },
     ];
 

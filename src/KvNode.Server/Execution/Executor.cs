@@ -316,7 +316,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
         reply.BeginWrite();
         view.IsWriting = true;
-        KeyEventTable.Run(command, ref cx);
+        command.RunAndNotify(ref cx);
         view.IsWriting = false;
         if (!reply.TryEndWrite())
         {

@@ -18,7 +18,10 @@ internal static class SlotBatchCommands
         new ReadCommand("SLOTS.HAS", 3, KeySpec.None, CommandFlags.None, Group, "Tells whether a key, or one with its tag, exists.", Has),
         new WriteCommand("SLOTS.BEGIN", -5, KeySpec.None, CommandFlags.AnyKey, Group, "Chooses keys that leave together.", Begin),
         new WriteCommand("SLOTS.HOLD", 3, KeySpec.None, CommandFlags.AnyKey, Group, "Lets a batch hold for longer.", Hold),
-        new WriteCommand("SLOTS.END", 3, KeySpec.None, CommandFlags.AnyKey, Group, "Deletes the keys of a batch, or lets them stay.", End),
+        new WriteCommand("SLOTS.END", 3, KeySpec.None, CommandFlags.AnyKey, Group, "Deletes the keys of a batch, or lets them stay.", End)
+        {
+            Event = KeyEvent.Deleted,
+        },
     ];
 
     private static void Has(ref ReadContext cx)

@@ -15,7 +15,10 @@ internal static class SlotLogCommands
         },
         new ReadCommand("SLOTS.INFO", 3, KeySpec.None, CommandFlags.None, Group, "Returns the slots that have keys.", Info),
         new ReadCommand("SLOTS.SCAN", -3, KeySpec.None, CommandFlags.None, Group, "Returns some keys of a slot.", Scan),
-        new WriteCommand("SLOTS.DEL", 2, KeySpec.None, CommandFlags.AnyKey, Group, "Deletes some keys of a slot.", Delete),
+        new WriteCommand("SLOTS.DEL", 2, KeySpec.None, CommandFlags.AnyKey, Group, "Deletes some keys of a slot.", Delete)
+        {
+            Event = KeyEvent.Deleted,
+        },
         .. SlotBatchCommands.Table,
     ];
 

@@ -29,6 +29,7 @@ internal static class SlotPieceCommands
             CopiesValue = true,
             Work = static (args, _) => args.Count == FirstAt && IsStep(args[1], "object"u8) ? DumpCommands.EstimateWork(args[HintAt]) : 0,
             NeedsAllKeys = static _ => true,
+            Event = KeyEvent.Anew("restore"),
         },
         new LocalCommand("SLOTSRESTORE-ASYNC-SELECT", 2, CommandFlags.NoScript | CommandFlags.Fast, Group,
             "Selects the database into which another server moves keys.", Select)

@@ -21,6 +21,7 @@ internal static class SlotRestoreCommands
             CopiesValue = true,
             Work = EstimateWork,
             Check = HasWholeGroups,
+            Event = KeyEvent.Anew("restore"),
         },
     ];
 

@@ -30,6 +30,7 @@ internal static class WrapperCommands
             IsReadOnly = static args => Find(args.From(CommandAt)) is ReadCommand or ChunkedCommand,
             NeedsAllKeys = static _ => true,
             InnerCommandAt = CommandAt,
+            Event = KeyEvent.None,
         },
         new ReadCommand("SLOTSMGRT-EXEC-WRAPPER_RO", -3, KeySpec.At(1), CommandFlags.NoScript | CommandFlags.Admin, "codis",
             "As SLOTSMGRT-EXEC-WRAPPER, for commands that only read.", Read)
@@ -59,7 +60,7 @@ internal static class WrapperCommands
         {
             cx.Db.BeginInnerCommand();
             var inner = cx.ForInner(args);
-            KeyEventTable.Run(command, ref inner);
+            command.RunAndNotify(ref inner);
         }
     }
 
@@ -108,7 +109,7 @@ internal static class WrapperCommands
 
     /// <summary>Finds a command that a client may give. A wrapper within a wrapper could go on without end.</summary>
     private static CommandSpec? Find(CommandArgs args) =>
-        CommandTable.Default.TryFindForClients(args, out var spec) && spec.Group != "codis" ? spec : null;
+        CommandTable.Default.TryFindForClients(args, out var spec) && spec.Group.Name != "codis" ? spec : null;
 
     /// <summary>False after the answer has been written.</summary>
     private static bool IsHere(KeyspaceView view, ReadOnlySpan<byte> key, bool mayWrite, RespWriter reply)

@@ -33,6 +33,7 @@ internal static class MirrorLogCommands
             "Goes on with the walk over a mirror's keys.", Walk)
         {
             Syntax = "prefix",
+            Event = KeyEvent.Deleted,
         },
         new WriteCommand("MIRROR.TAKE", -3, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, Group,
             "Stores changes of the other site.", Take)
@@ -41,6 +42,7 @@ internal static class MirrorLogCommands
 
             // The other site has these values already. So no limit may refuse them.
             AppliesSlowly = true,
+            Event = KeyEvent.Anew("restore"),
         },
     ];
 

@@ -21,6 +21,7 @@ internal static class RedisMirrorCommands
         {
             Syntax = "prefix [key before after value [key before after value ...]] [BACK]",
             AppliesSlowly = true,
+            Event = KeyEvent.Anew("restore"),
         },
     ];
 

@@ -20,11 +20,13 @@ internal static class SourceCommands
         {
             Syntax = "host port [AGAIN | XX]",
             HiddenFlags = CommandFlags.Write,
+            Event = KeyEvent.None,
         },
         new WriteCommand("RAFT|UNFOLLOW", 2, KeySpec.None, CommandFlags.Admin | CommandFlags.AnyKey | CommandFlags.NoScript, "raft",
             "Keeps the keys of the other Redis, and lets clients write again.", EndFollowing)
         {
             HiddenFlags = CommandFlags.Write,
+            Event = KeyEvent.None,
         },
     ];
 

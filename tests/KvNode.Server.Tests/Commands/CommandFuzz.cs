@@ -59,7 +59,7 @@ internal sealed class CommandFuzz(Random random, Func<CommandSpec, bool>? isWant
     /// <summary>One command of this row.</summary>
     public byte[][] Next(CommandSpec row)
     {
-        _isScript = row.Group == "scripting" && random.Next(4) > 0;
+        _isScript = row.Group.Name == "scripting" && random.Next(4) > 0;
         _room = IsSmall ? random.Next(60) : (int)Math.Pow(CommandBytesMax, random.NextDouble());
         var words = new List<byte[]>([.. row.Name.Split('|').Select(Wire.Bytes)]);
         if (row.Name == "CONFIG|SET")

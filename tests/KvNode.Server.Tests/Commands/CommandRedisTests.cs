@@ -53,7 +53,7 @@ public class CommandRedisTests
         {
             if (!golden.TryGetValue(row.DisplayName, out var theirs))
             {
-                if (row.Group != "codis")
+                if (row.Group.Name != "codis")
                 {
                     Assert.Contains(row.DisplayName.Split('|')[0] == "sentinel" ? "sentinel" : row.DisplayName, Own);
                 }

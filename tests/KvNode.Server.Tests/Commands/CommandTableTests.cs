@@ -23,13 +23,8 @@ public class CommandTableTests
     }
 
     [Fact]
-    public void EveryWriteCommandHasItsKeyspaceEvents()
-    {
-        foreach (var row in CommandTable.Default.Rows)
-        {
-            Assert.All((CommandSpec[])[row, .. row.Subcommands], static row => Assert.True(row is not WriteCommand || KeyEventTable.Knows(row), row.Name));
-        }
-    }
+    public void EveryWriteCommandNamesItsKeyspaceEventOrThatItHasNone() =>
+        Assert.Empty(CommandTable.Default.All.OfType<WriteCommand>().Where(static row => row.Event is null).Select(static row => row.Name));
 
     [Fact]
     public void NothingButTheNameIsFound()

@@ -11,15 +11,16 @@ internal static class HashCommands
     public static CommandSpec[] Table { get; } =
     [
         Write("HSET", -4, "key field value [field value ...]", "Sets fields of a hash to their values; returns how many are new.",
-            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: false), PairsFit, isLong: true),
+            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: false), KeyEvent.Plain("hset"), PairsFit, isLong: true),
         Write("HMSET", -4, "key field value [field value ...]", "Sets fields of a hash to their values; the old form of HSET.",
-            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: true), PairsFit, isLong: true),
-        Write("HSETNX", 4, "key field value", "Sets a field that a hash does not have.", KeyAccess.Insert, SetNew, FieldsFit),
-        Write("HINCRBY", 4, "key field increment", "Adds to the number in a field.", KeyAccess.Access | KeyAccess.Update, Add, FieldsFit),
+            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: true), KeyEvent.Plain("hset"), PairsFit, isLong: true),
+        Write("HSETNX", 4, "key field value", "Sets a field that a hash does not have.", KeyAccess.Insert, SetNew, KeyEvent.Plain("hset"), FieldsFit),
+        Write("HINCRBY", 4, "key field increment", "Adds to the number in a field.",
+            KeyAccess.Access | KeyAccess.Update, Add, KeyEvent.Plain("hincrby"), FieldsFit),
         Write("HINCRBYFLOAT", 4, "key field increment", "Adds a number with decimals to the one in a field.",
-            KeyAccess.Access | KeyAccess.Update, AddFloat, FieldsFit, since: "2.6.0"),
+            KeyAccess.Access | KeyAccess.Update, AddFloat, KeyEvent.Plain("hincrbyfloat"), FieldsFit, since: "2.6.0"),
         Write("HDEL", -3, "key field [field ...]", "Deletes fields; a hash without fields is gone. Returns how many there were.",
-            KeyAccess.Delete, Delete, check: null, isLong: true),
+            KeyAccess.Delete, Delete, KeyEvent.Emptying("hdel"), check: null, isLong: true),
         Read("HGET", 3, "key field", "Returns the value of a field.", Get),
         Read("HMGET", -3, "key field [field ...]", "Returns the values of several fields.", GetSeveral, isLong: true),
         Read("HEXISTS", 3, "key field", "Tells whether a hash has a field.", Exists, KeyAccess.ReadOnly),
@@ -43,8 +44,8 @@ internal static class HashCommands
     ];
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, KeyAccess access, WriteHandler run, ArgumentCheck? check, bool isLong = false,
-        string since = "2.0.0") =>
+        string name, int arity, string syntax, string summary, KeyAccess access, WriteHandler run, KeyEventRule keyEvent, ArgumentCheck? check,
+        bool isLong = false, string since = "2.0.0") =>
         new(name, arity, KeySpec.At(1), (name == "HDEL" ? CommandFlags.None : CommandFlags.DenyOutOfSpace) | CommandFlags.Fast, "hash", summary, run)
         {
             Syntax = syntax,
@@ -52,6 +53,7 @@ internal static class HashCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
             Check = check,
+            Event = keyEvent,
         };
 
     private static ReadCommand Read(

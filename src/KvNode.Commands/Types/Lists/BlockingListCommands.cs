@@ -29,6 +29,7 @@ internal static class BlockingListCommands
             PlainArgumentsMax = 0,
             Work = static (args, view) => ListMoveCommands.EstimatePop(args, view, 2),
             Wait = RuleOfMany,
+            Event = KeyEvent.Popping(countAt: 2, "RIGHT", "rpop", otherwise: "lpop"),
         },
     ];
 
@@ -60,6 +61,7 @@ internal static class BlockingListCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Wait = Rule,
+            Event = KeyEvent.Emptying(name[1..]),
         };
 
     private static WriteCommand MoveRow(string name, int arity, string syntax, string since, WaitRule rule, WriteHandler run) =>
@@ -73,6 +75,7 @@ internal static class BlockingListCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Wait = rule,
+            Event = ListMoveCommands.NotifyMove,
         };
 
     private static void Pop(ref WriteContext cx, bool isFront)

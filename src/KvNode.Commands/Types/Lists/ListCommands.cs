@@ -7,14 +7,10 @@ internal static class ListCommands
 {
     public static CommandSpec[] Table { get; } =
     [
-        Write("LPUSH", -3, "key element [element ...]", "Puts elements before the first one; returns the list's length.",
-            CommandFlags.DenyOutOfSpace | CommandFlags.Fast, KeyAccess.Insert, static (ref cx) => Push(ref cx, isFront: true, mayCreate: true)),
-        Write("RPUSH", -3, "key element [element ...]", "Puts elements behind the last one; returns the list's length.",
-            CommandFlags.DenyOutOfSpace | CommandFlags.Fast, KeyAccess.Insert, static (ref cx) => Push(ref cx, isFront: false, mayCreate: true)),
-        Write("LPUSHX", -3, "key element [element ...]", "Puts elements before the first one, if the list exists.",
-            CommandFlags.DenyOutOfSpace | CommandFlags.Fast, KeyAccess.Insert, static (ref cx) => Push(ref cx, isFront: true, mayCreate: false), "2.2.0"),
-        Write("RPUSHX", -3, "key element [element ...]", "Puts elements behind the last one, if the list exists.",
-            CommandFlags.DenyOutOfSpace | CommandFlags.Fast, KeyAccess.Insert, static (ref cx) => Push(ref cx, isFront: false, mayCreate: false), "2.2.0"),
+        PushRow("LPUSH", "Puts elements before the first one; returns the list's length.", isFront: true, mayCreate: true),
+        PushRow("RPUSH", "Puts elements behind the last one; returns the list's length.", isFront: false, mayCreate: true),
+        PushRow("LPUSHX", "Puts elements before the first one, if the list exists.", isFront: true, mayCreate: false),
+        PushRow("RPUSHX", "Puts elements behind the last one, if the list exists.", isFront: false, mayCreate: false),
         PopRow("LPOP", "Takes the first elements out of a list, and returns them.", static (ref cx) => Pop(ref cx, isFront: true)),
         PopRow("RPOP", "Takes the last elements out of a list, and returns them.", static (ref cx) => Pop(ref cx, isFront: false)),
         Read("LLEN", 2, "key", "Returns the number of elements.", CommandFlags.Fast, KeyAccess.ReadOnly, Length),
@@ -26,13 +22,19 @@ internal static class ListCommands
             Work = ListCost.OfRange,
         },
         Read("LINDEX", 3, "key index", "Returns the element at an index.", CommandFlags.None, KeyAccess.ReadOnly | KeyAccess.Access, Index),
-        Write("LSET", 4, "key index element", "Replaces the element at an index.", CommandFlags.DenyOutOfSpace, KeyAccess.Update, Set),
+        new WriteCommand("LSET", 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "list", "Replaces the element at an index.", Set)
+        {
+            Syntax = "key index element",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            LeavesItems = true,
+            Event = KeyEvent.Plain("lset"),
+        },
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, ListCost.OfMiddle, "2.2.0"),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfMiddle, "2.2.0"),
         Long("LREM", 4, "key count element", "Removes elements that are equal to this one; returns how many.",
-            CommandFlags.None, KeyAccess.Delete, Remove, ListCost.OfMiddle),
-        Long("LTRIM", 4, "key start stop", "Removes the elements outside of two indexes.", CommandFlags.None, KeyAccess.Delete, Trim, ListCost.OfTrim,
-            passesRemovedOnly: static _ => true),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfMiddle),
+        Long("LTRIM", 4, "key start stop", "Removes the elements outside of two indexes.", CommandFlags.None, KeyAccess.Delete, Trim, NotifyTrim,
+            ListCost.OfTrim, passesRemovedOnly: static _ => true),
         new ReadCommand("LPOS", -3, KeySpec.At(1), CommandFlags.None, "list", "Returns the indexes of elements that are equal to this one.", ListSearch.Run)
         {
             Syntax = "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
@@ -77,21 +79,21 @@ internal static class ListCommands
         list.Trim(isFront ? count : 0, list.Count - count);
     }
 
-    private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, string since = "1.0.0") =>
-        new(name, arity, KeySpec.At(1), flags, "list", summary, run)
+    private static WriteCommand PushRow(string name, string summary, bool isFront, bool mayCreate) =>
+        new(name, -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "list", summary, (ref cx) => Push(ref cx, isFront, mayCreate))
         {
-            Syntax = syntax,
-            Complexity = arity < 0 ? "O(N) where N is the number of elements." : "O(1)",
-            Since = since,
-            KeyAccess = KeyAccess.ReadWrite | access,
+            Syntax = "key element [element ...]",
+            Complexity = "O(N) where N is the number of elements.",
+            Since = mayCreate ? "1.0.0" : "2.2.0",
+            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             LeavesItems = true,
+            Event = KeyEvent.Plain(isFront ? "lpush" : "rpush"),
         };
 
     /// <summary>A write whose work depends on the list's length.</summary>
     private static WriteCommand Long(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, CommandWork work,
-        string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null) =>
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
+        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null) =>
         new(name, arity, KeySpec.At(1), flags, "list", summary, run)
         {
             Syntax = syntax,
@@ -102,6 +104,7 @@ internal static class ListCommands
             PassesRemovedOnly = passesRemovedOnly,
             PlainArgumentsMax = 0,
             Work = work,
+            Event = keyEvent,
         };
 
     private static WriteCommand PopRow(string name, string summary, WriteHandler run) =>
@@ -114,6 +117,7 @@ internal static class ListCommands
             PassesRemovedOnly = static _ => true,
             PlainArgumentsMax = 2,
             Work = static (args, view) => args.Count == 3 ? ListCost.OfPop(view, args[1], args[2]) : 0,
+            Event = KeyEvent.Emptying(name),
         };
 
     private static ReadCommand Read(
@@ -317,5 +321,19 @@ internal static class ListCommands
         }
 
         cx.Reply.Ok();
+    }
+
+    /// <summary>Redis publishes the event even when nothing was outside.</summary>
+    private static void NotifyTrim(in CommandEvents events)
+    {
+        if (events.IsUnchanged(1))
+        {
+            events.Publish(KeyEventKinds.List, "ltrim"u8, 1);
+        }
+
+        foreach (var key in events.Changed)
+        {
+            events.Emptying("ltrim"u8, key);
+        }
     }
 }

@@ -21,6 +21,7 @@ internal static class ListMoveCommands
             LeavesItems = true,
             PlainArgumentsMax = 4,
             Work = static (args, view) => EstimatePop(args, view, 1),
+            Event = KeyEvent.Popping(countAt: 1, "RIGHT", "rpop", otherwise: "lpop"),
         },
     ];
 
@@ -33,6 +34,7 @@ internal static class ListMoveCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             LeavesItems = true,
+            Event = NotifyMove,
         };
 
     /// <summary>The two sides of LMOVE. False after the error.</summary>
@@ -151,5 +153,21 @@ internal static class ListMoveCommands
         }
 
         return cost;
+    }
+
+    /// <summary>The target's event comes first.</summary>
+    public static void NotifyMove(in CommandEvents events)
+    {
+        if (!events.TryFind(2, out var target) || !events.TryFind(1, out var source))
+        {
+            return;
+        }
+
+        var args = events.Args;
+        var hasSides = args.Count > 4;
+        var toRight = hasSides && Ascii.EqualsIgnoreCase(args[4], "RIGHT"u8);
+        var fromLeft = hasSides && Ascii.EqualsIgnoreCase(args[3], "LEFT"u8);
+        events.Plain(toRight ? "rpush"u8 : "lpush"u8, target);
+        events.Emptying(fromLeft ? "lpop"u8 : "rpop"u8, source);
     }
 }

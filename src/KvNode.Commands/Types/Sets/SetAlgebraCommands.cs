@@ -64,6 +64,7 @@ internal static class SetAlgebraCommands
             Complexity = "O(N) where N is the number of members of all sets.",
             KeyAccess = access | KeyAccess.Update,
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            Event = KeyEvent.Plain(name),
         };
 
     private static void Answer(ref ReadContext cx, SetOperation operation)

@@ -6,9 +6,9 @@ internal static class SetCommands
     public static CommandSpec[] Table { get; } =
     [
         Write("SADD", -3, "key member [member ...]", "Adds members to a set; returns how many are new.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, static (args, reply) => MembersFit(args, reply, step: 1)),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, KeyEvent.Plain("sadd"), static (args, reply) => MembersFit(args, reply, step: 1)),
         Write("SREM", -3, "key member [member ...]", "Takes members out of a set; returns how many there were.",
-            CommandFlags.None, KeyAccess.Delete, Remove),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("srem")),
         new WriteCommand("SPOP", -2, KeySpec.At(1), CommandFlags.Fast, "set", "Takes members out of a set at random, and returns them.", Pop)
         {
             Syntax = "key [count]",
@@ -16,6 +16,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
             Work = RandomItems.EstimateWork,
+            Event = KeyEvent.Emptying("spop"),
         },
         new WriteCommand("SMOVE", 4, new KeySpec(1, 2, 1), CommandFlags.Fast, "set", "Moves a member from one set to another.", Move)
         {
@@ -23,6 +24,7 @@ internal static class SetCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             Check = static (args, reply) => IsMember(args[3], reply),
+            Event = NotifyMove,
         },
         Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
         Read("SMISMEMBER", -3, "key member [member ...]", "Tells of each member whether a set has it.",
@@ -59,13 +61,15 @@ internal static class SetCommands
     }
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, ArgumentCheck? check = null) =>
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
+        ArgumentCheck? check = null) =>
         new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, "set", summary, run)
         {
             Syntax = syntax,
             Complexity = "O(N) where N is the number of members.",
             KeyAccess = KeyAccess.ReadWrite | access,
             Check = check,
+            Event = keyEvent,
         };
 
     private static ReadCommand Read(
@@ -239,5 +243,18 @@ internal static class SetCommands
 
         using var set = cx.Set(cx.Args[1]);
         return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasValues: false, static (reply, member, _, _) => reply.Bulk(member));
+    }
+
+    private static void NotifyMove(in CommandEvents events)
+    {
+        if (events.TryFind(1, out var source))
+        {
+            events.Emptying("srem"u8, source);
+        }
+
+        if (events.TryFind(2, out var target))
+        {
+            events.Plain("sadd"u8, target);
+        }
     }
 }

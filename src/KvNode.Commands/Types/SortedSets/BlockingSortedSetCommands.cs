@@ -26,6 +26,7 @@ internal static class BlockingSortedSetCommands
             PlainArgumentsMax = 0,
             Work = static (args, view) => SortedSetPopCommands.EstimatePopOfMany(args, view, CountAt),
             Wait = RuleOfMany,
+            Event = KeyEvent.Popping(CountAt, "MAX", "zpopmax", otherwise: "zpopmin"),
         },
     ];
 
@@ -52,6 +53,7 @@ internal static class BlockingSortedSetCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Wait = Rule,
+            Event = KeyEvent.Emptying(name[1..]),
         };
 
     private static void Pop(ref WriteContext cx, bool isLast)

@@ -54,6 +54,7 @@ internal static class SortedSetAlgebraCommands
             KeyCountAt = 2,
             LeavesItems = true,
             Work = static (args, db) => Estimate(args, db, countAt: 2, isStored: true),
+            Event = KeyEvent.Plain(name),
         };
 
     private static long Estimate(CommandArgs args, KeyspaceView db, int countAt, bool isStored = false)

@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -11,12 +12,12 @@ internal static class SortedSetCommands
     [
         Write("ZADD", -4, "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
             "Adds members to a sorted set, or changes their scores; returns how many are new.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Update, Add, MembersFit),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Update, Add, NotifyAdd, MembersFit),
         Write("ZINCRBY", 4, "key increment member", "Adds a number to the score of a member, and returns the sum.",
             CommandFlags.DenyOutOfSpace, KeyAccess.Access | KeyAccess.Update,
-            static (ref cx) => AddPairs(ref cx, AddRules.Increments, at: 2), MembersFit),
+            static (ref cx) => AddPairs(ref cx, AddRules.Increments, at: 2), KeyEvent.Plain("zincr"), MembersFit),
         Write("ZREM", -3, "key member [member ...]", "Takes members out of a sorted set; returns how many there were.",
-            CommandFlags.None, KeyAccess.Delete, Remove),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("zrem")),
         Read("ZSCORE", 3, "key member", "Returns the score of a member.", KeyAccess.Access, Score),
         Read("ZMSCORE", -3, "key member [member ...]", "Returns the scores of members.", KeyAccess.Access, Scores, since: "6.2.0"),
         Read("ZCARD", 2, "key", "Returns the number of members.", KeyAccess.None, Count),
@@ -25,7 +26,8 @@ internal static class SortedSetCommands
     ];
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, ArgumentCheck? check = null) =>
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
+        ArgumentCheck? check = null) =>
         new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, Group, summary, run)
         {
             Syntax = syntax,
@@ -33,6 +35,7 @@ internal static class SortedSetCommands
             Since = "1.2.0",
             KeyAccess = KeyAccess.ReadWrite | access,
             Check = check,
+            Event = keyEvent,
         };
 
     private static ReadCommand Read(
@@ -198,5 +201,25 @@ internal static class SortedSetCommands
 
         var rank = set.RankOf(score, cx.Args[2]);
         cx.Reply.Integer(isReverse ? set.Count - 1 - rank : rank);
+    }
+
+    private static void NotifyAdd(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            events.Plain(IsIncrement(events.Args) ? "zincr"u8 : "zadd"u8, key);
+        }
+    }
+
+    /// <summary>INCR stands before the scores, as other options do, which have two letters.</summary>
+    private static bool IsIncrement(CommandArgs args)
+    {
+        var at = 2;
+        while (args[at].Length == 2 && char.IsAsciiLetter((char)args[at][0]))
+        {
+            at++;
+        }
+
+        return Ascii.EqualsIgnoreCase(args[at], "INCR"u8);
     }
 }

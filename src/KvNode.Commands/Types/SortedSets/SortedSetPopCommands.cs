@@ -41,6 +41,7 @@ internal static class SortedSetPopCommands
             KeyCountAt = CountAt,
             LeavesItems = true,
             Work = static (args, db) => EstimatePopOfMany(args, db, CountAt),
+            Event = KeyEvent.Popping(CountAt, "MAX", "zpopmax", otherwise: "zpopmin"),
         },
         new ReadCommand("ZRANDMEMBER", -2, KeySpec.At(1), CommandFlags.None, Group, "Returns members of a sorted set, drawn at random.", Draw)
         {
@@ -109,6 +110,7 @@ internal static class SortedSetPopCommands
             Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
                 ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.ItemsOf(args[1]).Count / 2))
                 : PopCost,
+            Event = KeyEvent.Emptying(name),
         };
 
     private static void PopOfOne(ref WriteContext cx, bool isLast)

@@ -37,6 +37,7 @@ internal static class SortedSetRangeCommands
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             LeavesItems = true,
             Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore),
+            Event = KeyEvent.Plain("zrangestore"),
         },
     ];
 
@@ -78,6 +79,7 @@ internal static class SortedSetRangeCommands
             PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
             PlainArgumentsMax = 0,
             Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            Event = KeyEvent.Emptying(name),
         };
     }
 

@@ -23,6 +23,7 @@ internal static class StreamClaimCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             Tips = ["nondeterministic_output"],
+            Event = StreamGroupCommands.NotifyNewConsumer,
         },
         new WriteCommand("XAUTOCLAIM", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
             "Gives a consumer the pending entries that nobody has had for some time.", ClaimAll)
@@ -34,6 +35,7 @@ internal static class StreamClaimCommands
             Tips = ["nondeterministic_output"],
             PlainArgumentsMax = 0,
             Work = EstimateClaims,
+            Event = StreamGroupCommands.NotifyNewConsumer,
         },
     ];
 

@@ -26,6 +26,7 @@ internal static class StreamCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             KeyNotes = "UPDATE instead of INSERT because of the optional trimming feature",
             Tips = ["nondeterministic_output"],
+            Event = NotifyAdd,
         },
         new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
         {
@@ -43,6 +44,7 @@ internal static class StreamCommands
             Complexity = "O(1) for each entry.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
+            Event = KeyEvent.Plain("xdel"),
         },
         new WriteCommand("XTRIM", -4, KeySpec.At(1), CommandFlags.None, "stream", "Deletes the first entries; returns how many.", Trim)
         {
@@ -55,6 +57,7 @@ internal static class StreamCommands
             PassesRemovedOnly = static _ => true,
             PlainArgumentsMax = 0,
             Work = EstimateTrim,
+            Event = KeyEvent.Plain("xtrim"),
         },
         new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
             "Sets the id after which the next entry comes.", SetId)
@@ -62,6 +65,7 @@ internal static class StreamCommands
             Syntax = "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Event = KeyEvent.Plain("xsetid"),
         },
     ];
 
@@ -391,5 +395,17 @@ internal static class StreamCommands
         }
 
         return true;
+    }
+
+    private static void NotifyAdd(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            events.Plain("xadd"u8, key);
+            if (events.LengthOf(key).Length <= key.Length)
+            {
+                events.Publish(KeyEventKinds.Stream, "xtrim"u8, key);
+            }
+        }
     }
 }

@@ -35,6 +35,7 @@ internal static class StreamGroupCommands
             Syntax = "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             LeavesItems = true,
+            Event = KeyEvent.Plain("xgroup-create"),
         },
         new WriteCommand("XGROUP|CREATECONSUMER", 5, KeySpec.At(2), CommandFlags.DenyOutOfSpace, "stream",
             "Makes a consumer; returns 0 if it is there already.", CreateConsumer)
@@ -43,6 +44,7 @@ internal static class StreamGroupCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             LeavesItems = true,
+            Event = NotifyNewConsumer,
         },
         new WriteCommand("XGROUP|DELCONSUMER", 5, KeySpec.At(2), CommandFlags.None, "stream",
             "Removes a consumer, and returns how many entries were pending for it. Nobody gets them.", DeleteConsumer)
@@ -53,6 +55,7 @@ internal static class StreamGroupCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Work = EstimatePending,
+            Event = KeyEvent.Plain("xgroup-delconsumer"),
         },
         new WriteCommand("XGROUP|DESTROY", 4, KeySpec.At(2), CommandFlags.None, "stream", "Removes a group.", Destroy)
         {
@@ -62,6 +65,7 @@ internal static class StreamGroupCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Work = EstimatePending,
+            Event = KeyEvent.Plain("xgroup-destroy"),
         },
         new WriteCommand("XGROUP|SETID", -5, KeySpec.At(2), CommandFlags.None, "stream",
             "Makes a group read on after another id.", SetId)
@@ -69,6 +73,7 @@ internal static class StreamGroupCommands
             Syntax = "key group <id | $> [ENTRIESREAD entries-read]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             LeavesItems = true,
+            Event = KeyEvent.Plain("xgroup-setid"),
         },
         CommandHelp.Row("XGROUP", "stream", "5.0.0"),
     ];
@@ -239,5 +244,16 @@ internal static class StreamGroupCommands
         }
 
         return true;
+    }
+
+    public static void NotifyNewConsumer(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            if (events.LengthOf(key).Names > key.Names)
+            {
+                events.Publish(KeyEventKinds.Stream, "xgroup-createconsumer"u8, key);
+            }
+        }
     }
 }

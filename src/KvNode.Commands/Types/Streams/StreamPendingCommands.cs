@@ -15,6 +15,7 @@ internal static class StreamPendingCommands
             Complexity = "O(1) for each message ID processed.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+            Event = KeyEvent.None,
         },
         new ReadCommand("XPENDING", -3, KeySpec.At(1), CommandFlags.None, "stream",
             "Returns what is pending in a group: a summary, or entries within a range of ids.", Pending)

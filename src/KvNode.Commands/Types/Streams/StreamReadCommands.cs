@@ -32,6 +32,7 @@ internal static class StreamReadCommands
             PlainArgumentsMax = 0,
             Work = EstimateDeliveries,
             Wait = StreamWaits.Deliveries,
+            Event = StreamGroupCommands.NotifyNewConsumer,
         },
     ];
 

@@ -15,6 +15,7 @@ internal static class CompareCommands
             Since = "8.4.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
             Check = ConditionFits,
+            Event = KeyEvent.Deleted,
         },
         new ReadCommand("GETREV", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key and the key's revision, or null and 0.", GetWithRevision)

@@ -14,7 +14,7 @@ internal static class CounterCommands
         Counter("DECR", 2, "key", "Takes one from the number at a key.", static (ref cx) => Add(ref cx, -1)),
         Counter("INCRBY", 3, "key increment", "Adds to the number at a key.", static (ref cx) => AddArgument(ref cx, isNegative: false)),
         Counter("DECRBY", 3, "key decrement", "Takes from the number at a key.", static (ref cx) => AddArgument(ref cx, isNegative: true)),
-        Counter("INCRBYFLOAT", 3, "key increment", "Adds a number with decimals to the one at a key.", AddFloat, since: "2.6.0"),
+        Counter("INCRBYFLOAT", 3, "key increment", "Adds a number with decimals to the one at a key.", AddFloat, since: "2.6.0", keyEvent: "incrbyfloat"),
         new WriteCommand("APPEND", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Adds bytes to the end of a string, and returns its new length.", Append)
         {
@@ -23,15 +23,19 @@ internal static class CounterCommands
             Since = "2.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             CopiesValue = true,
+            Event = KeyEvent.Plain("append"),
+            GrownLength = static (args, length) => length + args[2].Length,
         },
     ];
 
-    private static WriteCommand Counter(string name, int arity, string syntax, string summary, WriteHandler run, string since = "1.0.0") =>
+    private static WriteCommand Counter(
+        string name, int arity, string syntax, string summary, WriteHandler run, string since = "1.0.0", string keyEvent = "incrby") =>
         new(name, arity, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string", summary, run)
         {
             Syntax = syntax,
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Event = KeyEvent.Plain(keyEvent),
         };
 
     private static void AddArgument(ref WriteContext cx, bool isNegative)

@@ -17,6 +17,7 @@ internal static class LcsCommands
             Complexity = "O(N*M) where N and M are the lengths of the strings.",
             Since = "7.0.0",
             Work = Pairs,
+            MultipliesLengths = true,
         },
     ];
 

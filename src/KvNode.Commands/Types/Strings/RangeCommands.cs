@@ -19,6 +19,7 @@ internal static class RangeCommands
             CopiesValue = true,
             LengthAfter = static args =>
                 !args[3].IsEmpty && CommandNumbers.TryParse(args[2], out var offset) ? Math.Min(offset, int.MaxValue) + args[3].Length : 0,
+            Event = KeyEvent.Plain("setrange"),
         },
     ];
 

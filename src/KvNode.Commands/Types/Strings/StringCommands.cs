@@ -40,6 +40,7 @@ internal static class StringCommands
             IsBlind = _ => access == KeyAccess.Update,
             Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
             Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
+            Event = NotifyEach,
         };
 
     private static void Get(ref ReadContext cx)
@@ -138,5 +139,20 @@ internal static class StringCommands
         }
 
         cx.Reply.Integer(1);
+    }
+
+    /// <summary>A key that is named twice is set twice. The changed keys are in the order of the arguments, perhaps without the second time.</summary>
+    private static void NotifyEach(in CommandEvents events)
+    {
+        var changed = 0;
+        for (var i = 1; events.Changed.Count > 0 && i < events.Args.Count; i += 2)
+        {
+            if (changed < events.Changed.Count && events.Args[i].SequenceEqual(events.Changed[changed].Key) && !events.Changed[changed++].Existed)
+            {
+                events.Publish(KeyEventKinds.New, "new"u8, i);
+            }
+
+            events.Publish(KeyEventKinds.String, "set"u8, i);
+        }
     }
 }

@@ -16,12 +16,14 @@ internal static class StringSetCommands
             KeyNotes = "RW and ACCESS due to the optional `GET` argument",
             Check = OptionsFit,
             IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
+            Event = NotifySet,
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Sets the string value of a key that does not exist.", SetMissing)
         {
             Syntax = "key value",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Insert,
+            Event = KeyEvent.Plain("set"),
         },
         SetExpiring("SETEX", "seconds", "2.0.0", "Sets the string value of a key, and lets it expire after so many seconds.", ExpiryUnit.Seconds),
         SetExpiring("PSETEX", "milliseconds", "2.6.0", "Sets the string value of a key, and lets it expire after so many milliseconds.",
@@ -31,6 +33,7 @@ internal static class StringSetCommands
         {
             Syntax = "key value",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
+            Event = KeyEvent.Plain("set"),
         },
         new WriteCommand("GETDEL", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key, and deletes the key.", GetAndDelete)
@@ -38,6 +41,7 @@ internal static class StringSetCommands
             Syntax = "key",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
+            Event = KeyEvent.Deleted,
         },
         new WriteCommand("GETEX", -2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key, and changes when the key expires.", GetAndExpire)
@@ -48,6 +52,7 @@ internal static class StringSetCommands
             KeyNotes = "RW and UPDATE because it changes the TTL",
             CopiesValue = true,
             Check = ExpiryFits,
+            Event = NotifyExpiry,
         },
     ];
 
@@ -58,6 +63,7 @@ internal static class StringSetCommands
             Since = since,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             IsBlind = static _ => true,
+            Event = NotifySet,
         };
 
     private static void Set(ref WriteContext cx)
@@ -214,4 +220,34 @@ internal static class StringSetCommands
 
     private static bool ExpiryFits(CommandArgs args, RespWriter reply) =>
         args.Count == 2 || SetOptions.TryParseExpiry(args, out _) || reply.Refuse(RespError.Syntax);
+
+    /// <summary>A time in the past counts too. The key is set, and has expired at once.</summary>
+    private static void NotifySet(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            if (!key.Existed)
+            {
+                events.Publish(KeyEventKinds.New, "new"u8, key);
+            }
+
+            events.Publish(KeyEventKinds.String, "set"u8, key);
+            if ((events.ExpiryOf(key) != 0 || !events.IsThere(key)) && !events.Args.HasWord(from: 3, "KEEPTTL"u8))
+            {
+                events.Publish(KeyEventKinds.Generic, "expire"u8, key);
+            }
+        }
+    }
+
+    private static void NotifyExpiry(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            var expiresAt = events.ExpiryOf(key);
+            if (expiresAt != 0 || key.ExpiresAt != 0 || !events.IsThere(key))
+            {
+                events.As(KeyEventKinds.Generic).Plain(expiresAt == 0 ? "persist"u8 : "expire"u8, key);
+            }
+        }
+    }
 }

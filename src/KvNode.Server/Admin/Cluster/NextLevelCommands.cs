@@ -13,6 +13,7 @@ internal static class NextLevelCommands
             Syntax = "key",
             Level = ClusterLevel.OfThisProgram,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            Event = KeyEvent.None,
         },
     ];
 

@@ -24,6 +24,7 @@ internal static class PubSubCommands
             Since = "2.0.0",
             Complexity = "O(N+M) where N is the number of subscribers and M the number of patterns that any client listens by.",
             Check = static (args, reply) => Fits(args[1], TopicKind.Channel, reply),
+            Event = KeyEvent.None,
         },
         new WriteCommand("SPUBLISH", 3, KeySpec.At(1), Anytime | CommandFlags.Fast, "pubsub",
             "Sends a message to all that listen to the shard channel, at any node.",
@@ -34,6 +35,7 @@ internal static class PubSubCommands
             Complexity = "O(N) where N is the number of subscribers.",
             KeyAccess = KeyAccess.NotKey,
             Check = static (args, reply) => Fits(args[1], TopicKind.ShardChannel, reply),
+            Event = KeyEvent.None,
         },
         new ContainerCommand("PUBSUB", "pubsub", "Channels and their subscribers.")
         {

@@ -35,6 +35,7 @@ internal static class ConfigCommands
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => Change(ClusterSettings.Default, args, reply) is not null,
+            Event = KeyEvent.None,
         },
         new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
             "Lets this node's statistics begin anew.", ResetStatistics),

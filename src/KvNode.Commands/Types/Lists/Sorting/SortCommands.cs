@@ -22,6 +22,7 @@ internal static class SortCommands
             Work = Estimate,
             TargetWordFrom = 2,
             NeedsAllKeys = ReadsOtherKeys,
+            Event = KeyEvent.Plain("sortstore", KeyEventKinds.List),
         },
         new ReadCommand("SORT_RO", -2, KeySpec.At(1), CommandFlags.MovableKeys, "generic",
             "Returns the elements of a list, set or sorted set in order.", Sort)

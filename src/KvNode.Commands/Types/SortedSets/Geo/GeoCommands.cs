@@ -13,6 +13,7 @@ internal static class GeoCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             LeavesItems = true,
             Check = static (args, reply) => SetCommands.MembersFit(args, reply, step: 3),
+            Event = KeyEvent.Plain("zadd"),
         },
         Read("GEODIST", -4, "key member1 member2 [M | KM | FT | MI]", "Returns the distance between two members.", Distance),
         Read("GEOHASH", -2, "key [member [member ...]]", "Returns the names of places by which other programs know them.",

@@ -36,6 +36,7 @@ internal static class GeoSearchCommands
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             LeavesItems = true,
             Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore),
+            Event = KeyEvent.Plain("geosearchstore"),
         },
     ];
 
@@ -61,6 +62,7 @@ internal static class GeoSearchCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Work = (args, db) => Estimate(args, db, form),
+            Event = KeyEvent.Plain("georadiusstore"),
         };
 
     private static long Estimate(CommandArgs args, KeyspaceView db, GeoForm form)

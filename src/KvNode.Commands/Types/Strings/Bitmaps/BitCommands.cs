@@ -16,6 +16,7 @@ internal static class BitCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             CopiesValue = true,
             LengthAfter = static args => BitOffset.TryParse(args[2], out var offset) ? (offset >> 3) + 1 : 0,
+            Event = KeyEvent.Plain("setbit"),
         },
         new ReadCommand("GETBIT", 3, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Returns a bit of a string.", GetBit)
         {
@@ -45,6 +46,7 @@ internal static class BitCommands
             Since = "2.6.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            Event = KeyEvent.Plain("set"),
         },
     ];
 

@@ -21,6 +21,7 @@ internal static class BitFieldCommands
             CopiesValue = true,
             LengthAfter = LengthAfter,
             Check = Fits,
+            Event = KeyEvent.Plain("setbit"),
         },
         new ReadCommand("BITFIELD_RO", -2, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Reads numbers of 1 to 64 bits in a string.", Read)
         {

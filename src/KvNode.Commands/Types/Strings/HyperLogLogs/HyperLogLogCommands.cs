@@ -15,6 +15,8 @@ internal static class HyperLogLogCommands
             Since = "2.8.9",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             CopiesValue = true,
+            Event = KeyEvent.Plain("pfadd"),
+            GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
         },
         new ReadCommand("PFCOUNT", -2, KeySpec.From(1), CommandFlags.None, "hyperloglog",
             "Returns about how many different elements HyperLogLogs have together.", Count)
@@ -36,6 +38,8 @@ internal static class HyperLogLogCommands
 
             // To write the registers takes longest: up to half a millisecond.
             Work = static (args, _) => (args.Count + 7L) * HyperLogLog.DenseBytes,
+            Event = KeyEvent.Plain("pfadd"),
+            GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
         },
     ];
 
