@@ -110,7 +110,7 @@ public sealed class KvStateMachineTests : IDisposable
         node.Machine.Apply([Transaction([], source, ["SET", "a", "1"], ["LPUSH", "a", "2"], ["SET", "b", "1"])], "as of 1"u8);
         Assert.Equal(place, $"{node.State.Source.Current!.Phase} {node.State.Source.Current!.Offset}");
         Assert.Equal("a=1 b=1", node.Text());
-        Assert.False(node.State.Source.IsSpeaking);
+        Assert.False(node.State.IsReplaying);
     }
 
     /// <summary>A client's next command goes on with the rest. A source has done it all, and may send no further one.</summary>
@@ -129,7 +129,7 @@ public sealed class KvStateMachineTests : IDisposable
 
         stream.Dispose();
         node.Store.Publish(1, 1, 5);
-        node.State.Source.TrimmedMax = isTooLong ? entries : node.State.Source.TrimmedMax;
+        node.State.ReplayTrimMax = isTooLong ? entries : node.State.ReplayTrimMax;
         var following = Encoding.ASCII.GetString(new Source("source", 6379) { Phase = SourcePhase.Follow }.Text);
         var trim = Transaction([], ["SOURCE", following], command.Split(' '));
         node.Machine.Apply([trim with { Id = new EntryId(1, 2) }], "as of 2"u8);

@@ -105,7 +105,7 @@ internal static class FunctionCommands
     {
         if (cx.Level >= ClusterLevel.Second)
         {
-            cx.State.Replicas.WatchFunctions(cx.Db);
+            cx.State.Sink?.WatchFunctions(cx.Db);
         }
 
         change(ref cx);

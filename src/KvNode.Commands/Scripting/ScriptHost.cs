@@ -146,7 +146,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8];
         }
 
-        if (state.Source.Refuses(spec))
+        if (state.Refuses(spec))
         {
             return RespError.ReadOnlyReplica;
         }

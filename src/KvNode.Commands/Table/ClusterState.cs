@@ -10,6 +10,11 @@ internal sealed class ClusterState
 
     private readonly List<IFeature> _features = [];
     private IFeature?[] _slots = [];
+    private volatile string? _primary;
+    private volatile IChangeSink? _sink;
+
+    // Null: no replay runs.
+    private Action<WriteView, bool>? _endReplay;
 
     public ClusterState(CommandTable table)
     {
@@ -30,6 +35,36 @@ internal sealed class ClusterState
     /// <summary>In the order of the program's list.</summary>
     public IReadOnlyList<IFeature> Features => _features;
 
+    /// <summary>The address of the Redis that the cluster follows; null: it has its own data. The apply thread sets it; any thread reads.</summary>
+    public string? Primary
+    {
+        get => _primary;
+        set => _primary = value;
+    }
+
+    /// <summary>Only the primary's commands may write.</summary>
+    public bool IsReadOnly => _primary is not null;
+
+    /// <summary>The state's clock stands still, because the primary decides when its keys expire.</summary>
+    public bool IsClockHeld => _primary is not null;
+
+    /// <summary>The commands that run are the primary's own. The apply thread's.</summary>
+    public bool IsReplaying => _endReplay is not null;
+
+    /// <summary>A primary that trims so many entries of a stream at once makes the cluster copy all again: one entry of the log must not take all
+    /// memory. Only tests change it.</summary>
+    public long ReplayTrimMax { get; set; } = 4_000_000;
+
+    /// <summary>Null while there is no stream for replicas. The apply thread sets it; any thread reads.</summary>
+    public IChangeSink? Sink
+    {
+        get => _sink;
+        set => _sink = value;
+    }
+
+    /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
+    public long EntryTimeMs { get; set; }
+
     /// <summary>The feature of exactly this class, at the cost of an array index. The program's list must have it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public T Feature<T>()
@@ -42,6 +77,20 @@ internal sealed class ClusterState
         {
             feature.Load(view);
         }
+    }
+
+    /// <summary>The data is the primary's, and the command would change it for a client. The apply thread's.</summary>
+    public bool Refuses(CommandSpec command) => IsReadOnly && !IsReplaying && command.ShownFlags.HasFlag(CommandFlags.Write);
+
+    /// <summary>The rest of the present transaction consists of the primary's commands.</summary>
+    /// <param name="end">Called at its end, and told whether a write was refused.</param>
+    public void BeginReplay(Action<WriteView, bool> end) => _endReplay = end;
+
+    /// <summary>A transaction of the log has ended, perhaps one of the primary's.</summary>
+    public void EndTransaction(WriteView view, bool hasRefused)
+    {
+        _endReplay?.Invoke(view, hasRefused);
+        _endReplay = null;
     }
 
     /// <summary>Only the lines of the program's list call it, while the state is being created.</summary>

@@ -23,6 +23,11 @@ internal interface IFeature
     void Load(KeyspaceView view)
     {
     }
+
+    /// <summary>The apply thread has reached the first entry of a new leader.</summary>
+    void BeginTerm(WriteView view)
+    {
+    }
 }
 
 /// <summary>One line of the program's list of features.</summary>

@@ -68,7 +68,7 @@ internal sealed partial class Executor
         commands.Database = database;
         if (view is WriteView writes)
         {
-            State.Source.End(writes, hasRefused);
+            State.EndTransaction(writes, hasRefused);
         }
     }
 

@@ -28,7 +28,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public ScanCursors Cursors { get; } = new();
 
     /// <summary>Takes all that is published. The state machine releases it when clients can see the effect of the entry.</summary>
-    public Channels Channels => field ??= new Channels(State.Slots, State.Mirrors);
+    public Channels Channels => field ??= new Channels([.. State.Features.OfType<IKeyIndex>()]);
 
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
@@ -108,7 +108,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public void Apply(ReadOnlySpan<byte> payload, CommandBatch? batch, WriteView view, RespWriter discard, EntryStamp stamp)
     {
         var header = EntryHeader.Read(payload);
-        State.Replicas.TimeMs = stamp.TimeMs;
+        State.EntryTimeMs = stamp.TimeMs;
         MoveClock(view, stamp.TimeMs);
         Channels.Events.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
@@ -129,23 +129,22 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
 
         Invariant.Check(rest.IsEmpty, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
-        State.Replicas.EndEntry(view);
+        State.Sink?.EndEntry(view);
     }
 
     /// <summary>Moves the state's clock, and tells who wants to know of the keys that have expired. Apply thread.</summary>
     public void MoveClock(WriteView view, long timeMs)
     {
-        if (State.Source.Current is null)
+        if (!State.IsClockHeld)
         {
-            // A source decides by itself when its keys expire, so the state's clock stands still.
             view.AdvanceClock(timeMs);
         }
 
-        var replicas = view.ValueWatcher is null ? null : State.Replicas;
-        if (replicas is { Expired.IsFull: false } || (replicas is null && view.KeyWatcher is not null))
+        var sink = State.Sink;
+        if (sink?.TakesExpired ?? view.KeyWatcher is not null)
         {
             var expired = Channels.Events.TakeExpired(view);
-            replicas?.Expired.Add(expired);
+            sink?.AddExpired(expired);
         }
     }
 
@@ -295,7 +294,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         view.BeginCommand();
-        if (State.Source.Refuses(command))
+        if (State.Refuses(command))
         {
             reply.Error(RespError.ReadOnlyReplica);
             return;

@@ -76,7 +76,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var tracking = executor.Channels.Tracking;
         tracking.BeginBatch();
         view.KeyWatcher = executor.Channels.Events.Watcher;
-        view.ValueWatcher = executor.State.Replicas.Watcher;
+        view.ValueWatcher = executor.State.Sink?.Watcher;
         var hasWritten = false;
         foreach (ref readonly var entry in entries)
         {
@@ -102,7 +102,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             else if (entry.Id.Term != _term)
             {
                 // A leader begins with an entry that holds nothing. Later ones of this kind only move the clock.
-                executor.State.Mirrors.BeginLeader(view);
+                foreach (var feature in executor.State.Features)
+                {
+                    feature.BeginTerm(view);
+                }
             }
 
             _term = entry.Id.Term;
@@ -110,11 +113,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
         executor.EndStretch(Environment.TickCount64 - beganMs);
         var last = entries[^1];
-        var source = executor.State.Source.Current;
-        store.Publish(last.Id.Index, last.Id.Term, source is null ? last.Stamp.TimeMs : view.ClockMs, engineState);
-        HoldClock(source);
+        store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : last.Stamp.TimeMs, engineState);
+        HoldClock();
         executor.Channels.Release();
-        executor.State.Replicas.Release();
+        executor.State.Sink?.Release();
         tracking.Release(hasWritten);
         WatchExpiry();
         ReleaseKeys(hasHeard: waiting is not null);
@@ -193,17 +195,16 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         using var view = store.OpenView();
         _term = store.DurablePosition.Term;
         executor.State.Load(view);
-        HoldClock(executor.State.Source.Current);
+        HoldClock();
         executor.Channels.Events.Kinds = ClusterSettings.In(view).KeyEvents;
         WatchExpiry();
     }
 
     /// <summary>The store names the keys that expire while somebody wants to hear of them. Any thread.</summary>
     public void WatchExpiry() => store.WatchExpiry(
-        executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Replicas.Backlog is not null);
+        executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Sink is not null);
 
-    /// <summary>While the cluster follows a source, the state's clock stands still.</summary>
-    private void HoldClock(Source? source) => store.HoldClock(source is null ? null : executor.ClusterMs);
+    private void HoldClock() => store.HoldClock(executor.State.IsClockHeld ? executor.ClusterMs : null);
 
     /// <param name="hasHeard">The waiting clients have heard of all keys of the batch. Otherwise its first client came meanwhile.</param>
     private void ReleaseKeys(bool hasHeard)

@@ -83,7 +83,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
-        _settings = new SettingsWatch(options.Wanted, _store, _executor.State.Source, options.DataDirectory, log);
+        _settings = new SettingsWatch(options.Wanted, _store, _executor.State, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(
             new RaftOptions

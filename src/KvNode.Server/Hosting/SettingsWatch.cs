@@ -17,7 +17,7 @@ internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values
 /// config-applied:  for each line taken: name, blank, SHA-256 of the value in hexadecimal, line feed
 /// </code></remarks>
 /// <param name="wanted">Null without <c>--config</c>.</param>
-internal sealed class SettingsWatch(WantedSettings? wanted, Store store, SourceState following, string dataDirectory, ILogger log)
+internal sealed class SettingsWatch(WantedSettings? wanted, Store store, ClusterState state, string dataDirectory, ILogger log)
 {
     private const string FileName = "config-applied";
 
@@ -43,11 +43,11 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, SourceS
 
         // Following replaces all keys. A line that somebody forgot must not do that to keys that clients have written here.
         string[] sourceNote = source is null ? [] : [NoteOf("replicaof", source.Address)];
-        if (source is not null && !taken.Contains(sourceNote[0]) && (following.Current is not null || store.CountKeys() == 0))
+        if (source is not null && !taken.Contains(sourceNote[0]) && (state.Primary is not null || store.CountKeys() == 0))
         {
             await RunAsync(proposer, ["RAFT", "FOLLOW", source.Host, $"{source.Port}"]);
         }
-        else if (source is null && following.Current is { } followed && taken.Contains(NoteOf("replicaof", followed.Address)))
+        else if (source is null && state.Primary is { } followed && taken.Contains(NoteOf("replicaof", followed)))
         {
             await RunAsync(proposer, ["RAFT", "UNFOLLOW"]);
         }
@@ -72,7 +72,7 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, SourceS
         var settings = ClusterSettings.Of(store);
         var names = ClusterSettings.Rows.Where(row => wanted.Values.TryGetValue(row.Name, out var text) && text != row.TextOf(settings))
             .Select(static row => row.Name).ToList();
-        if (wanted.Source is { } source && source.Address != following.Current?.Address)
+        if (wanted.Source is { } source && source.Address != state.Primary)
         {
             names.Add("replicaof");
         }

@@ -84,7 +84,7 @@ internal sealed partial class RespSession : IMonitor
         }
 
         var node = _services.Node;
-        return _replyMode != ReplyMode.On || _held is not null || node.Pause.IsOn || node.Monitors.Any || node.IsFull || IsTracking || node.Source.Current is not null;
+        return _replyMode != ReplyMode.On || _held is not null || node.Pause.IsOn || node.Monitors.Any || node.IsFull || IsTracking || _services.Executor.State.IsReadOnly;
     }
 
     private ref partial struct Pass
@@ -164,7 +164,7 @@ internal sealed partial class RespSession : IMonitor
         private readonly ReadOnlySpan<byte> Refusal(CommandSpec spec, CommandArgs args)
         {
             var node = _services.Node;
-            if (node.Source.Current is not null && spec.ShownFlags.HasFlag(CommandFlags.Write))
+            if (_services.Executor.State.IsReadOnly && spec.ShownFlags.HasFlag(CommandFlags.Write))
             {
                 return RespError.ReadOnlyReplica;
             }

@@ -28,7 +28,7 @@ internal sealed class MirrorChangeTracker : IFeature, IKeyIndex
     public void Load(KeyspaceView view) => _mirrors = [.. Mirror.All(view).Select(static mirror => new MirrorChanges(mirror.Prefix))];
 
     /// <summary>The cluster has a new leader. The places of further changes get another mark.</summary>
-    public void BeginLeader(WriteView view)
+    public void BeginTerm(WriteView view)
     {
         foreach (var changes in _mirrors)
         {

@@ -95,6 +95,7 @@ internal sealed record SourceProgress
 /// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>: 'p' -> <see cref="Source.Text"/>.</remarks>
 internal sealed class SourceState : IFeature
 {
+    private ClusterState _cluster = null!;
     private volatile Source? _current;
     private volatile SourceProgress _progress = new();
     private volatile int _orders;
@@ -117,41 +118,27 @@ internal sealed class SourceState : IFeature
     /// <summary>The address of the Sentinel whose order this node has refused last, for the log. Any thread.</summary>
     public string? RefusedSentinel { get; set; }
 
-    /// <summary>The commands that run now are the source's own. The apply thread's.</summary>
-    public bool IsSpeaking { get; private set; }
+    public static ReadOnlySpan<byte> Key => "p"u8;
 
-    /// <summary>A source that trims so many entries of a stream at once makes the cluster copy all again: one entry of the log must not take all
-    /// memory. Only tests change it.</summary>
-    public long TrimmedMax { get; set; } = 4_000_000;
-
-    /// <summary>The cluster need not have what it cannot store. The apply thread's.</summary>
-    private bool _skips;
+    public void Attach(ClusterState state) => _cluster = state;
 
     /// <summary>A transaction of the source's commands begins.</summary>
-    public void Begin(bool skips) => (IsSpeaking, _skips) = (true, skips);
-
-    /// <summary>A transaction has ended, perhaps one of the source's.</summary>
-    /// <param name="hasRefused">A write was refused. The source has done it, so the cluster lacks something that stands before its place in the
-    /// stream, and must copy all again. The same entry says so: the leader may be gone after it.</param>
-    public void End(WriteView view, bool hasRefused)
+    /// <param name="skips">The cluster need not have what it cannot store.</param>
+    public void BeginReplay(bool skips) => _cluster.BeginReplay((view, hasRefused) =>
     {
-        if (IsSpeaking && hasRefused && !_skips && _current is { Phase: SourcePhase.Follow } source)
+        // The source has done the write that was refused. So the cluster lacks something that stands before its offset, and needs a full sync.
+        // The same entry says so: the leader may be gone after it.
+        if (hasRefused && !skips && _current is { Phase: SourcePhase.Follow } source)
         {
             Change(view, (source with { Phase = SourcePhase.Connect }).Text);
         }
-
-        IsSpeaking = false;
-    }
-
-    /// <summary>The data is the source's, and the command would change it for a client. The apply thread's.</summary>
-    public bool Refuses(CommandSpec command) => _current is not null && !IsSpeaking && command.ShownFlags.HasFlag(CommandFlags.Write);
-
-    public static ReadOnlySpan<byte> Key => "p"u8;
+    });
 
     public void Load(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
         _current = view.TryGet(Key, out var text, out _) && view.TryGetInfo(Key, out var info) ? Source.Parse(text, info.Revision) : null;
+        _cluster.Primary = _current?.Address;
     }
 
     /// <param name="text">See <see cref="Source.Text"/>; empty: there is no source any more.</param>

@@ -92,7 +92,7 @@ internal static class SourceCommands
     private static void NotePlace(ref WriteContext cx)
     {
         var state = cx.State.Source;
-        state.Begin(skips: cx.Args.Count > 2);
+        state.BeginReplay(skips: cx.Args.Count > 2);
         var before = state.Current;
         if (before is null || !cx.Args[1].SequenceEqual(before.Text))
         {

@@ -7,10 +7,11 @@ namespace KvNode.Transfer.Replicas;
 /// <remarks>Each node makes it from what the entries of the log change, so it has the same bytes everywhere, and a replica can go on at any
 /// node. Without replicas there is no stream. The apply thread's, if nothing else is said.</remarks>
 #pragma warning disable CA1001 // it lives as long as the node
-internal sealed class ReplicaStream : IFeature
+internal sealed class ReplicaStream : IFeature, IChangeSink
 #pragma warning restore CA1001
 {
     private readonly ChangeWriter _changes;
+    private ClusterState _state = null!;
     private volatile ReplicaBacklog? _backlog;
     private ReplicationPosition _place;
     private bool _isChanged;
@@ -24,8 +25,11 @@ internal sealed class ReplicaStream : IFeature
 
     public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
 
-    /// <summary>For the store's writer; null while there is no stream.</summary>
-    public IValueWatcher? Watcher => _place.IsOn ? _changes : null;
+    public IValueWatcher Watcher => _changes;
+
+    public BacklogStatus? Status => _backlog is { } backlog ? new(backlog.History, backlog.First, backlog.End, BacklogBytesMax) : null;
+
+    public bool TakesExpired => !Expired.IsFull;
 
     /// <summary>The part of the stream that this node still has; null while there is no stream. Any thread.</summary>
     public ReplicaBacklog? Backlog => _backlog;
@@ -36,17 +40,18 @@ internal sealed class ReplicaStream : IFeature
     /// <summary>Keys that have expired here, and that replicas still have.</summary>
     public ExpiredForReplicas Expired { get; } = new();
 
-    /// <summary>The present entry's time in the log. It goes on while a source holds the state's clock.</summary>
-    public long TimeMs { private get; set; }
-
     /// <summary>Bytes of the stream that the node keeps. Any thread.</summary>
     public long BacklogBytesMax { get; set; } = Limits.ReplicaBacklogBytes;
+
+    private long TimeMs => _state.EntryTimeMs;
 
     /// <summary>The name of a history, as Redis has them: 40 hexadecimal digits.</summary>
     /// <param name="history"><see cref="ReplicationPosition.History"/>.</param>
     /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
     public static string IdOf(ulong cluster, uint history, long from) =>
         string.Create(CultureInfo.InvariantCulture, $"{cluster:x16}{history:x8}{from:x16}");
+
+    public void Attach(ClusterState state) => _state = state;
 
     /// <summary>Takes a state that this node has not made itself.</summary>
     public void Load(KeyspaceView view)
@@ -100,17 +105,14 @@ internal sealed class ReplicaStream : IFeature
         }
     }
 
-    /// <summary>A command is about to change libraries of functions.</summary>
-    public void WatchFunctions(KeyspaceView view) => _functions ??= _place.IsOn ? ReplicaFunctions.In(view) : null;
+    public void AddExpired(IReadOnlyList<ExpiredKey> keys) => Expired.Add(keys);
 
-    /// <summary>An entry has been applied: its changes become a part of the stream, which replicas see as one.</summary>
+    public void Publish(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message) => _changes.Publish(channel, message);
+
+    public void WatchFunctions(KeyspaceView view) => _functions ??= ReplicaFunctions.In(view);
+
     public void EndEntry(WriteView view)
     {
-        if (!_place.IsOn)
-        {
-            return;
-        }
-
         var isSeveral = _changes.End();
         if (_changes.IsBroken)
         {
@@ -146,7 +148,6 @@ internal sealed class ReplicaStream : IFeature
         }
     }
 
-    /// <summary>Clients can see the entries that have been applied.</summary>
     public void Release() => _backlog?.Release(BacklogBytesMax);
 
     private void Write(bool isSeveral)
@@ -177,6 +178,7 @@ internal sealed class ReplicaStream : IFeature
         var before = _backlog;
         Expired.Clear();
         _backlog = _place.IsOn ? new ReplicaBacklog(_place.History, _place.Offset) : null;
+        _state.Sink = _place.IsOn ? this : null;
         before?.Close();
     }
 }

@@ -42,7 +42,7 @@ internal static class StreamClaimCommands
     private static void Claim(ref WriteContext cx)
     {
         // A source names the time of each delivery. The state's clock stands still while the cluster follows it.
-        var latestMs = cx.State.Source.IsSpeaking ? long.MaxValue : cx.NowMs;
+        var latestMs = cx.State.IsReplaying ? long.MaxValue : cx.NowMs;
         var stream = cx.Stream(cx.Args[1]);
         if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group)
             && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && StreamReplies.IsShort(cx.Args[3], cx.Reply))

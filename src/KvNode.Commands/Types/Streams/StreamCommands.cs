@@ -141,7 +141,7 @@ internal static class StreamCommands
         if (options.Trims)
         {
             var (count, last) = options.Removed(stream.Length);
-            removed = stream.RemoveFirst(Math.Min(count, cx.State.Source.IsSpeaking ? cx.State.Source.TrimmedMax : RemovedByAddMax), last);
+            removed = stream.RemoveFirst(Math.Min(count, cx.State.IsReplaying ? cx.State.ReplayTrimMax : RemovedByAddMax), last);
         }
 
         if (HasRemovedAll(cx, removed))
@@ -152,7 +152,7 @@ internal static class StreamCommands
 
     /// <summary>False after the error: a source has removed more than its limit, so the cluster must copy all again.</summary>
     private static bool HasRemovedAll(in WriteContext cx, long removed) =>
-        removed == 0 || removed < cx.State.Source.TrimmedMax || cx.Reply.Refuse("ERR a stream loses too many entries at once"u8);
+        removed == 0 || removed < cx.State.ReplayTrimMax || cx.Reply.Refuse("ERR a stream loses too many entries at once"u8);
 
     /// <summary>An automatic id is the log's time, unless the stream is ahead of it.</summary>
     private static bool TryChooseId(in StreamAddOptions options, StreamId last, ulong nowMs, RespWriter reply, out StreamId id)
@@ -311,7 +311,7 @@ internal static class StreamCommands
         }
 
         var (count, last) = options.Removed(stream.Length);
-        var removed = stream.RemoveFirst(Math.Min(count, cx.State.Source.IsSpeaking ? cx.State.Source.TrimmedMax : RemovedMax), last);
+        var removed = stream.RemoveFirst(Math.Min(count, cx.State.IsReplaying ? cx.State.ReplayTrimMax : RemovedMax), last);
         if (HasRemovedAll(cx, removed))
         {
             cx.Reply.Integer(removed);

@@ -200,9 +200,9 @@ internal static class PubSubCommands
 
     private static void Publish(ref WriteContext cx, TopicKind kind)
     {
-        if (kind == TopicKind.Channel && cx.Db.ValueWatcher is ChangeWriter replicas)
+        if (kind == TopicKind.Channel)
         {
-            replicas.Publish(cx.Args[1], cx.Args[2]);
+            cx.State.Sink?.Publish(cx.Args[1], cx.Args[2]);
         }
 
         cx.Reply.Integer(cx.Channels.Publish(kind, cx.Args[1], cx.Args[2]));
