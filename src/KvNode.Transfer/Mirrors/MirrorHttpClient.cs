@@ -67,18 +67,10 @@ internal sealed class MirrorHttpClient : IDisposable
     /// <summary>Everything but letters and digits is a percent sign and two digits.</summary>
     private static void WriteEncoded(MemoryStream body, byte[] word)
     {
+        var digits = "0123456789ABCDEF"u8;
         foreach (var letter in word)
         {
-            if (char.IsAsciiLetterOrDigit((char)letter))
-            {
-                body.WriteByte(letter);
-            }
-            else
-            {
-                body.WriteByte((byte)'%');
-                body.WriteByte((byte)char.ToUpperInvariant("0123456789abcdef"[letter >> 4]));
-                body.WriteByte((byte)char.ToUpperInvariant("0123456789abcdef"[letter & 15]));
-            }
+            body.Write(char.IsAsciiLetterOrDigit((char)letter) ? [letter] : [(byte)'%', digits[letter >> 4], digits[letter & 15]]);
         }
     }
 

@@ -22,6 +22,7 @@ internal abstract record Invocation
 
     /// <summary>Addresses of two running servers.</summary>
     public sealed record Compare(string First, string Second) : Invocation;
+
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
@@ -59,24 +60,14 @@ internal sealed class CommandLine
     private readonly Setting<int> _outputBuffer;
     private readonly Setting<MemoryLimit?> _memory;
     private readonly Setting<int> _writeBuffer;
-    private readonly SecuritySettings _security;
     private readonly Setting<string> _parseSnapshot;
     private readonly Setting<SnapshotDialect> _snapshotFormat;
 
     private readonly Option<bool> _help = new("--help", "-h", "-?");
     private readonly Option<bool> _version = new("--version");
-    private readonly Argument<string> _checkDirectory = new("DIR");
-    private readonly Command _check = new("check");
-    private readonly Argument<string> _firstServer = new("A");
-    private readonly Argument<string> _secondServer = new("B");
-    private readonly Command _compare = new("compare");
-    private readonly Command _recover = new("recover");
-    private readonly Command _moveSlots = new("move-slots");
-    private readonly Argument<string> _moveSource = new("SOURCE");
-    private readonly Argument<string> _moveTarget = new("TARGET");
-    private readonly SyncCommand _sync;
     private readonly Option<bool> _forceNewCluster = new("--force-new-cluster");
     private readonly RootCommand _root = new();
+    private readonly Dictionary<Command, Func<ParseResult, Invocation>> _subcommands = [];
     private readonly List<ISetting> _settings = [];
     private readonly List<Func<NodeOptions, ParseResult, NodeOptions>> _takes = [];
     private readonly Func<string, string?> _environment;
@@ -86,7 +77,6 @@ internal sealed class CommandLine
     public CommandLine(Func<string, string?> environment)
     {
         _environment = environment;
-        _sync = new SyncCommand(environment);
         _root.Options.Clear();
         _root.Directives.Clear();
 
@@ -122,21 +112,19 @@ internal sealed class CommandLine
             "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
         (_memory, _writeBuffer) = AddMemory();
         AddStorage();
-        _security = new SecuritySettings((flag, value, meaning, parse) => Add(flag, value, "", meaning, parse));
-        AddSwitch("--tls-require-client-cert", "false", "Clients must show a certificate that an authority of `--tls-ca` has signed, on all ports.",
-            static (options, value) => options with { Security = options.Security with { MustClientsShowCertificate = value } });
+        AddSecurity();
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
             static (options, value) => options with { IsDebugAllowed = value });
         AddSwitch("--protected-mode", "true", "While the user `default` has no password, only clients on the same machine are served.",
             static (options, value) => options with { Security = options.Security with { IsProtected = value } });
-        _ = Add<LogLevel>("--log-level", "debug|info|warning|error", "info",
-            "Least important log line that is written.", ValueParsers.Level, static (options, value) => options with { LogLevel = value });
-        _ = Add<LogFormat>("--log-format", "text|json", "text",
-            "Form of the log lines on standard error.", ValueParsers.Format, static (options, value) => options with { LogFormat = value });
+        _ = AddChoice("--log-level", [("debug", LogLevel.Debug), ("info", LogLevel.Information), ("warning", LogLevel.Warning), ("error", LogLevel.Error)], "info",
+            "Least important log line that is written.", static (options, value) => options with { LogLevel = value });
+        _ = AddChoice("--log-format", [("text", LogFormat.Text), ("json", LogFormat.Json)], "text",
+            "Form of the log lines on standard error.", static (options, value) => options with { LogFormat = value });
         _parseSnapshot = Add<string>("--parse-snapshot", "FILE", "",
             "Write a snapshot's `state.bin` (`-`: standard input) as commands to standard output.", ValueParsers.Text);
-        _snapshotFormat = Add<SnapshotDialect>("--snapshot-format", "auto|kvnode|bitraft", "auto",
-            "Program that wrote the snapshot, for files whose content does not tell.", ValueParsers.Snapshot);
+        _snapshotFormat = AddChoice("--snapshot-format", [("auto", SnapshotDialect.Auto), ("kvnode", SnapshotDialect.KvNode), ("bitraft", SnapshotDialect.Bitraft)], "auto",
+            "Program that wrote the snapshot, for files whose content does not tell.");
 
         AddSubcommands();
     }
@@ -196,30 +184,9 @@ internal sealed class CommandLine
             return new Invocation.Refuse(result.Errors[0].Message);
         }
 
-        if (result.CommandResult.Command == _check)
+        if (_subcommands.TryGetValue(result.CommandResult.Command, out var read))
         {
-            var directory = result.GetRequiredValue(_checkDirectory);
-            return new Invocation.Check(directory, OrElse(result.GetValue(_logDirectory), directory));
-        }
-
-        if (result.CommandResult.Command == _compare)
-        {
-            return new Invocation.Compare(result.GetRequiredValue(_firstServer), result.GetRequiredValue(_secondServer));
-        }
-
-        if (result.CommandResult.Command == _recover)
-        {
-            return Recover(result);
-        }
-
-        if (result.CommandResult.Command == _moveSlots)
-        {
-            return MoveSlots(result);
-        }
-
-        if (result.CommandResult.Command == _sync.Command)
-        {
-            return _sync.Read(result);
+            return read(result);
         }
 
         return result.GetValue(_parseSnapshot) is { Length: > 0 } file
@@ -230,9 +197,9 @@ internal sealed class CommandLine
     /// <summary>The flags that decide how the node works with others, and what its replies promise.</summary>
     private void AddPromises()
     {
-        _ = Add<FollowerReply>("--follower", "forward|try|moved", "forward",
+        _ = AddChoice("--follower", [("forward", FollowerReply.Forward), ("try", FollowerReply.Try), ("moved", FollowerReply.Moved)], "forward",
             "Writes and fresh reads while another node leads: brought to it, or refused with `-TRY` or `-MOVED`.",
-            ValueParsers.Follower, static (options, value) => options with { Follower = value });
+            static (options, value) => options with { Follower = value });
         AddSwitch("--cluster-mode", "false",
             "For clients of Redis Cluster: `CLUSTER` answers, and there is database 0 only. `--follower` decides what other nodes than the leader do.",
             static (options, value) => options with { IsClusterMode = value });
@@ -247,11 +214,11 @@ internal sealed class CommandLine
         _ = AddSize("--log-keep", Limits.LogKeepBytes,
             "Log kept for members that are behind; beyond it they get a snapshot. For those that are being served it may grow to twice this, or by the size of the state.",
             static (options, value) => options with { LogKeepBytes = value });
-        _ = Add<ReadLevel>("--consistency", "low|medium|high", "high",
+        _ = AddChoice("--consistency", [("low", ReadLevel.Local), ("medium", ReadLevel.LeaderLease), ("high", ReadLevel.Linearizable)], "high",
             "How fresh a read is: this node's state, the leader's by its lease, everything acknowledged anywhere.",
-            ValueParsers.Consistency, static (options, value) => options with { Consistency = value });
-        _ = Add<Durability>("--durability", "low|medium|high", "high",
-            "When the log is synced: left to the system, every second, before every `+OK`.", ValueParsers.Durability,
+            static (options, value) => options with { Consistency = value });
+        _ = AddChoice("--durability", [("low", Durability.Low), ("medium", Durability.Medium), ("high", Durability.High)], "high",
+            "When the log is synced: left to the system, every second, before every `+OK`.",
             static (options, value) => options with { Durability = value });
     }
 
@@ -272,6 +239,30 @@ internal sealed class CommandLine
             "Memory that the node may use; without it, the limit of its container or the machine's memory.", ValueParsers.Memory),
         AddSize("--write-buffer", Limits.WriteBufferBytes,
             "Writes held in memory before they are flushed into the store. The default is smaller with less than 1536mb of memory."));
+
+    private void AddSecurity()
+    {
+        Row("--cluster-secret", "SECRET",
+            "Secret that all nodes of a cluster know. Other users can see it on a command line: use the variable or a file instead.",
+            static (security, value) => security with { Secret = value });
+        Row("--cluster-secret-file", "FILE",
+            "File that holds the cluster's secret. Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
+            static (security, value) => security with { SecretFile = value });
+        Row("--tls-cert", "FILE", "This node's certificate, PEM; then the port serves TLS, to clients too.",
+            static (security, value) => security with { CertificateFile = value });
+        Row("--tls-key", "FILE", "Private key of the certificate, PEM.", static (security, value) => security with { KeyFile = value });
+        Row("--tls-ca", "FILE", "Certificates of the authorities that sign those of all nodes, PEM. Clients may show none.",
+            static (security, value) => security with { AuthorityFile = value });
+        Row("--requirepass", "PASSWORD", "Password of the user `default`, if a cluster of one node has none. `CONFIG SET requirepass` changes it later.",
+            static (security, value) => security with { Password = value });
+        Row("--acl-file", "FILE", "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.",
+            static (security, value) => security with { UserFile = value });
+        AddSwitch("--tls-require-client-cert", "false", "Clients must show a certificate that an authority of `--tls-ca` has signed, on all ports.",
+            static (options, value) => options with { Security = options.Security with { MustClientsShowCertificate = value } });
+
+        void Row(string flag, string value, string meaning, Func<SecurityOptions, string, SecurityOptions> take) =>
+            _ = Add<string>(flag, value, "", meaning, ValueParsers.NotEmpty, (options, text) => options with { Security = take(options.Security, text ?? "") });
+    }
 
     private void AddStorage()
     {
@@ -304,18 +295,26 @@ internal sealed class CommandLine
         _help.Recursive = true;
         _root.Options.Add(_help);
         _root.Options.Add(_version);
-        _check.Arguments.Add(_checkDirectory);
-        _root.Subcommands.Add(_check);
-        _compare.Arguments.Add(_firstServer);
-        _compare.Arguments.Add(_secondServer);
-        _root.Subcommands.Add(_compare);
-        _recover.Options.Add(_forceNewCluster);
-        _root.Subcommands.Add(_recover);
-        _moveSlots.Arguments.Add(_moveSource);
-        _moveSlots.Arguments.Add(_moveTarget);
-        _root.Subcommands.Add(_moveSlots);
-        _root.Subcommands.Add(_sync.Command);
+        var sync = new SyncCommand(_environment);
+        Subcommand(new Command("check") { new Argument<string>("DIR") }, Check);
+        Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B") },
+            static result => new Invocation.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B")));
+        Subcommand(new Command("recover") { _forceNewCluster }, Recover);
+        Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
+        Subcommand(sync.Command, sync.Read);
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
+    }
+
+    private void Subcommand(Command command, Func<ParseResult, Invocation> read)
+    {
+        _root.Subcommands.Add(command);
+        _subcommands.Add(command, read);
+    }
+
+    private Invocation.Check Check(ParseResult result)
+    {
+        var directory = result.GetRequiredValue<string>("DIR");
+        return new Invocation.Check(directory, OrElse(result.GetValue(_logDirectory), directory));
     }
 
     private Invocation Recover(ParseResult result)
@@ -333,13 +332,10 @@ internal sealed class CommandLine
 
     private Invocation MoveSlots(ParseResult result)
     {
-        var (source, target) = (result.GetRequiredValue(_moveSource), result.GetRequiredValue(_moveTarget));
-        foreach (var address in (string[])[source, target])
+        var (source, target) = (result.GetRequiredValue<string>("SOURCE"), result.GetRequiredValue<string>("TARGET"));
+        if ((ValueParsers.OptionalAddress(source, out _) ?? ValueParsers.OptionalAddress(target, out _)) is { } problem)
         {
-            if (ValueParsers.OptionalAddress(address, out _) is { } problem)
-            {
-                return new Invocation.Refuse(problem);
-            }
+            return new Invocation.Refuse(problem);
         }
 
         _ = ListenAddress.TryParse(source, out var from);
@@ -352,7 +348,6 @@ internal sealed class CommandLine
         var data = result.GetRequiredValue(_data);
         var listen = Addresses(result);
         var http = result.GetValue(_httpSettings) ?? HttpSettings.Default;
-        var security = _security.Read(result);
         var memory = new MemoryPlan(result.GetValue(_memory) ?? MemoryLimit.Read());
         var writeBuffer = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes;
         var options = new NodeOptions
@@ -360,7 +355,6 @@ internal sealed class CommandLine
             Listen = listen[0],
             ListenToo = listen[1..],
             Http = result.GetValue(_http) ?? AddressIn(http),
-            Warnings = [.. http.Warnings.Concat(security.Warnings()).Concat(memory.Warnings(writeBuffer))],
             HttpSettings = http,
             Advertise = OrElse(result.GetValue(_advertise), listen[0].Reachable()),
             DataDirectory = data,
@@ -369,12 +363,13 @@ internal sealed class CommandLine
             OutputBufferBytes = BufferBytes(result, _outputBuffer),
             Memory = memory,
             WriteBufferBytes = writeBuffer,
-            Security = security,
         };
         foreach (var take in _takes)
         {
             options = take(options, result);
         }
+
+        options = options with { Warnings = [.. http.Warnings.Concat(options.Security.Warnings()).Concat(memory.Warnings(writeBuffer))] };
 
         // All machines may have the same line. It has no effect on a node that has started before.
         options = options.JoinsItself && !ClusterRecovery.IsNew(data) ? options with { Join = null } : options;
@@ -464,6 +459,10 @@ internal sealed class CommandLine
 
     private Setting<int> AddNumber(string flag, Bounds bounds, string meaning, Func<NodeOptions, int, NodeOptions> take) =>
         Add(flag, "N", $"{bounds.Default}", meaning, ValueParsers.Number(bounds), take);
+
+    private Setting<T> AddChoice<T>(string flag, (string Word, T Value)[] choices, string defaultText, string meaning, Func<NodeOptions, T, NodeOptions>? take = null) =>
+        Add(flag, string.Join('|', choices.Select(static choice => choice.Word)), defaultText, meaning,
+            (string text, out T value) => ValueParsers.OneOf(text, out value, choices), take);
 
     private void AddSwitch(string flag, string defaultText, string meaning, Func<NodeOptions, bool, NodeOptions> take) =>
         _ = Add<bool>(flag, "[true|false]", defaultText, meaning, ValueParsers.TrueOrFalse, take, alone: "true");

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Raft.Transport;
@@ -144,55 +143,3 @@ internal sealed record SecurityOptions
 
 /// <summary>A file with a secret, a certificate or a key is not what it should be.</summary>
 internal sealed class SecurityFileException(string message, Exception? cause = null) : Exception(message, cause);
-
-/// <summary>The rows of the command line that fill <see cref="SecurityOptions"/>.</summary>
-internal sealed class SecuritySettings
-{
-    private readonly Setting<string> _secret;
-    private readonly Setting<string> _secretFile;
-    private readonly Setting<string> _certificate;
-    private readonly Setting<string> _key;
-    private readonly Setting<string> _authority;
-    private readonly Setting<string> _password;
-    private readonly Setting<string> _userFile;
-
-    /// <param name="add">Adds a row: flag, value, meaning.</param>
-    public SecuritySettings(Func<string, string, string, ValueParser<string>, Setting<string>> add)
-    {
-        _secret = add("--cluster-secret", "SECRET",
-            "Secret that all nodes of a cluster know. Other users can see it on a command line: use the variable or a file instead.",
-            NotEmpty);
-        _secretFile = add("--cluster-secret-file", "FILE",
-            "File that holds the cluster's secret. Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
-            NotEmpty);
-        _certificate = add("--tls-cert", "FILE",
-            "This node's certificate, PEM; then the port serves TLS, to clients too.", NotEmpty);
-        _key = add("--tls-key", "FILE",
-            "Private key of the certificate, PEM.", NotEmpty);
-        _authority = add("--tls-ca", "FILE",
-            "Certificates of the authorities that sign those of all nodes, PEM. Clients may show none.", NotEmpty);
-        _password = add("--requirepass", "PASSWORD",
-            "Password of the user `default`, if a cluster of one node has none. `CONFIG SET requirepass` changes it later.",
-            NotEmpty);
-        _userFile = add("--acl-file", "FILE",
-            "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.", NotEmpty);
-    }
-
-    /// <summary>A script's variable that is not set must not leave a node open.</summary>
-    private static string? NotEmpty(string text, out string value)
-    {
-        value = text;
-        return text.Length == 0 ? "it is empty; leave the flag out to go without" : null;
-    }
-
-    public SecurityOptions Read(ParseResult result) => new()
-    {
-        Secret = result.GetValue(_secret) ?? "",
-        SecretFile = result.GetValue(_secretFile) ?? "",
-        CertificateFile = result.GetValue(_certificate) ?? "",
-        KeyFile = result.GetValue(_key) ?? "",
-        AuthorityFile = result.GetValue(_authority) ?? "",
-        Password = result.GetValue(_password) ?? "",
-        UserFile = result.GetValue(_userFile) ?? "",
-    };
-}

@@ -18,6 +18,13 @@ internal static class ValueParsers
         return text.Length == 0 ? "the path is empty" : null;
     }
 
+    /// <summary>For a secret or its file. A script's variable that is not set must not leave a node open.</summary>
+    public static string? NotEmpty(string text, out string value)
+    {
+        value = text;
+        return text.Length == 0 ? "it is empty; leave the flag out to go without" : null;
+    }
+
     /// <summary>Empty, or an address with a host.</summary>
     public static string? OptionalAddress(string text, out string value)
     {
@@ -27,12 +34,6 @@ internal static class ValueParsers
             : address.IsEveryAddress ? $"'{text}' has no host: write a machine's name or address before the port"
             : null;
     }
-
-    public static string? Follower(string text, out FollowerReply value) =>
-        OneOf(
-            text,
-            out value,
-            [("forward", FollowerReply.Forward), ("try", FollowerReply.Try), ("moved", FollowerReply.Moved)]);
 
     public static string? TrueOrFalse(string text, out bool value) =>
         OneOf(text, out value, [("true", true), ("false", false), ("yes", true), ("no", false)]);
@@ -88,30 +89,6 @@ internal static class ValueParsers
         return value is null && text.Length > 0 ? $"'{text}' is not a size of {SizeText(Limits.MemoryBytesMin)} or more, such as 512mb or 4gb" : null;
     }
 
-    public static string? Consistency(string text, out ReadLevel value) =>
-        OneOf(text, out value, [("low", ReadLevel.Local), ("medium", ReadLevel.LeaderLease), ("high", ReadLevel.Linearizable)]);
-
-    public static string? Durability(string text, out Durability value) =>
-        OneOf(
-            text,
-            out value,
-            [("low", Raft.Durability.Low), ("medium", Raft.Durability.Medium), ("high", Raft.Durability.High)]);
-
-    public static string? Level(string text, out LogLevel value) =>
-        OneOf(
-            text,
-            out value,
-            [("debug", LogLevel.Debug), ("info", LogLevel.Information), ("warning", LogLevel.Warning), ("error", LogLevel.Error)]);
-
-    public static string? Format(string text, out LogFormat value) =>
-        OneOf(text, out value, [("text", LogFormat.Text), ("json", LogFormat.Json)]);
-
-    public static string? Snapshot(string text, out SnapshotDialect value) =>
-        OneOf(
-            text,
-            out value,
-            [("auto", SnapshotDialect.Auto), ("kvnode", SnapshotDialect.KvNode), ("bitraft", SnapshotDialect.Bitraft)]);
-
     /// <summary>The size in the largest unit that divides it, as it would be typed.</summary>
     public static string SizeText(long bytes) => bytes switch
     {
@@ -122,7 +99,7 @@ internal static class ValueParsers
     };
 
     /// <summary>Case does not matter; as in the original, <c>med</c> is short for <c>medium</c>.</summary>
-    private static string? OneOf<T>(string text, out T value, ReadOnlySpan<(string Word, T Value)> choices)
+    public static string? OneOf<T>(string text, out T value, ReadOnlySpan<(string Word, T Value)> choices)
     {
         var word = text.Equals("med", StringComparison.OrdinalIgnoreCase) ? "medium" : text;
         var words = "";
