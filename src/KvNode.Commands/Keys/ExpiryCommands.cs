@@ -110,7 +110,7 @@ internal static class ExpiryCommands
             if (!(Ascii.EqualsIgnoreCase(word, "NX"u8) || Ascii.EqualsIgnoreCase(word, "XX"u8)
                 || Ascii.EqualsIgnoreCase(word, "GT"u8) || Ascii.EqualsIgnoreCase(word, "LT"u8)))
             {
-                return RespError.UnsupportedOption(reply, word);
+                return RespError.Quoting(reply, "ERR Unsupported option "u8, word, isQuoted: false);
             }
         }
 

@@ -197,7 +197,7 @@ internal static class FunctionCommands
         {
             if (!Ascii.EqualsIgnoreCase(cx.Args[i], "REPLACE"u8))
             {
-                RespError.UnknownFunctionOption(cx.Reply, cx.Args[i]);
+                RespError.Quoting(cx.Reply, "ERR Unknown option given: "u8, cx.Args[i], isQuoted: false);
                 return;
             }
 
@@ -282,7 +282,7 @@ internal static class FunctionCommands
             }
             else if (wanted is not null || !Ascii.EqualsIgnoreCase(cx.Args[i], "LIBRARYNAME"u8))
             {
-                RespError.UnknownFunctionArgument(cx.Reply, cx.Args[i]);
+                RespError.Quoting(cx.Reply, "ERR Unknown argument "u8, cx.Args[i], isQuoted: false);
                 return;
             }
             else if (++i == cx.Args.Count)

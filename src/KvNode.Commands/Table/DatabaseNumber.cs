@@ -17,6 +17,6 @@ internal static class DatabaseNumber
     public static bool TryRead(ReadOnlySpan<byte> argument, bool isClusterMode, RespWriter reply, out int database) =>
         TryParse(argument, isClusterMode, out database) || reply.Refuse(
             !CommandNumbers.TryParse(argument, out _) ? RespError.NotInteger
-            : isClusterMode ? RespError.SelectInClusterMode
+            : isClusterMode ? "ERR SELECT is not allowed in cluster mode"u8
             : RespError.DbIndexOutOfRange);
 }

@@ -11,14 +11,16 @@ internal static class Refusals
         }
         else
         {
-            reply.Error(denial == Denial.Key ? RespError.NoRightToKey : RespError.NoRightToChannel);
+            reply.Error(denial == Denial.Key
+                ? "NOPERM this user has no permissions to access one of the keys used as arguments"u8
+                : "NOPERM this user has no permissions to access one of the channels used as arguments"u8);
         }
     }
 
     public static ReadOnlySpan<byte> InScript(Denial denial) => denial switch
     {
-        Denial.Command => RespError.ScriptHasNoRightToCommand,
-        Denial.Key => RespError.ScriptHasNoRightToKey,
-        _ => RespError.ScriptHasNoRightToChannel,
+        Denial.Command => "ERR The user executing the script can't run this command or subcommand"u8,
+        Denial.Key => "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"u8,
+        _ => "ERR The user executing the script can't publish to the channel mentioned in the command"u8,
     };
 }

@@ -37,8 +37,6 @@ internal static class RespError
 
     public static ReadOnlySpan<byte> DbIndexOutOfRange => "ERR DB index is out of range"u8;
 
-    public static ReadOnlySpan<byte> SelectInClusterMode => "ERR SELECT is not allowed in cluster mode"u8;
-
     public static ReadOnlySpan<byte> ClusterDisabled => "ERR This instance has cluster support disabled"u8;
 
     public static ReadOnlySpan<byte> WrongType =>
@@ -49,9 +47,6 @@ internal static class RespError
     public static ReadOnlySpan<byte> StringTooLong => "ERR string exceeds maximum allowed size (proto-max-bulk-len)"u8;
 
     public static ReadOnlySpan<byte> KeyTooLong => "ERR key is longer than the allowed maximum (65536 bytes)"u8;
-
-    public static ReadOnlySpan<byte> TooManySubscriptions =>
-        "ERR too many subscriptions: this client's channels, or all clients' patterns, take too much"u8;
 
     // Protocol errors: answered once, then the connection closes.
 
@@ -98,19 +93,6 @@ internal static class RespError
 
     /// <summary>Clients of Redis try again after this code, here or at another node.</summary>
     public static ReadOnlySpan<byte> Loading => "LOADING This node is catching up with its cluster"u8;
-
-    public static ReadOnlySpan<byte> NoRightToKey => "NOPERM this user has no permissions to access one of the keys used as arguments"u8;
-
-    public static ReadOnlySpan<byte> NoRightToChannel =>
-        "NOPERM this user has no permissions to access one of the channels used as arguments"u8;
-
-    public static ReadOnlySpan<byte> ScriptHasNoRightToCommand => "ERR The user executing the script can't run this command or subcommand"u8;
-
-    public static ReadOnlySpan<byte> ScriptHasNoRightToKey =>
-        "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"u8;
-
-    public static ReadOnlySpan<byte> ScriptHasNoRightToChannel =>
-        "ERR The user executing the script can't publish to the channel mentioned in the command"u8;
 
     public static ReadOnlySpan<byte> ClientName =>
         "ERR Client names cannot contain spaces, newlines or special characters."u8;
@@ -226,19 +208,6 @@ internal static class RespError
         reply.Error(text.Text);
     }
 
-    /// <summary>CLUSTER with an id that no member has.</summary>
-    public static void UnknownNode(RespWriter reply, ReadOnlySpan<byte> id) => Quoting(reply, "ERR Unknown node "u8, id, isQuoted: false);
-
-    /// <inheritdoc cref="WrongArity(RespWriter, ReadOnlySpan{byte})"/>
-    public static bool UnsupportedOption(RespWriter reply, ReadOnlySpan<byte> option) =>
-        Quoting(reply, "ERR Unsupported option "u8, option, isQuoted: false);
-
-    public static void UnknownReplicaOption(RespWriter reply, ReadOnlySpan<byte> option) =>
-        Quoting(reply, "ERR Unrecognized REPLCONF option: "u8, option, isQuoted: false);
-
-    public static void UnsupportedFileFilter(RespWriter reply, ReadOnlySpan<byte> filter) =>
-        Quoting(reply, "ERR Unsupported rdb-filter-only option: "u8, filter, isQuoted: false);
-
     public static void HelloOption(RespWriter reply, ReadOnlySpan<byte> option) =>
         Quoting(reply, "ERR Syntax error in HELLO option '"u8, option);
 
@@ -266,9 +235,6 @@ internal static class RespError
     public static void UnknownClientType(RespWriter reply, ReadOnlySpan<byte> type) =>
         Quoting(reply, "ERR Unknown client type '"u8, type);
 
-    public static void NoLatencySamples(RespWriter reply, ReadOnlySpan<byte> name) =>
-        Quoting(reply, "ERR No samples available for event '"u8, name);
-
     /// <summary>CLIENT SETINFO with a name other than LIB-NAME and LIB-VER.</summary>
     public static void UnknownClientInfo(RespWriter reply, ReadOnlySpan<byte> option) =>
         Quoting(reply, "ERR Unrecognized option '"u8, option);
@@ -276,17 +242,6 @@ internal static class RespError
     /// <summary>CLIENT SETINFO with a value that CLIENT LIST could not show.</summary>
     public static void ClientInfoValue(RespWriter reply, ReadOnlySpan<byte> option) =>
         Naming(reply, "ERR "u8, option, " cannot contain spaces, newlines or special characters."u8, default, default);
-
-    public static void UnknownFunctionOption(RespWriter reply, ReadOnlySpan<byte> option) =>
-        Quoting(reply, "ERR Unknown option given: "u8, option, isQuoted: false);
-
-    public static void UnknownFunctionArgument(RespWriter reply, ReadOnlySpan<byte> argument) =>
-        Quoting(reply, "ERR Unknown argument "u8, argument, isQuoted: false);
-
-    public static void NoSuchUser(RespWriter reply, ReadOnlySpan<byte> name) => Quoting(reply, "ERR No such user '"u8, name);
-
-    public static void UnknownSetting(RespWriter reply, ReadOnlySpan<byte> name) =>
-        Quoting(reply, "ERR Unknown option or number of arguments for CONFIG SET - '"u8, name);
 
     /// <param name="reason">In Redis's words.</param>
     public static void SettingRefused(RespWriter reply, string name, string reason) =>

@@ -127,7 +127,7 @@ internal static class ReplicaCommands
         {
             if (!value.IsEmpty && !Ascii.EqualsIgnoreCase(value, "FUNCTIONS"u8))
             {
-                RespError.UnsupportedFileFilter(reply, value);
+                RespError.Quoting(reply, "ERR Unsupported rdb-filter-only option: "u8, value, isQuoted: false);
                 return false;
             }
 
@@ -135,7 +135,7 @@ internal static class ReplicaCommands
         }
         else
         {
-            RespError.UnknownReplicaOption(reply, option);
+            RespError.Quoting(reply, "ERR Unrecognized REPLCONF option: "u8, option, isQuoted: false);
             return false;
         }
 

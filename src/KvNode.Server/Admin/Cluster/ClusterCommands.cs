@@ -177,7 +177,7 @@ internal static class ClusterCommands
         }
 
         node = default;
-        RespError.UnknownNode(cx.Reply, cx.Args[2]);
+        RespError.Quoting(cx.Reply, "ERR Unknown node "u8, cx.Args[2], isQuoted: false);
         return false;
     }
 

@@ -124,7 +124,7 @@ internal sealed class ClientFilter
         {
             if (cx.Node.Users.Find(value) is null)
             {
-                RespError.NoSuchUser(cx.Reply, value);
+                RespError.Quoting(cx.Reply, "ERR No such user '"u8, value);
                 return false;
             }
 

@@ -123,7 +123,7 @@ internal static class PubSubCommands
 
             if (!cx.Client.Subscriptions.TryAdd(kind, cx.Args[i]))
             {
-                cx.Reply.Error(RespError.TooManySubscriptions);
+                cx.Reply.Error("ERR too many subscriptions: this client's channels, or all clients' patterns, take too much"u8);
                 return;
             }
 

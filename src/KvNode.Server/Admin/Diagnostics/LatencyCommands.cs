@@ -117,7 +117,7 @@ internal static class LatencyCommands
         var samples = SamplesOf(ref cx);
         if (samples.Length == 0)
         {
-            RespError.NoLatencySamples(cx.Reply, cx.Args[2]);
+            RespError.Quoting(cx.Reply, "ERR No samples available for event '"u8, cx.Args[2]);
             return;
         }
 

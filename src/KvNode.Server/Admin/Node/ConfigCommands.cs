@@ -173,7 +173,7 @@ internal static class ConfigCommands
         {
             if (ClusterSettings.Find(args[i]) is not { } row)
             {
-                RespError.UnknownSetting(reply, args[i]);
+                RespError.Quoting(reply, "ERR Unknown option or number of arguments for CONFIG SET - '"u8, args[i]);
                 return null;
             }
 
