@@ -87,11 +87,11 @@ internal sealed class ScriptRunner : IFeature
 
     /// <summary>Runs a script or a function, and answers. The keys and arguments of the command are the script's.</summary>
     public void Run(IRunnable script, in WriteContext cx) =>
-        Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace);
+        Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, (User?)cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace);
 
     /// <summary>The same for one that only reads.</summary>
     public void Run(IRunnable script, in ReadContext cx) =>
-        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
+        Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, (User?)cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
 
     /// <param name="writes">The same view, if the script may write.</param>
     /// <param name="cursors">See <see cref="ScriptHost.Begin"/>.</param>

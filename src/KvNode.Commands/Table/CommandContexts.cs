@@ -43,7 +43,7 @@ internal ref partial struct ReadContext(CommandArgs args, KeyspaceView db, RespW
     public SharedScriptBudget? ScriptBudget { get; init; }
 
     /// <summary>The user with whose rights a script runs commands; null: <c>default</c>.</summary>
-    public User? User { get; init; }
+    public Caller? User { get; init; }
 
     public CommandArgs Args { get; } = args;
 
@@ -85,7 +85,7 @@ internal ref partial struct WriteContext(CommandArgs args, WriteView db, RespWri
     public ServerStats? Stats { get; init; }
 
     /// <inheritdoc cref="ReadContext.User"/>
-    public User? User { get; init; }
+    public Caller? User { get; init; }
 
     /// <summary>For a command that this one runs. It has no user of its own yet.</summary>
     public readonly WriteContext ForInner(CommandArgs args) =>

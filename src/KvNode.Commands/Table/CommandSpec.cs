@@ -301,7 +301,7 @@ internal abstract class CommandSpec(
 internal delegate bool ArgumentCheck(CommandArgs args, RespWriter reply);
 
 /// <returns>Null: as the client sent it.</returns>
-internal delegate byte[]? LogForm(CommandArgs args, User user);
+internal delegate byte[]? LogForm(CommandArgs args, Caller user);
 
 internal delegate long CommandWork(CommandArgs args, KeyspaceView view);
 

@@ -5,7 +5,7 @@ internal interface IClientControl
 {
     ClientInfo Info { get; }
 
-    User User { get; }
+    Caller User { get; }
 
     /// <summary>False: it may only log in.</summary>
     bool IsLoggedIn { get; }

@@ -116,7 +116,7 @@ internal static class AclFileCommands
     /// <summary>The warning about a file that leaves the node open.</summary>
     public static string NoDefault(string file) => $"'{file}' has no line for the user default, so clients need no password and have all rights";
 
-    private static byte[][] ReplaceCommand(User caller, ListedUser[] users) =>
+    private static byte[][] ReplaceCommand(Caller caller, ListedUser[] users) =>
     [
         "ACL.REPLACE"u8.ToArray(), Encoding.Latin1.GetBytes(caller.Name),
         .. users.SelectMany(static user => (byte[][])[Encoding.Latin1.GetBytes(user.Name), user.Record]),
@@ -126,7 +126,7 @@ internal static class AclFileCommands
     /// <returns>Null after the reply says why there are none.</returns>
     private static async ValueTask<List<byte[][]>?> ChangesAsync(AsyncContext cx, ListedUser[] users)
     {
-        return await cx.CatchUpAsync() && MayLoad(cx.Connection.User, cx.Reply) ? await Task.Run(Changes) : null;
+        return await cx.CatchUpAsync() && MayLoad((User)cx.Connection.User, cx.Reply) ? await Task.Run(Changes) : null;
 
         List<byte[][]> Changes()
         {

@@ -33,20 +33,20 @@ internal static class RunAsCommands
     ];
 
     /// <summary>The form in which a script of this user stands in the log; null: as the client sent it.</summary>
-    public static byte[]? LogForm(CommandArgs args, User user) => user.Name == User.DefaultName ? null : Write("AS"u8, args, user);
+    public static byte[]? LogForm(CommandArgs args, Caller user) => user.Name == User.DefaultName ? null : Write("AS"u8, args, user);
 
     /// <summary>The same for a command that changes rights. The client's node may not know yet that the user has lost its own.</summary>
     /// <param name="form">Enters the log in place of the arguments; null: they do.</param>
-    public static byte[]? LogForm(CommandArgs args, byte[]? form, User user) =>
+    public static byte[]? LogForm(CommandArgs args, byte[]? form, Caller user) =>
         ReferenceEquals(user, User.OfNode) ? form : Write("AS"u8, form is null ? args : CommandReader.Parse(form), user);
 
-    /// <inheritdoc cref="LogForm(CommandArgs, User)"/>
-    public static byte[]? ReadForm(CommandArgs args, User user) => user.Name == User.DefaultName ? null : Write("AS_RO"u8, args, user);
+    /// <inheritdoc cref="LogForm(CommandArgs, Caller)"/>
+    public static byte[]? ReadForm(CommandArgs args, Caller user) => user.Name == User.DefaultName ? null : Write("AS_RO"u8, args, user);
 
     /// <summary>The form of a script when the store has outgrown <c>maxmemory</c>. All nodes must refuse the same of its commands.</summary>
     public static byte[] WithoutSpace(CommandArgs args) => args.Behind(0, "NOSPACE"u8.ToArray());
 
-    private static byte[] Write(ReadOnlySpan<byte> name, CommandArgs args, User user) =>
+    private static byte[] Write(ReadOnlySpan<byte> name, CommandArgs args, Caller user) =>
         args.Behind(0, name.ToArray(), Encoding.Latin1.GetBytes(user.Name));
 
     /// <summary>The command that the client has sent: its user's name may stand before it.</summary>
@@ -94,7 +94,7 @@ internal static class RunAsCommands
         return (ReadCommand)row!;
     }
 
-    private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, User? user, bool hasNoSpace)
+    private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, Caller? user, bool hasNoSpace)
     {
         command.Stats.Calls++;
         var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace };

@@ -1,7 +1,7 @@
 namespace KvNode.Commands.Users;
 
 /// <summary>A user as connections know it. Its rights may change at any time. Any thread.</summary>
-internal sealed class User(string name, UserRights rights)
+internal sealed class User(string name, UserRights rights) : Caller(name)
 {
     private volatile UserRights _rights = rights;
 
@@ -12,9 +12,6 @@ internal sealed class User(string name, UserRights rights)
 
     /// <summary>The node itself, as the log knows it.</summary>
     public static User OfNode { get; } = new(DefaultName, new UserRights());
-
-    /// <summary>One character for each byte.</summary>
-    public string Name { get; } = name;
 
     public UserRights Rights => _rights;
 

@@ -12,6 +12,8 @@ internal sealed partial class RespSession
     // A connection that has not logged in has the user Nobody.
     public User User => IsLoggedIn ? _user : Users.Default;
 
+    Caller IClientControl.User => User;
+
     public bool IsLoggedIn => !ReferenceEquals(_user, User.Nobody);
 
     private UserDirectory Users => _services.Executor.State.Users;

@@ -69,7 +69,7 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
     {
     }
 
-    public User User { get; } = new(User.DefaultName, UserRights.OfDefault());
+    public Caller User { get; } = new User(KvNode.Commands.Users.User.DefaultName, UserRights.OfDefault());
 
     public bool IsLoggedIn => true;
 
