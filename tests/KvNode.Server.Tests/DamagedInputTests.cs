@@ -223,7 +223,7 @@ public sealed class DamagedInputTests
         {
             var frame = new SourceFile(line);
             frame.Open();
-            using var file = new RdbFile(line.Input, pieceBytes: 100);
+            using var file = new RdbFile(line.Input, pieceBytes: 100, DataType.EncodingOf);
             file.Open();
             while (file.MoveNext())
             {

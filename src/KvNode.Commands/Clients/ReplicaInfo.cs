@@ -43,9 +43,11 @@ internal enum CopyParts
 {
     None = 0,
 
-    /// <summary>All keys except streams.</summary>
+    /// <summary>The keys whose types every Redis reads in a file.</summary>
     Keys = 1,
-    Streams = 2,
+
+    /// <summary>All other keys, such as streams.</summary>
+    NewerKeys = 2,
     Functions = 4,
-    All = Keys | Streams | Functions,
+    All = Keys | NewerKeys | Functions,
 }

@@ -35,7 +35,7 @@ internal static class DumpCommands
 
     private static void Dump(ref ReadContext cx)
     {
-        var isFound = cx.Db.TryGet(cx.Args[1], out var text, out var kind);
+        var isFound = cx.Db.TryGetInfo(cx.Args[1], out var info);
         cx.CountLookup(isFound);
         if (!isFound)
         {
@@ -44,14 +44,13 @@ internal static class DumpCommands
         }
 
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
-        ValueDump.Write(payload, cx.Db, cx.Args[1], text, kind);
-        if (kind == ValueKind.Stream && cx.Level >= ClusterLevel.Second && ValueDump.RefusalOf(cx.Db, cx.Args[1]) is { } refusal)
+        var hasPayload = ValueDump.TryWrite(payload, cx.Db, cx.Args[1], info.Kind);
+        if ((!hasPayload || cx.Level >= ClusterLevel.Second) && ValueDump.RefusalOf(cx.Db, cx.Args[1], info.Kind) is { } refusal)
         {
             cx.Reply.Error(Encoding.ASCII.GetBytes(refusal));
             return;
         }
 
-        RdbPayload.Close(payload);
         cx.Reply.Bulk(payload.Written);
     }
 
@@ -74,7 +73,7 @@ internal static class DumpCommands
             return;
         }
 
-        if (!RdbPayload.TryOpen(cx.Args[3], out var value, cx.Level))
+        if (!RdbPayload.TryOpen(cx.Args[3], out var value, takesNewest: cx.Level >= ClusterLevel.Second))
         {
             cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
             return;
@@ -84,7 +83,7 @@ internal static class DumpCommands
         var mark = cx.Db.Mark();
         _ = cx.Db.Remove(key);
         var isPast = expireAtMs != 0 && expireAtMs <= cx.NowMs;
-        if (!value.IsEmpty && ValueDump.TryStore(cx.Db, key, value, isPast ? 0 : expireAtMs, cx.Level))
+        if (ValueDump.TryStore(cx.Db, key, value, isPast ? 0 : expireAtMs, new RdbRules(cx.Level)))
         {
             if (isPast)
             {
@@ -102,7 +101,7 @@ internal static class DumpCommands
     /// <summary>A short payload can stand for a long text, or for many fields.</summary>
     public static long EstimateWork(ReadOnlySpan<byte> payload)
     {
-        var (textBytes, elements) = RdbValue.Measure(payload);
+        var (textBytes, elements) = DataType.CodecOf(payload)?.Measure(payload) ?? default;
         return textBytes + (Math.Max(elements - 1, 0) * ElementBytes);
     }
 }

@@ -43,8 +43,8 @@ internal static class ListPack
     /// <summary>A string of this length makes such an entry, and has no other encoding.</summary>
     public static bool IsAmbiguousText(int textBytes) => IsAmbiguous(1L + sizeof(uint) + textBytes);
 
-    /// <param name="level">At the first cluster level, only Redis 7.0's form of an ambiguous entry is accepted.</param>
-    public static bool TryRead(scoped ref ReadOnlySpan<byte> entries, RdbScratch scratch, int level, out ReadOnlySpan<byte> element)
+    /// <param name="takesShortLengths">False: only Redis 7.0's form of an ambiguous entry is accepted.</param>
+    public static bool TryRead(scoped ref ReadOnlySpan<byte> entries, RdbScratch scratch, bool takesShortLengths, out ReadOnlySpan<byte> element)
     {
         element = default;
         if (!TryMeasure(entries, out var headBytes, out var dataBytes, out var isNumber))
@@ -55,7 +55,7 @@ internal static class ListPack
         var entryBytes = (long)headBytes + dataBytes;
         Span<byte> back = stackalloc byte[LengthBytesMax];
         back = back[..WriteLength(back, entryBytes)];
-        if (IsAmbiguous(entryBytes) && level >= ClusterLevel.Second && entryBytes < entries.Length && entries[(int)entryBytes] != 0)
+        if (IsAmbiguous(entryBytes) && takesShortLengths && entryBytes < entries.Length && entries[(int)entryBytes] != 0)
         {
             back = back[1..];
             back[0] &= 0x7F;

@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Protocol.Rdb;
 
 /// <summary>Decompresses LZF, with which Redis shortens strings.</summary>
@@ -16,7 +14,7 @@ internal static class Lzf
     private const int RatioMax = 88;
 
     /// <summary>No text that so many bytes stand for is longer.</summary>
-    public static long TextBytesMax(int packedBytes) => Math.Min((long)packedBytes * RatioMax, StoreLimits.ValueBytesMax);
+    public static long TextBytesMax(int packedBytes) => Math.Min((long)packedBytes * RatioMax, RdbReader.StringBytesMax);
 
     /// <summary>False when the bytes are no LZF, or not of a text of exactly this length.</summary>
     public static bool TryDecompress(ReadOnlySpan<byte> packed, Span<byte> text)

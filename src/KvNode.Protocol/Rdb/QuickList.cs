@@ -9,8 +9,8 @@ namespace KvNode.Protocol.Rdb;
 /// </code>
 /// </remarks>
 /// <param name="blobs">Holds the piece that is being read, if its string is compressed.</param>
-/// <param name="level">See <see cref="ListPack.TryRead"/>.</param>
-internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers, RdbScratch blobs, int level)
+/// <param name="takesShortLengths">See <see cref="ListPack.TryRead"/>.</param>
+internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers, RdbScratch blobs, bool takesShortLengths)
 {
     private const byte End = 0xFF;
     private const int Plain = 1;
@@ -58,14 +58,14 @@ internal ref struct QuickList(RdbReader strings, long pieces, bool hasContainers
         }
 
         _left -= _left == LongCount ? 0 : 1;
-        return hasContainers ? ListPack.TryRead(ref _entries, scratch, level, out element) : ZipList.TryRead(ref _entries, scratch, out element);
+        return hasContainers ? ListPack.TryRead(ref _entries, scratch, takesShortLengths, out element) : ZipList.TryRead(ref _entries, scratch, out element);
     }
 
     /// <inheritdoc cref="RdbValue.Measure"/>
-    public (long TextBytes, long ElementsMax) Measure()
+    public (long TextBytes, long ElementsMax) Measure(long textBytesMax)
     {
         var (textBytes, elements) = (0L, 0L);
-        for (; _pieces > 0 && textBytes <= Limits.WriteCostMax && TryOpenPiece(out var isPlain); _pieces--)
+        for (; _pieces > 0 && textBytes <= textBytesMax && TryOpenPiece(out var isPlain); _pieces--)
         {
             textBytes += _entries.Length;
             elements += isPlain ? 1 : _left == LongCount ? _entries.Length / RdbValue.PackedElementBytesMin : _left;

@@ -12,7 +12,8 @@ namespace KvNode.Protocol.Rdb;
 ///       | type 1 | key | value
 /// </code>
 /// </summary>
-internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
+/// <param name="encodingOf">The meaning of a type byte; null: this program has no such type of value.</param>
+internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEncoding?> encodingOf) : IDisposable
 {
     private const int VersionWithChecksum = 5;
 
@@ -23,6 +24,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
     private readonly RdbScratch _scratch = new();
     private int _version;
     private byte _type;
+    private RdbEncoding? _encoding;
     private long _unitsLeft;
 
     /// <summary>Values that this program does not have come as they are. Otherwise they are an error.</summary>
@@ -46,7 +48,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
     public bool IsLibrary { get; private set; }
 
     /// <summary>The value came as it is, because this program does not have its type.</summary>
-    public bool IsUnknown => !IsLibrary && _type is 7 or 24 or 25;
+    public bool IsUnknown => !IsLibrary && _encoding is null;
 
     /// <summary>These are further elements of the key before.</summary>
     public bool IsFurtherPiece { get; private set; }
@@ -84,7 +86,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
             throw new RdbFormatException("these are not the keys of a Redis");
         }
 
-        if (_version < 1 || !RdbPayload.Knows(_version, ClusterLevel.OfThisProgram))
+        if (_version < 1 || !RdbPayload.Knows(_version, takesNewest: true))
         {
             throw new RdbFormatException($"the keys are in version {_version} of Redis's format, which is not known");
         }
@@ -197,23 +199,24 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
 
     private void ReadValue()
     {
+        // A stream in a newer form comes in that of Redis 7.0.
+        var type = RdbTypes.IsStream(_type) ? Math.Min(_type, RdbTypes.Stream) : _type;
+        _encoding = encodingOf(type);
         _value.Reset();
-        switch (_type)
+        _value.Raw([type]);
+        switch (_encoding?.Form)
         {
-            case 0 or 9 or 10 or 11 or 12 or 13 or 16 or 17 or 20:
-                _value.Raw([_type]);
+            case RdbForm.String or RdbForm.ZipMap or RdbForm.ZipList or RdbForm.ListPack or RdbForm.IntSet:
                 CopyString(_value);
                 break;
-            case 1 or 2 or 3 or 4 or 5 or 14 or 18:
+            case RdbForm.Strings or RdbForm.TextScores or RdbForm.BinaryScores or RdbForm.ZipLists or RdbForm.ListPacks:
                 _unitsLeft = ReadLength();
                 ReadPiece();
                 break;
-            case 15 or 19 or 21 or 26 or 27:
-                _value.Raw([Math.Min(_type, RdbStreamWriter.Type)]);
+            case RdbForm.Stream:
                 CopyStream();
                 break;
-            case 7 or 24 or 25 when CopiesUnknown:
-                _value.Raw([_type]);
+            case null when CopiesUnknown && _type is 7 or 24 or 25:
                 CopyUnknown();
                 break;
             default:
@@ -228,7 +231,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
         var units = 0L;
         for (; _unitsLeft > 0 && _body.Length < pieceBytes; units++, _unitsLeft--)
         {
-            CopyUnit();
+            CopyUnit(_encoding!.Value);
         }
 
         _value.Reset();
@@ -237,25 +240,25 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
         _value.Raw(_body.Written);
     }
 
-    private void CopyUnit()
+    private void CopyUnit(RdbEncoding encoding)
     {
-        if (_type == 18)
+        if (encoding.Form == RdbForm.ListPacks)
         {
             _ = CopyLength(_body);
         }
 
         CopyString(_body);
-        switch (_type)
+        switch (encoding.Form)
         {
-            case 3:
+            case RdbForm.TextScores:
                 var length = input.ReadByte();
                 _body.Raw([length]);
                 input.CopyTo(_body, length >= 253 ? 0 : length);
                 break;
-            case 4:
+            case RdbForm.Strings when encoding.Width == 2:
                 CopyString(_body);
                 break;
-            case 5:
+            case RdbForm.BinaryScores:
                 input.CopyTo(_body, sizeof(double));
                 break;
         }
@@ -270,11 +273,11 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
         }
 
         // Length and last id; since version 19 the first id, the greatest deleted one, and the entries ever added.
-        CopyLengths(_type == 15 ? 3 : 8);
+        CopyLengths(_type == RdbTypes.FirstStream ? 3 : 8);
         for (var groups = CopyLength(_value); groups > 0; groups--)
         {
             CopyString(_value);
-            CopyLengths(_type == 15 ? 2 : 3);
+            CopyLengths(_type == RdbTypes.FirstStream ? 2 : 3);
             for (var pending = CopyLength(_value); pending > 0; pending--)
             {
                 input.CopyTo(_value, 24);
@@ -285,7 +288,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes) : IDisposable
             {
                 CopyString(_value);
                 input.CopyTo(_value, sizeof(long));
-                if (_type >= 21)
+                if (_type >= RdbTypes.StreamWithActiveTimes)
                 {
                     // Redis 7.0 does not know when a consumer was active last.
                     _ = input.ReadLittleEndian(sizeof(long));

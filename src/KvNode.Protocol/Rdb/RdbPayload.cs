@@ -22,18 +22,17 @@ internal static class RdbPayload
         polynomial: 0xAD93_D235_94C9_35A9, initialValue: 0, finalXorValue: 0, reflectValues: true);
 
     /// <summary>The type and the value, if the version is known and the checksum right. FUNCTION DUMP may return neither.</summary>
-    /// <param name="level">The cluster level, which says which versions are known.</param>
-    public static bool TryOpen(ReadOnlySpan<byte> payload, out ReadOnlySpan<byte> value, int level = ClusterLevel.First)
+    /// <param name="takesNewest">The versions of Redis 8.8 and Valkey 9 are known too.</param>
+    public static bool TryOpen(ReadOnlySpan<byte> payload, out ReadOnlySpan<byte> value, bool takesNewest = false)
     {
         value = payload.Length >= FooterBytes ? payload[..^FooterBytes] : default;
         return payload.Length >= FooterBytes
-            && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), level)
+            && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), takesNewest)
             && BinaryPrimitives.ReadUInt64LittleEndian(payload[^sizeof(ulong)..]) == Checksum(payload[..^sizeof(ulong)]);
     }
 
     /// <summary>Whether the program reads this version of the format, in a payload or in a file.</summary>
-    public static bool Knows(int version, int level) =>
-        version <= VersionMax || (version is NewestVersion or ValkeyVersion && level >= ClusterLevel.Second);
+    public static bool Knows(int version, bool takesNewest) => version <= VersionMax || (version is NewestVersion or ValkeyVersion && takesNewest);
 
     /// <summary>Adds version and checksum to a type and its value.</summary>
     public static void Close(RespWriter payload)

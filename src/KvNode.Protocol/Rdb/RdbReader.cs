@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Storage;
 
 namespace KvNode.Protocol.Rdb;
 
@@ -16,6 +15,9 @@ namespace KvNode.Protocol.Rdb;
 /// </remarks>
 internal ref struct RdbReader(ReadOnlySpan<byte> bytes)
 {
+    /// <summary>Another server may hold longer strings, and no store here takes them.</summary>
+    public const int StringBytesMax = 512 * 1024 * 1024;
+
     public const byte InfinityCode = 0xFE;
     public const byte MinusInfinityCode = 0xFF;
 
@@ -68,8 +70,7 @@ internal ref struct RdbReader(ReadOnlySpan<byte> bytes)
 
         if (!isEncoded)
         {
-            // Another server may hold longer ones, and no store here takes them.
-            return length <= StoreLimits.ValueBytesMax && TryTake(length, out text);
+            return length <= StringBytesMax && TryTake(length, out text);
         }
 
         if (length < CompressedCode)

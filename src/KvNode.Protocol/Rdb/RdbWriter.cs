@@ -5,12 +5,6 @@ namespace KvNode.Protocol.Rdb;
 /// <summary>Writes types, lengths and strings as the oldest Redis reads them: nothing compressed, no number packed.</summary>
 internal static class RdbWriter
 {
-    public const byte StringType = 0;
-    public const byte ListType = 1;
-    public const byte SetType = 2;
-    public const byte SortedSetType = 3;
-    public const byte HashType = 4;
-
     public static void WriteType(RespWriter to, byte type) => to.Raw([type]);
 
     public static void WriteString(RespWriter to, ReadOnlySpan<byte> text)

@@ -5,6 +5,9 @@ namespace KvNode.Protocol.Resp;
 /// <summary>Whole numbers as clients write them, in lengths and in arguments.</summary>
 internal static class CommandNumbers
 {
+    /// <summary>Room for the digits of any number, and its sign.</summary>
+    public const int TextBytesMax = 20;
+
     /// <summary>Redis's strict form: no plus sign, no leading zero, no blank, within 64 bits.</summary>
     public static bool TryParse(ReadOnlySpan<byte> text, out long value)
     {
@@ -19,11 +22,13 @@ internal static class CommandNumbers
     }
 
     /// <summary>The digits of a number, as an argument.</summary>
-    public static byte[] Text(long number)
+    public static byte[] Text(long number) => Text(number, stackalloc byte[TextBytesMax]).ToArray();
+
+    /// <summary>The same in the caller's memory.</summary>
+    public static ReadOnlySpan<byte> Text(long number, Span<byte> digits)
     {
-        Span<byte> digits = stackalloc byte[20];
         _ = Utf8Formatter.TryFormat(number, digits, out var length);
-        return digits[..length].ToArray();
+        return digits[..length];
     }
 
     /// <summary>False when the sum is beyond 64 bits.</summary>

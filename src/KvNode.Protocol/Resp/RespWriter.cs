@@ -108,13 +108,19 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary><c>$len\r\npayload\r\n</c></summary>
     public void Bulk(ReadOnlySpan<byte> payload)
     {
-        Number((byte)'$', payload.Length);
+        BulkHeader(payload.Length);
         var span = Reserve(payload.Length + 2);
         payload.CopyTo(span);
         span[payload.Length] = (byte)'\r';
         span[payload.Length + 1] = (byte)'\n';
         _length += payload.Length + 2;
     }
+
+    /// <summary>The digits of a number as a bulk string: an argument of a command.</summary>
+    public void Bulk(long number) => Bulk(CommandNumbers.Text(number, stackalloc byte[CommandNumbers.TextBytesMax]));
+
+    /// <summary><c>$len\r\n</c>; the caller writes the payload in pieces, and the line end.</summary>
+    public void BulkHeader(int length) => Number((byte)'$', length);
 
     /// <summary>A member of a map: its name, and its value.</summary>
     public void Pair(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
@@ -241,12 +247,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     }
 
     /// <summary>The command that selects a database.</summary>
-    public void Select(int database)
-    {
-        Span<byte> digits = stackalloc byte[11];
-        _ = Utf8Formatter.TryFormat(database, digits, out var length);
-        Command("SELECT"u8, digits[..length]);
-    }
+    public void Select(int database) => Command("SELECT"u8, CommandNumbers.Text(database, stackalloc byte[CommandNumbers.TextBytesMax]));
 
     /// <summary>Bytes that are already RESP.</summary>
     public void Raw(ReadOnlySpan<byte> bytes)

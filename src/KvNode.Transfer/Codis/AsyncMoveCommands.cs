@@ -144,6 +144,12 @@ internal static class AsyncMoveCommands
         var count = 0;
         foreach (var key in SlotIndex.WithTags(view, cx.Args.AsSpan(3), withTags))
         {
+            if (view.TryGetInfo(key, out var info) && DataType.Of(info.Kind).Rdb is null)
+            {
+                cx.Reply.Error(Encoding.ASCII.GetBytes(ValueDump.RefusalOf(view, key)!));
+                return;
+            }
+
             count += KeyMessages.Write(messages, view, key, view.ClockMs, size).Count();
         }
 

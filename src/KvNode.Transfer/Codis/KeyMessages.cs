@@ -17,6 +17,7 @@ internal static class KeyMessages
 
     /// <summary>Writes the messages for one key, one at each step. The caller takes them out of the writer as it likes.</summary>
     /// <returns>Nothing for a key that is not there.</returns>
+    /// <exception cref="NoPayloadException">The key cannot move.</exception>
     public static IEnumerable<bool> Write(RespWriter target, KeyspaceView view, byte[] key, long nowMs, PieceSize size)
     {
         if (!view.TryGetInfo(key, out var info))
@@ -34,20 +35,20 @@ internal static class KeyMessages
             yield break;
         }
 
-        if (info.Kind == ValueKind.Stream || IsSmall(view, key, size))
+        if (PieceForm.Of(DataType.Of(info.Kind)) is not { } form || IsSmall(view, key, form.Type, size))
         {
             WriteObject(target, view, key, info.Kind, left);
             yield return true;
             yield break;
         }
 
-        foreach (var piece in WritePieces(target, view, key, info.Kind, size))
+        foreach (var piece in WritePieces(target, view, key, form, size))
         {
             yield return piece;
         }
 
         WriteHead(target, "expire"u8, key, 1);
-        target.Bulk(CommandNumbers.Text(left));
+        target.Bulk(left);
         yield return true;
     }
 
@@ -56,6 +57,7 @@ internal static class KeyMessages
 
     /// <summary>A key, its time to live and its value, as SLOTSRESTORE takes them.</summary>
     /// <returns>False for a key that is not there.</returns>
+    /// <exception cref="NoPayloadException">The key cannot move.</exception>
     public static bool TryWritePayload(RespWriter target, KeyspaceView view, byte[] key, long nowMs)
     {
         if (!view.TryGetInfo(key, out var info))
@@ -64,7 +66,7 @@ internal static class KeyMessages
         }
 
         target.Bulk(key);
-        target.Bulk(CommandNumbers.Text(SlotTimes.Left(info.ExpireAtMs, nowMs)));
+        target.Bulk(SlotTimes.Left(info.ExpireAtMs, nowMs));
         WritePayload(target, view, key, info.Kind);
         return true;
     }
@@ -80,7 +82,7 @@ internal static class KeyMessages
     private static void WriteString(RespWriter target, KeyspaceView view, byte[] key, long left)
     {
         WriteHead(target, "string"u8, key, 2);
-        target.Bulk(CommandNumbers.Text(left));
+        target.Bulk(left);
         _ = view.TryGet(key, out var value, out _);
         target.Bulk(value);
     }
@@ -88,163 +90,89 @@ internal static class KeyMessages
     private static void WriteObject(RespWriter target, KeyspaceView view, byte[] key, ValueKind kind, long left)
     {
         WriteHead(target, "object"u8, key, 2);
-        target.Bulk(CommandNumbers.Text(left));
+        target.Bulk(left);
         WritePayload(target, view, key, kind);
     }
 
     private static void WritePayload(RespWriter target, KeyspaceView view, byte[] key, ValueKind kind)
     {
         using var payload = new RespWriter();
-        _ = view.TryGet(key, out var text, out _);
-        ValueDump.Write(payload, view, key, text, kind);
-        RdbPayload.Close(payload);
-        target.Bulk(payload.Written);
+        target.Bulk(ValueDump.TryWrite(payload, view, key, kind) ? payload.Written : throw new NoPayloadException(ValueDump.RefusalOf(view, key, kind)!));
     }
 
-    private static bool IsSmall(KeyspaceView view, byte[] key, PieceSize size)
+    private static bool IsSmall(KeyspaceView view, byte[] key, PlainType type, PieceSize size)
     {
-        var collection = view.ItemsOf(key);
-        var words = collection.Kind == ValueKind.Hash ? 2 * collection.Count : collection.Count;
-        if (words > size.Words)
+        if (type.CountOf(view, key) * type.Width > size.Words)
         {
             return false;
         }
 
-        var bytes = 0L;
-        using var items = collection.Scan();
+        // Items count as in a snapshot, which names their kind where there are several.
+        var (bytes, kindBytes) = (0L, type.Layout.ItemKinds.Length > 1 ? 1 : 0);
+        using var items = new StoredItems(type, view, key);
         while (bytes <= size.Bytes && items.MoveNext())
         {
-            bytes += items.Name.Length + items.Value.Length;
+            bytes += kindBytes + items.Name.Length + items.ValueLength;
         }
 
         return bytes <= size.Bytes;
     }
 
-    private static IEnumerable<bool> WritePieces(RespWriter target, KeyspaceView view, byte[] key, ValueKind kind, PieceSize size)
+    private static IEnumerable<bool> WritePieces(RespWriter target, KeyspaceView view, byte[] key, PieceForm form, PieceSize size)
     {
-        using var items = new MovingItems(view, key, kind);
+        // As from codis-server, a sorted set comes from its greatest score down.
+        using var members = form.HasScores ? view.SortedSet(key).Scan(ScoreRange.All, descending: true) : default;
+        using var items = form.HasScores ? null : form.Type.Scan(view, key);
         using var words = new RespWriter();
-        var isOver = false;
-        while (!isOver)
+        var (total, width) = (form.Type.CountOf(view, key), form.Type.Width);
+        for (var (left, isOver) = (total, false); !isOver;)
         {
             words.Reset();
             var count = 0;
-            while (count + items.WordsOfOne <= Math.Max(size.Words, items.WordsOfOne) && (count == 0 || words.Length < size.Bytes))
+            for (; left > 0 && HasRoom(count); left--, count += width)
             {
-                if (!items.TryWrite(words))
-                {
-                    isOver = true;
-                    break;
-                }
-
-                count += items.WordsOfOne;
+                WriteNext(words, items, members, form.Type.Parts);
             }
 
-            // A list knows its length. codis-server ends a sorted set with a piece that may be empty.
-            isOver |= kind != ValueKind.SortedSet && items.Left == 0;
-            WriteHead(target, items.Step, key, 2 + count);
-            target.Bulk(CommandNumbers.Text((long)size.TimeoutMs * UnfinishedTimeouts));
-            target.Bulk(CommandNumbers.Text(items.Count));
+            // codis-server ends a sorted set with a piece that is not full, and may be empty.
+            isOver = left == 0 && (!form.HasScores || HasRoom(count));
+            WriteHead(target, form.Step, key, 2 + count);
+            target.Bulk((long)size.TimeoutMs * UnfinishedTimeouts);
+            target.Bulk(total);
             target.Raw(words.Written);
             yield return true;
         }
-    }
-}
 
-/// <summary>The items of a collection in the order in which they move.</summary>
-internal sealed class MovingItems : IDisposable
-{
-    private readonly ValueKind _kind;
-    private readonly ItemCursor? _items;
-    private readonly ScoreCursor _members;
-
-    public MovingItems(KeyspaceView view, byte[] key, ValueKind kind)
-    {
-        _kind = kind;
-        switch (kind)
-        {
-            case ValueKind.List:
-                using (var list = view.List(key))
-                {
-                    Count = list.Count;
-                    _items = list.Scan(0, Count);
-                }
-
-                break;
-            case ValueKind.SortedSet:
-                using (var set = view.SortedSet(key))
-                {
-                    Count = set.Count;
-                    _members = set.Scan(ScoreRange.All, descending: true);
-                }
-
-                break;
-            default:
-                var items = view.ItemsOf(key);
-                Count = items.Count;
-                _items = items.Members();
-                break;
-        }
-
-        Left = Count;
+        bool HasRoom(int count) => count == 0 || (count + width <= size.Words && words.Length < size.Bytes);
     }
 
-    public long Count { get; }
-
-    public long Left { get; private set; }
-
-    public int WordsOfOne => _kind is ValueKind.Hash or ValueKind.SortedSet ? 2 : 1;
-
-    public byte[] Step => _kind switch
+    /// <param name="items">Null: the next of the members.</param>
+    private static void WriteNext(RespWriter target, ItemCursor? items, ScoreCursor members, ItemParts parts)
     {
-        ValueKind.List => "list"u8.ToArray(),
-        ValueKind.Hash => "hash"u8.ToArray(),
-        ValueKind.Set => "dict"u8.ToArray(),
-        _ => "zset"u8.ToArray(),
-    };
-
-    /// <returns>False at the end.</returns>
-    public bool TryWrite(RespWriter target)
-    {
-        if (Left == 0)
+        if (items is null)
         {
-            return false;
-        }
-
-        Left--;
-        if (_items is null)
-        {
-            _ = _members.MoveNext();
+            _ = members.MoveNext();
             Span<byte> score = stackalloc byte[sizeof(double)];
-            BinaryPrimitives.WriteDoubleLittleEndian(score, _members.Score);
-            target.Bulk(_members.Member);
-            target.Bulk(score);
-            return true;
+            BinaryPrimitives.WriteDoubleLittleEndian(score, members.Score);
+            target.Pair(members.Member, score);
+            return;
         }
 
-        _ = _items.MoveNext();
-        if (_kind != ValueKind.List)
+        _ = items.MoveNext();
+        if (parts != ItemParts.Value)
         {
-            target.Bulk(_items.Name);
+            target.Bulk(items.Name);
         }
 
-        if (_kind != ValueKind.Set)
+        if (parts != ItemParts.Name)
         {
-            target.Bulk(_items.Value);
-        }
-
-        return true;
-    }
-
-    public void Dispose()
-    {
-        _items?.Dispose();
-        if (_kind == ValueKind.SortedSet)
-        {
-            _members.Dispose();
+            target.Bulk(items.Value);
         }
     }
 }
+
+/// <summary>A key cannot move, because its type has no payloads. The message is the error for the client, and names the type.</summary>
+internal sealed class NoPayloadException(string message) : Exception(message);
 
 /// <summary>How long keys live that move between servers.</summary>
 internal static class SlotTimes

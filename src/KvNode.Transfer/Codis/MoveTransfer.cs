@@ -65,6 +65,10 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
         {
             Stop(Canceled);
         }
+        catch (NoPayloadException e)
+        {
+            Stop(e.Message);
+        }
         catch (ReplyFormatException)
         {
             Stop(NotTheProtocol);

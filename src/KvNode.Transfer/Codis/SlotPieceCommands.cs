@@ -166,13 +166,13 @@ internal static class SlotPieceCommands
             return "invalid payload checksum"u8;
         }
 
-        if (value.IsEmpty || !RdbValue.Knows(value[0]))
+        if (DataType.CodecOf(value) is null)
         {
             return "invalid payload type"u8;
         }
 
         var mark = cx.Db.Mark();
-        if (ValueDump.TryStore(cx.Db, args[KeyAt], value, expireAtMs, cx.Level))
+        if (ValueDump.TryStore(cx.Db, args[KeyAt], value, expireAtMs, new RdbRules(cx.Level)))
         {
             return default;
         }
@@ -186,17 +186,12 @@ internal static class SlotPieceCommands
     {
         var args = cx.Args;
         length = 0;
-        var kind = IsStep(args[1], "list"u8) ? ValueKind.List
-            : IsStep(args[1], "hash"u8) ? ValueKind.Hash
-            : IsStep(args[1], "dict"u8) ? ValueKind.Set
-            : IsStep(args[1], "zset"u8) ? ValueKind.SortedSet
-            : ValueKind.String;
-        if (kind == ValueKind.String)
+        if (PieceForm.Of(args[1]) is not { } form)
         {
             return Encoding.Latin1.GetBytes($"unknown command (argc={args.Count},cmd={Encoding.Latin1.GetString(Shown(args[1]))})");
         }
 
-        if (kind is ValueKind.Hash or ValueKind.SortedSet && args.Count % 2 == 0)
+        if (form.Type.Width == 2 && args.Count % 2 == 0)
         {
             return WrongCount(args);
         }
@@ -207,9 +202,9 @@ internal static class SlotPieceCommands
         }
 
         var exists = cx.Db.TryGetInfo(args[KeyAt], out var info);
-        if (exists && info.Kind != kind)
+        if (exists && DataType.Of(info.Kind) != form.Type)
         {
-            return Encoding.ASCII.GetBytes($"wrong type (expect={CodeOf(kind)},got={CodeOf(info.Kind)})");
+            return Encoding.ASCII.GetBytes($"wrong type (expect={PieceForm.CodeOf(form.Type)},got={PieceForm.CodeOf(DataType.Of(info.Kind))})");
         }
 
         if (!exists && args.Count == FirstAt)
@@ -217,28 +212,28 @@ internal static class SlotPieceCommands
             return Missing(args);
         }
 
-        if (RefusalOfItems(args, kind) is { IsEmpty: false } refusal)
+        if (RefusalOfItems(args, form) is { IsEmpty: false } refusal)
         {
             return refusal;
         }
 
-        length = AddItems(cx.Db, args, kind);
+        AddItems(ref cx, form);
+        length = form.Type.CountOf(cx.Db, args[KeyAt]);
         _ = cx.Db.SetExpiry(args[KeyAt], expireAtMs);
         return default;
     }
 
-    private static ReadOnlySpan<byte> RefusalOfItems(CommandArgs args, ValueKind kind)
+    private static ReadOnlySpan<byte> RefusalOfItems(CommandArgs args, PieceForm form)
     {
-        var step = kind is ValueKind.Hash or ValueKind.SortedSet ? 2 : 1;
+        var step = form.Type.Width;
         for (var i = FirstAt; i < args.Count; i += step)
         {
-            if (kind != ValueKind.List && args[i].Length > StoreLimits.KeyBytesMax)
+            if (form.Type.Parts != ItemParts.Value && args[i].Length > StoreLimits.KeyBytesMax)
             {
                 return "member is too long"u8;
             }
 
-            if (kind == ValueKind.SortedSet
-                && (args[i + 1].Length != sizeof(double) || double.IsNaN(BinaryPrimitives.ReadDoubleLittleEndian(args[i + 1]))))
+            if (form.HasScores && (args[i + 1].Length != sizeof(double) || double.IsNaN(BinaryPrimitives.ReadDoubleLittleEndian(args[i + 1]))))
             {
                 return Encoding.ASCII.GetBytes($"invalid zset score ([{(i - FirstAt) / step}]), bad raw bits");
             }
@@ -247,78 +242,27 @@ internal static class SlotPieceCommands
         return default;
     }
 
-    /// <returns>How many items the collection has now.</returns>
-    private static long AddItems(WriteView db, CommandArgs args, ValueKind kind)
+    /// <summary>Stores the words of a piece as the elements of a payload.</summary>
+    private static void AddItems(ref WriteContext cx, PieceForm form)
     {
-        switch (kind)
+        using var payload = new RespWriter { BytesMax = int.MaxValue };
+        RdbWriter.WriteType(payload, form.RdbType);
+        RdbWriter.WriteLength(payload, (cx.Args.Count - FirstAt) / form.Type.Width);
+        for (var i = FirstAt; i < cx.Args.Count; i++)
         {
-            case ValueKind.List:
-                using (var list = db.List(args[KeyAt]))
-                {
-                    for (var i = FirstAt; i < args.Count; i++)
-                    {
-                        list.Push(args[i], isFront: false);
-                    }
-
-                    return list.Count;
-                }
-
-            case ValueKind.Hash:
-                using (var hash = db.Hash(args[KeyAt]))
-                {
-                    for (var i = FirstAt; i < args.Count; i += 2)
-                    {
-                        _ = hash.Set(args[i], args[i + 1]);
-                    }
-
-                    return hash.Count;
-                }
-
-            case ValueKind.Set:
-                using (var set = db.Set(args[KeyAt]))
-                {
-                    for (var i = FirstAt; i < args.Count; i++)
-                    {
-                        _ = set.Add(args[i]);
-                    }
-
-                    return set.Count;
-                }
-
-            default:
-                return AddMembers(db, args);
-        }
-    }
-
-    private static long AddMembers(WriteView db, CommandArgs args)
-    {
-        using var set = db.SortedSet(args[KeyAt]);
-        for (var i = FirstAt; i < args.Count; i += 2)
-        {
-            var score = BinaryPrimitives.ReadDoubleLittleEndian(args[i + 1]);
-            if (set.TryGetScore(args[i], out var before))
+            if (form.HasScores && (i - FirstAt) % 2 == 1)
             {
-                set.Change(args[i], before, score);
+                payload.Raw(cx.Args[i]);
             }
             else
             {
-                set.Add(args[i], score);
+                RdbWriter.WriteString(payload, cx.Args[i]);
             }
         }
 
-        return set.Count;
+        var isStored = form.Type.TryStore(cx.Db, cx.Args[KeyAt], payload.Written, new RdbRules(cx.Level) { Overwrites = true });
+        Invariant.Check(isStored, "a piece without a refusal is stored");
     }
-
-    /// <summary>Type and encoding as codis-server numbers them.</summary>
-    private static string CodeOf(ValueKind kind) => kind switch
-    {
-        ValueKind.String => "0/0",
-        ValueKind.List => "1/9",
-        ValueKind.Set => "2/2",
-        ValueKind.SortedSet => "3/7",
-        ValueKind.Hash => "4/2",
-        _ => "6/10",
-    };
 
     private static bool IsStep(ReadOnlySpan<byte> word, ReadOnlySpan<byte> step) => Ascii.EqualsIgnoreCase(word, step);
 

@@ -66,7 +66,7 @@ internal static class SlotRestoreCommands
             _ = cx.Db.Remove(cx.Args[i]);
             _ = TryReadExpiry(cx.Args[i + 1], cx.NowMs, cx.Reply, out var expireAtMs);
             _ = RdbPayload.TryOpen(cx.Args[i + 2], out var value);
-            if (value.IsEmpty || !ValueDump.TryStore(cx.Db, cx.Args[i], value, expireAtMs, cx.Level))
+            if (!ValueDump.TryStore(cx.Db, cx.Args[i], value, expireAtMs, new RdbRules(cx.Level)))
             {
                 cx.Db.UndoTo(mark);
                 cx.Reply.Error("ERR bad data format"u8);

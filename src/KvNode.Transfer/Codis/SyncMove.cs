@@ -43,6 +43,10 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
             connection = null;
             return new SyncOutcome(moved, IsAgain: changed > 0);
         }
+        catch (NoPayloadException e)
+        {
+            return new SyncOutcome(0, Error: e.Message);
+        }
         finally
         {
             connection?.Dispose();

@@ -241,15 +241,15 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
         using (var view = cx.Node.OpenView())
         {
             view.Database = cx.Client.Database;
+            if (ValueDump.RefusalOf(view, key) is { } refusal)
+            {
+                return new(refusal);
+            }
+
             using var payload = new RespWriter();
             if (!KeyMessages.TryWritePayload(payload, view, key, view.ClockMs))
             {
                 return default;
-            }
-
-            if (ValueDump.RefusalOf(view, key) is { } refusal)
-            {
-                return new(refusal);
             }
 
             _hasCopy = true;

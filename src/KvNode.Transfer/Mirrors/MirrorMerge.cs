@@ -206,7 +206,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
         var mark = view.Mark();
         _ = view.Remove(key);
-        if (RdbPayload.TryOpen(value, out var content) && ValueDump.TryStore(view, key, content, expireAtMs, level))
+        if (RdbPayload.TryOpen(value, out var content) && ValueDump.TryStore(view, key, content, expireAtMs, new RdbRules(level)))
         {
             return true;
         }

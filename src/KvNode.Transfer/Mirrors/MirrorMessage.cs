@@ -102,19 +102,23 @@ internal static class MirrorMessage
     public static long ReadExpiry(ReadOnlySpan<byte> change) => BinaryPrimitives.ReadInt64BigEndian(change[MirrorChange.Bytes..]);
 
     /// <summary>Writes the value of a key as it stands in a message.</summary>
-    /// <param name="payload">Empty after the call: there is no such key.</param>
+    /// <param name="payload">Empty after the call: there is no such key. <see cref="TooLong"/>: its type has no payloads.</param>
     /// <returns>When the key expires; 0: never.</returns>
     /// <exception cref="ReplyTooLargeException">The value is longer than the writer may be.</exception>
     public static long WriteValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        if (!view.TryGet(key, out var text, out var kind) || !view.TryGetInfo(key, out var info))
+        if (!view.TryGetInfo(key, out var info))
         {
             return 0;
         }
 
-        ValueDump.Write(payload, view, key, text, kind);
-        RdbPayload.Close(payload);
-        return info.ExpireAtMs;
+        if (ValueDump.TryWrite(payload, view, key, info.Kind))
+        {
+            return info.ExpireAtMs;
+        }
+
+        payload.Raw(TooLong);
+        return 0;
     }
 
     /// <summary>The same, with <see cref="TooLong"/> for a value that is longer than the writer may be.</summary>

@@ -23,7 +23,7 @@ internal sealed class FullSyncLoader(PsyncConnection line, SourceLog log, Skippe
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(line.Input, Limits.SourcePieceBytes) { CopiesUnknown = skipped is not null };
+        using var file = new RdbFile(line.Input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
         file.Open();
         var place = log.Place with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Place.Copies + 1 };
         log.Commit(place);

@@ -146,7 +146,7 @@ internal static class SourceCommands
         }
 
         var isStored = ValueDump.TryStore(
-            view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, level, RdbStreamEntries.NamesRepeatedInRedisMax);
+            view, args[1], args[3], isFirst ? Math.Min(expireAtMs, StoreLimits.ExpireAtMsMax) : 0, new RdbRules(level) { IsFromSource = true });
         if (!isStored)
         {
             _ = view.Remove(args[1]);
@@ -159,7 +159,7 @@ internal static class SourceCommands
     private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var name = MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
-        var longest = RdbValue.LongestName(value);
+        var longest = (DataType.CodecOf(value) as PlainType)?.LongestName(value);
         return longest > StoreLimits.KeyBytesMax
             ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {StoreLimits.KeyBytesMax}"
             : $"its key '{name}' has a value that KvNode cannot read";

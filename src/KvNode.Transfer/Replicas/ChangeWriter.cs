@@ -1,4 +1,3 @@
-using System.Buffers.Text;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -6,7 +5,7 @@ namespace KvNode.Transfer.Replicas;
 /// <summary>Writes what happens to keys as commands that every Redis knows.</summary>
 /// <remarks>Before the first command and after <see cref="End"/> the reader speaks of database 0. Commands that add to the same
 /// collection become one. One thread at a time.</remarks>
-internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
+internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 {
     private const int WordsMax = 1024;
     private const int MergedBytesMax = 16 * 1024;
@@ -18,6 +17,9 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
 
     // Of the database that the reader has selected; -1: nobody knows.
     private int _database;
+
+    // The database of the next command.
+    private int _target;
 
     // The command that may get further words. Its header is written when it gets no more.
     private int _openAt;
@@ -34,6 +36,8 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
 
     /// <summary>Something has happened that commands cannot say, or too much. All that was written is void.</summary>
     public bool IsBroken { get; private set; }
+
+    public CommandDialect Dialect => CommandDialect.Oldest;
 
     public bool IsEmpty => _written.Length == 0;
 
@@ -123,7 +127,7 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
 
     public void SetString(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)
     {
-        Write(database, "SET"u8, key, value);
+        In(database).Write("SET"u8, key, value);
         if (expireAtMs != 0)
         {
             SetExpiry(database, key, expireAtMs);
@@ -131,17 +135,17 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
     }
 
     public void SetPart(int database, ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> part) =>
-        Write(database, "SETRANGE"u8, key, Text(stackalloc byte[20], offset), part);
+        In(database).Write("SETRANGE"u8, key, offset, part);
 
     public void SetExpiry(int database, ReadOnlySpan<byte> key, long expireAtMs)
     {
         if (expireAtMs == 0)
         {
-            _ = TryBegin(database, 2, "PERSIST"u8, key);
+            In(database).Begin("PERSIST"u8, 1)?.Bulk(key);
         }
         else
         {
-            Write(database, "PEXPIREAT"u8, key, Text(stackalloc byte[20], expireAtMs));
+            In(database).Write("PEXPIREAT"u8, key, expireAtMs);
         }
     }
 
@@ -158,24 +162,16 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
         }
     }
 
-    public void Rename(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey) => Write(database, "RENAME"u8, key, newKey);
+    public void Rename(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey) => In(database).Write("RENAME"u8, key, newKey);
 
     public void Move(int database, ReadOnlySpan<byte> key, int newDatabase)
     {
         // Redis moves no key to where one is, and there may be one that has expired here.
         Remove(newDatabase, key);
-        Write(database, "MOVE"u8, key, Text(stackalloc byte[20], newDatabase));
+        In(database).Write("MOVE"u8, key, newDatabase);
     }
 
-    public void Clear(int database)
-    {
-        Close();
-        if (HasRoom(0))
-        {
-            Select(database);
-            _written.Raw("*1\r\n$7\r\nFLUSHDB\r\n"u8);
-        }
-    }
+    public void Clear(int database) => _ = In(database).Begin("FLUSHDB"u8, 0);
 
     public void ClearAll()
     {
@@ -195,117 +191,62 @@ internal sealed partial class ChangeWriter : IValueWatcher, IDisposable
             Swapped?.Invoke(first, second);
             _written.ArrayHeader(3);
             _written.Bulk("SWAPDB"u8);
-            _written.Bulk(Text(stackalloc byte[20], first));
-            _written.Bulk(Text(stackalloc byte[20], second));
+            _written.Bulk(first);
+            _written.Bulk(second);
         }
     }
 
     public void Replace() => Break();
 
-    public void SetWhole(KeyspaceView view, ReadOnlySpan<byte> key) => WholeValue.Tell(this, view, key);
-
-    public void SetItem(int database, ReadOnlySpan<byte> key, ValueKind kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    public void SetWhole(KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        switch (kind)
+        if (!view.TryGetInfo(key, out var info))
         {
-            case ValueKind.Hash:
-                // HSET takes several fields only since Redis 4.
-                Merge(database, "HMSET"u8, key, name, value);
-                break;
-            case ValueKind.Set:
-                Merge(database, "SADD"u8, key, name);
-                break;
-            default:
-                Span<byte> score = stackalloc byte[RespDouble.TextBytesMax];
-                Merge(database, "ZADD"u8, key, score[..RespDouble.Format(SortedSetValue.ReadScore(value), score)], name);
-                break;
+            return;
+        }
+
+        if (info.Kind != ValueKind.String)
+        {
+            Remove(view.Database, key);
+        }
+
+        DataType.Of(info.Kind).Rewrite(view, key, In(view.Database));
+        if (info.ExpireAtMs != 0)
+        {
+            SetExpiry(view.Database, key, info.ExpireAtMs);
         }
     }
 
-    public void RemoveItem(int database, ReadOnlySpan<byte> key, ValueKind kind, ReadOnlySpan<byte> name) =>
-        Merge(database, kind switch { ValueKind.Hash => "HDEL"u8, ValueKind.Set => "SREM"u8, _ => "ZREM"u8 }, key, name);
-
-    public void Push(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, bool isFront) =>
-        Merge(database, isFront ? "LPUSH"u8 : "RPUSH"u8, key, element);
-
-    public void SetElement(int database, ReadOnlySpan<byte> key, long index, ReadOnlySpan<byte> element) =>
-        Write(database, "LSET"u8, key, Text(stackalloc byte[20], index), element);
-
-    public void InsertElement(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> pivot, bool isAfter, ReadOnlySpan<byte> element) =>
-        Write(database, "LINSERT"u8, key, isAfter ? "AFTER"u8 : "BEFORE"u8, pivot, element);
-
-    public void RemoveElements(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long most) =>
-        Write(database, "LREM"u8, key, Text(stackalloc byte[20], most), element);
-
-    public void Trim(int database, ReadOnlySpan<byte> key, long first, long last) =>
-        Write(database, "LTRIM"u8, key, Text(stackalloc byte[20], first), Text(stackalloc byte[20], last));
-
-    private static ReadOnlySpan<byte> Text(Span<byte> target, long number)
+    public ICommandSink In(int database)
     {
-        _ = Utf8Formatter.TryFormat(number, target, out var length);
-        return target[..length];
+        _target = database;
+        return this;
     }
 
-    private void Write(int database, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, ReadOnlySpan<byte> word)
-    {
-        if (TryBegin(database, 3, name, key, word.Length))
-        {
-            _written.Bulk(word);
-        }
-    }
-
-    private void Write(int database, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-    {
-        if (TryBegin(database, 4, name, key, second.Length))
-        {
-            _written.Bulk(first);
-            _written.Bulk(second);
-        }
-    }
-
-    private void Write(
-        int database, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, ReadOnlySpan<byte> third)
-    {
-        if (TryBegin(database, 5, name, key, (long)second.Length + third.Length))
-        {
-            _written.Bulk(first);
-            _written.Bulk(second);
-            _written.Bulk(third);
-        }
-    }
-
-    /// <returns>False when the further words must not be written.</returns>
-    private bool TryBegin(int database, int words, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, long bytes = 0)
+    RespWriter? ICommandSink.Begin(ReadOnlySpan<byte> name, int arguments, long bytes)
     {
         Close();
         if (!HasRoom(bytes))
         {
-            return false;
+            return null;
         }
 
-        Select(database);
-        _written.ArrayHeader(words);
+        Select(_target);
+        _written.ArrayHeader(1 + arguments);
         _written.Bulk(name);
-        _written.Bulk(key);
-        return true;
+        return _written;
     }
 
-    /// <summary>Adds words to the last command if it does the same to the same key.</summary>
-    private void Merge(int database, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, ReadOnlySpan<byte> word)
+    /// <summary>Adds to the last command if it does the same to the same key.</summary>
+    RespWriter? ICommandSink.BeginItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, int words, long bytes, long count)
     {
-        if ((IsOpen(database, name) && OpenKey.SequenceEqual(key)) || Open(database, name, key, word.Length))
+        if (!(IsOpen(_target, name) && OpenKey.SequenceEqual(key)) && !Open(_target, name, key, bytes))
         {
-            Add(word);
+            return null;
         }
-    }
 
-    private void Merge(int database, ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-    {
-        if ((IsOpen(database, name) && OpenKey.SequenceEqual(key)) || Open(database, name, key, (long)first.Length + second.Length))
-        {
-            Add(first);
-            Add(second);
-        }
+        _openWords += words;
+        return _written;
     }
 
     private ReadOnlySpan<byte> OpenKey => _written.Written.Slice(_keyAt, _keyBytes);

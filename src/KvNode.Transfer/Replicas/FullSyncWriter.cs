@@ -7,7 +7,7 @@ namespace KvNode.Transfer.Replicas;
 /// <summary>Takes the next bytes of a copy, and may wait until the replica has taken them.</summary>
 internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 
-/// <summary>The data of a view as an RDB file. Every Redis reads it unless it has streams or functions, which need Redis 7.
+/// <summary>The data of a view as an RDB file. Every Redis reads it unless it has functions or newer types, such as streams.
 /// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
 /// <remarks>It holds one string or one piece of a collection in memory.
 /// <code>
@@ -65,7 +65,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         return _bytes + checksum.Length;
     }
 
-    /// <summary>Writes the commands that make the streams and the functions.</summary>
+    /// <summary>Writes the commands that make the values of newer types, and the functions.</summary>
     /// <returns>Their bytes.</returns>
     public long WriteCommands()
     {
@@ -77,9 +77,9 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             using var keys = view.Scan();
             while (keys.MoveNext())
             {
-                if (keys.Info.Kind == ValueKind.Stream)
+                if (PartOf(keys.Info.Kind) == CopyParts.NewerKeys)
                 {
-                    WholeValue.Tell(commands, view, keys.Key);
+                    commands.SetWhole(view, keys.Key);
                 }
             }
         }
@@ -96,14 +96,17 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
     }
 
+    private static CopyParts PartOf(ValueKind kind) => DataType.Of(kind).Rdb?.Encodings[0].Type <= RdbTypes.OldestMax ? CopyParts.Keys : CopyParts.NewerKeys;
+
     private void WriteDatabase(CopyParts parts)
     {
         var isFirst = true;
+        var step = Step;
         using var keys = view.Scan();
         while (Refusal is null && keys.MoveNext())
         {
             var info = keys.Info;
-            var part = info.Kind == ValueKind.Stream ? CopyParts.Streams : CopyParts.Keys;
+            var part = PartOf(info.Kind);
             if ((parts & part) == CopyParts.None)
             {
                 continue;
@@ -117,13 +120,19 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
                 isFirst = false;
             }
 
-            WriteKey(keys, info);
+            WriteKey(keys, info, step);
             SendIfLong();
         }
     }
 
-    private void WriteKey(KeyCursor key, in KeyInfo info)
+    private void WriteKey(KeyCursor key, in KeyInfo info, Action step)
     {
+        if (!isReal && ValueDump.RefusalOf(view, key.Key, info.Kind, step) is { } refusal)
+        {
+            Refusal = $"{refusal}. Its key is '{MoveAddress.NameOf(key.Key[..Math.Min(key.Key.Length, NameBytesMax)].ToArray())}', in database {view.Database}";
+            return;
+        }
+
         if (info.ExpireAtMs != 0)
         {
             Span<byte> time = stackalloc byte[1 + sizeof(long)];
@@ -132,46 +141,25 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             _piece.Raw(time);
         }
 
-        RdbWriter.WriteType(_piece, ValueDump.TypeOf(info.Kind));
+        var codec = DataType.Of(info.Kind).Rdb!;
+        RdbWriter.WriteType(_piece, codec.Encodings[0].Type);
         RdbWriter.WriteString(_piece, key.Key);
         if (info.Kind == ValueKind.String)
         {
+            // The walk has the value at hand, so no lookup is needed.
             RdbWriter.WriteString(_piece, key.Value);
-            return;
         }
-
-        if (info.Kind == ValueKind.Stream)
+        else
         {
-            WriteStream(key.Key);
-            return;
-        }
-
-        using var items = ValueDump.OpenItems(view, key.Key, info.Kind, out var count);
-        RdbWriter.WriteLength(_piece, count);
-        while (items.MoveNext())
-        {
-            ValueDump.WriteItem(_piece, items, info.Kind);
-            SendIfLong();
+            codec.Write(_piece, view, key.Key, step);
         }
     }
 
-    private void WriteStream(ReadOnlySpan<byte> key)
+    /// <summary>Some steps write nothing. The receiver hears of them too, so that it can keep its connection alive.</summary>
+    private void Step()
     {
-        if (!isReal && ValueDump.RefusalOf(view, key, Step) is { } refusal)
-        {
-            Refusal = $"{refusal}. Its key is '{MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray())}', in database {view.Database}";
-            return;
-        }
-
-        var stream = view.Stream(key);
-        RdbStreamWriter.WriteInPieces(_piece, ref stream, Step);
-
-        // Some steps write nothing. The receiver hears of them too, so that it can keep its connection alive.
-        void Step()
-        {
-            send(default);
-            SendIfLong();
-        }
+        send(default);
+        SendIfLong();
     }
 
     private void SendIfLong()

@@ -10,7 +10,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
 
     // By the first byte of the payload: whether the target takes it.
     private readonly Dictionary<byte, bool> _types = [];
-    private SyncCheckpoint _place = start;
+    private SyncCheckpoint _checkpoint = start;
     private bool _holds;
 
     public void Dispose()
@@ -21,7 +21,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
 
     /// <param name="flushes">The target loses all its keys first.</param>
     /// <param name="holds">The source's later writes will follow.</param>
-    /// <returns>The place of the last step.</returns>
+    /// <returns>The checkpoint of the last step.</returns>
     /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
     public SyncCheckpoint Run(RdbFile file, bool flushes, bool holds)
     {
@@ -50,10 +50,10 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         Commit();
         target.Wait();
         copied();
-        return _place;
+        return _checkpoint;
     }
 
-    private void Commit() => target.Commit(_place = _place with { Offset = _place.Offset + 1 });
+    private void Commit() => target.Commit(_checkpoint = _checkpoint with { Offset = _checkpoint.Offset + 1 });
 
     private void CommitIfFull()
     {
@@ -90,7 +90,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
             progress.Keys++;
             if (_items.IsAmbiguous(file.Value))
             {
-                AddAmbiguous(database, key.ToArray(), file.Value);
+                AddAmbiguous(database, key, file.Value);
             }
             else
             {
@@ -103,7 +103,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         {
             var time = CommandNumbers.Text(_holds ? SuspendedTtls.Hold(file.ExpireAtMs) : file.ExpireAtMs);
             _items.Begin(database, key).Command("PEXPIREAT"u8.ToArray(), key.ToArray(), time);
-            _place = _place with { HoldsTimes = _holds };
+            _checkpoint = _checkpoint with { HoldsTimes = _holds };
         }
     }
 
@@ -137,20 +137,17 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         }
     }
 
-    private void AddAmbiguous(int database, byte[] key, ReadOnlySpan<byte> value)
+    private void AddAmbiguous(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (!RdbStreamReader.Reads(value[0]))
+        if (!RdbTypes.IsStream(value[0]))
         {
             _items.Begin(database, key).Command("DEL"u8, key);
             _items.Add(database, key, value);
             return;
         }
 
-        AmbiguousValues.WriteStream(value, key, empty => AddValue(database, key, empty), () =>
-        {
-            CommitIfFull();
-            return _items.Begin(database, key);
-        });
+        AddValue(database, key, StreamCodec.WithoutEntries(value));
+        _items.AddEntries(database, key, value, CommitIfFull);
     }
 
     private void Restore(int database, ReadOnlySpan<byte> key)

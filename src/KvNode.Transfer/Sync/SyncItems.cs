@@ -1,23 +1,29 @@
-using KvNode.Storage;
-
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Brings a value to a target as the commands that every Redis knows.</summary>
-internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDisposable
+internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICommandSink, IDisposable
 {
     private const int ItemsMax = 100;
 
     private readonly RdbScratch _packed = new();
-    private readonly RdbScratch _element = new();
 
-    /// <summary>The place in the source's stream of the write that the commands stand for; by default they are no part of the stream.</summary>
+    // Of the value that is being written.
+    private int _database;
+    private int _slot;
+    private Action? _added;
+
+    // The last command; null: it is closed. One that takes items gets its header when it has all of them.
+    private RespWriter? _open;
+    private int _openAt;
+    private int _items;
+    private int _words;
+
+    /// <summary>The offset in the source's stream of the write that the commands stand for; by default they are no part of the stream.</summary>
     public long Offset { get; init; } = long.MaxValue;
 
-    public void Dispose()
-    {
-        _packed.Dispose();
-        _element.Dispose();
-    }
+    public CommandDialect Dialect => CommandDialect.Oldest;
+
+    public void Dispose() => _packed.Dispose();
 
     /// <summary>The caller writes one command.</summary>
     public RespWriter Begin(int database, ReadOnlySpan<byte> key) => target.Begin(database, ClusterSlots.Of(key), Offset);
@@ -28,72 +34,53 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDi
     /// <summary>Adds elements to what the target has of the key.</summary>
     public void Add(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
     {
-        if (!TryAdd(database, key, payload, static () => { }))
+        if (!TryAdd(database, key, payload))
         {
             refusals.Add(NameOf(payload[0]), "the target does not take it");
         }
     }
 
+    /// <summary>Makes a key that the target does not have.</summary>
     /// <param name="added">Called after each command.</param>
-    /// <returns>False: there are no such commands for this type.</returns>
-    public bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action added)
+    /// <returns>False: only RESTORE can bring this value, and it may.</returns>
+    public bool TryMake(int database, byte[] key, ReadOnlySpan<byte> value, Action? added = null)
     {
-        if (!RdbValue.TryOpen(payload, _packed, out var value))
+        if (!RdbTypes.IsStream(value[0]) || !IsAmbiguous(value))
         {
-            return false;
+            return TryAdd(database, key, value, added);
         }
 
-        while (value.HasMore)
-        {
-            var command = Begin(database, key);
-            var begin = command.Length;
-            command.Bulk(CommandFor(value.Kind));
-            command.Bulk(key);
-            var words = 2;
-            for (var items = 0; items < ItemsMax && value.HasMore; items++)
-            {
-                words += AddItem(command, ref value);
-            }
-
-            command.InsertArrayHeader(begin, words);
-            added();
-        }
-
+        using var payload = new RespWriter { BytesMax = int.MaxValue };
+        payload.Raw(StreamCodec.WithoutEntries(value));
+        RdbPayload.Close(payload);
+        Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload.Written.ToArray());
+        AddEntries(database, key, value, added);
         return true;
     }
 
-    /// <summary>Makes a stream that the target does not have, see <see cref="AmbiguousValues.WriteStream"/>.</summary>
-    /// <param name="added">Called before each entry.</param>
-    public void AddStream(int database, byte[] key, ReadOnlySpan<byte> value, Action added) => AmbiguousValues.WriteStream(
-        value,
-        key,
-        empty =>
-        {
-            using var payload = new RespWriter { BytesMax = int.MaxValue };
-            payload.Raw(empty);
-            RdbPayload.Close(payload);
-            Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload.Written.ToArray());
-        },
-        () =>
-        {
-            added();
-            return Begin(database, key);
-        });
+    /// <summary>Adds the entries of a stream to what the target has got of <see cref="StreamCodec.WithoutEntries"/>.</summary>
+    /// <param name="added">Called after each command.</param>
+    public void AddEntries(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Action? added)
+    {
+        Open(database, key, added);
+        StreamCodec.RewriteEntries(key, value, this);
+        Close();
+    }
 
     /// <summary>Writes a RESTORE of the source as other commands if its value is ambiguous.</summary>
     /// <param name="key">Its name at the target.</param>
     /// <returns>False: the target can get the command as it is.</returns>
     public bool TryReplaceRestore(int database, ReadOnlySpan<byte> key, CommandArgs args)
     {
-        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, ClusterLevel.OfThisProgram) || value.IsEmpty || !IsAmbiguous(value))
+        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !IsAmbiguous(value))
         {
             return false;
         }
 
         Begin(database, key).Command("DEL"u8, key);
-        if (!TryAdd(database, key, value, static () => { }))
+        if (!TryMake(database, key.ToArray(), value))
         {
-            AddStream(database, key.ToArray(), value, static () => { });
+            throw new RdbFormatException("a value is damaged");
         }
 
         if (!args[2].SequenceEqual("0"u8))
@@ -104,6 +91,26 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDi
         return true;
     }
 
+    RespWriter ICommandSink.Begin(ReadOnlySpan<byte> name, int arguments, long bytes)
+    {
+        var command = BeginNext();
+        command.ArrayHeader(1 + arguments);
+        command.Bulk(name);
+        return command;
+    }
+
+    RespWriter ICommandSink.BeginItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, int words, long bytes, long count)
+    {
+        if (_items is 0 or ItemsMax)
+        {
+            BeginNext().Pair(name, key);
+        }
+
+        _items++;
+        _words += words;
+        return _open!;
+    }
+
     private static string NameOf(byte type) => type switch
     {
         7 => "value of a module",
@@ -111,41 +118,39 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : IDi
         _ => $"value of type {type}",
     };
 
-    private static ReadOnlySpan<byte> CommandFor(ValueKind kind) => kind switch
+    /// <returns>False: there are no commands for this type.</returns>
+    private bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)
     {
-        ValueKind.List => "RPUSH"u8,
-        ValueKind.Set => "SADD"u8,
-        ValueKind.SortedSet => "ZADD"u8,
-
-        // HSET takes one field only before Redis 4.
-        ValueKind.Hash => "HMSET"u8,
-        _ => "SET"u8,
-    };
-
-    /// <returns>The number of its words.</returns>
-    private int AddItem(RespWriter command, ref RdbValue value)
-    {
-        var first = Read(ref value);
-        if (value.Kind is not (ValueKind.Hash or ValueKind.SortedSet))
-        {
-            command.Bulk(first);
-            return 1;
-        }
-
-        if (value.Kind == ValueKind.Hash)
-        {
-            command.Bulk(first);
-            command.Bulk(Read(ref value));
-            return 2;
-        }
-
-        // The score stands behind the member there, and before it here.
-        var member = first.ToArray();
-        command.Bulk(Read(ref value));
-        command.Bulk(member);
-        return 2;
+        Open(database, key, added);
+        var isAdded = DataType.CodecOf(payload)?.TryRewrite(key, payload, this) == true;
+        Close();
+        return isAdded;
     }
 
-    private ReadOnlySpan<byte> Read(ref RdbValue value) =>
-        value.TryRead(_element, out var element) ? element : throw new RdbFormatException("a value is damaged");
+    private void Open(int database, ReadOnlySpan<byte> key, Action? added) =>
+        (_database, _slot, _added, _open, _items, _words) = (database, ClusterSlots.Of(key), added, null, 0, 0);
+
+    private RespWriter BeginNext()
+    {
+        Close();
+        _open = target.Begin(_database, _slot, Offset);
+        _openAt = _open.Length;
+        return _open;
+    }
+
+    private void Close()
+    {
+        if (_open is null)
+        {
+            return;
+        }
+
+        if (_items > 0)
+        {
+            _open.InsertArrayHeader(_openAt, 2 + _words);
+        }
+
+        (_open, _items, _words) = (null, 0, 0);
+        _added?.Invoke();
+    }
 }

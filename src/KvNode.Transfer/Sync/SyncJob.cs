@@ -131,7 +131,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
-        using var file = new RdbFile(input, Limits.SourcePieceBytes) { CopiesUnknown = true };
+        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied);
         var place = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;

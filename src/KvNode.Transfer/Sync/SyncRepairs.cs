@@ -96,19 +96,10 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <summary>Any target takes commands, but only some take the source's form of a value.</summary>
     private void AddValue(int database, byte[] key, byte[] payload, Action added)
     {
-        var isKnown = RdbPayload.TryOpen(payload, out var value, ClusterLevel.OfThisProgram) && !value.IsEmpty;
-        if (isKnown && _items.TryAdd(database, key, value, added))
+        if (!RdbPayload.TryOpen(payload, out var value, takesNewest: true) || value.IsEmpty || !_items.TryMake(database, key, value, added))
         {
-            return;
+            _items.Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload);
         }
-
-        if (isKnown && _items.IsAmbiguous(value))
-        {
-            _items.AddStream(database, key, value, added);
-            return;
-        }
-
-        _items.Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload);
     }
 
     private static string TextOf(SourceKey key) => string.Create(CultureInfo.InvariantCulture, $"{key.Database} {key.Name}");

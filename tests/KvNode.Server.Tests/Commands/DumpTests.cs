@@ -176,13 +176,13 @@ public sealed class DumpTests
             ListPackWriter.Write(head, number);
         }
 
-        payload.Raw([RdbStreamWriter.Type, 1, 16, .. new byte[16]]);
+        payload.Raw([RdbTypes.Stream, 1, 16, .. new byte[16]]);
         ListPackWriter.Close(payload, head.Written, default, Fields + 4);
         payload.Raw(new byte[9]);
         runner.Store.Write(db =>
         {
             var before = GC.GetAllocatedBytesForCurrentThread();
-            Assert.True(ValueDump.TryStore(db, "k"u8, payload.Written, expireAtMs: 0, ClusterLevel.OfThisProgram));
+            Assert.True(ValueDump.TryStore(db, "k"u8, payload.Written, expireAtMs: 0, new RdbRules(ClusterLevel.OfThisProgram)));
             Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Fields);
         });
     }

@@ -52,7 +52,7 @@ public sealed class PayloadFormTests
         Convert.FromHexString(back + "ff").CopyTo(bytes, 5 + TextBytes);
         using var scratch = new RdbScratch();
         ReadOnlySpan<byte> entries = bytes;
-        Assert.True(ListPack.TryRead(ref entries, scratch, ClusterLevel.Second, out var text));
+        Assert.True(ListPack.TryRead(ref entries, scratch, takesShortLengths: true, out var text));
         Assert.Equal((TextBytes, 1), (text.Length, entries.Length));
     }
 

@@ -39,7 +39,7 @@ public sealed class NewerRdbFileTests
     private static RdbFile Open(string head, byte type, string rest)
     {
         var stream = new MemoryStream([.. Wire.Bytes(head), type, 1, (byte)'k', .. Convert.FromHexString(Entries + Group + rest), 0xFF, .. new byte[8]]);
-        var file = new RdbFile(new RdbInput(stream.Read), pieceBytes: 100);
+        var file = new RdbFile(new RdbInput(stream.Read), pieceBytes: 100, DataType.EncodingOf);
         file.Open();
         return file;
     }

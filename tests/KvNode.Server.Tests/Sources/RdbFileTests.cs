@@ -113,7 +113,7 @@ public sealed class RdbFileTests
     private static RdbFile Open(byte[] bytes, int pieceBytes)
     {
         var stream = new MemoryStream(bytes);
-        var file = new RdbFile(new RdbInput(stream.Read), pieceBytes);
+        var file = new RdbFile(new RdbInput(stream.Read), pieceBytes, DataType.EncodingOf);
         file.Open();
         return file;
     }

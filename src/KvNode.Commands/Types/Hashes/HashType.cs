@@ -3,7 +3,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Hashes;
 
 /// <summary>Hashes: fields with values.</summary>
-internal sealed class HashType : DataType
+internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings), (9, RdbForm.ZipMap), (13, RdbForm.ZipList), (16, RdbForm.ListPack))
 {
     public const ValueKind Tag = (ValueKind)1;
 
@@ -35,5 +35,21 @@ internal sealed class HashType : DataType
         }
 
         return "listpack"u8;
+    }
+
+    /// <summary>HSET takes several fields only since Redis 4.</summary>
+    public static ReadOnlySpan<byte> SetCommand(ICommandSink sink) => sink.Dialect == CommandDialect.Oldest ? "HMSET"u8 : "HSET"u8;
+
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll(SetCommand(sink), key, ref items, sink);
+
+    protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
+    {
+        using var hash = db.Hash(key);
+        while (items.MoveNext())
+        {
+            _ = hash.Set(items.Name, items.Value) || items.TryRepeat();
+        }
+
+        return hash.Count;
     }
 }

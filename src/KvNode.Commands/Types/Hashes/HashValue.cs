@@ -20,10 +20,19 @@ internal ref struct HashValue : ICollectionValue
     public readonly bool TryGet(ReadOnlySpan<byte> field, out ReadOnlySpan<byte> value) => _items.TryGet(Collection.Member, field, out value);
 
     /// <returns>True when the field is new.</returns>
-    public bool Set(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value) => _items.Put(Collection.Member, field, value);
+    public bool Set(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    {
+        var isNew = _items.Put(Collection.Member, field, value);
+        if (_items.Changes is { } changes)
+        {
+            changes.Add(HashType.SetCommand(changes), _items.Key, field, value);
+        }
+
+        return isNew;
+    }
 
     /// <returns>True when there was such a field.</returns>
-    public bool Remove(scoped ReadOnlySpan<byte> field) => _items.Delete(Collection.Member, field);
+    public bool Remove(scoped ReadOnlySpan<byte> field) => _items.DeleteMember("HDEL"u8, field);
 
     /// <summary>Walks fields in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange fields = default) => _items.Scan(Collection.Member, fields);

@@ -3,7 +3,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Lists;
 
 /// <summary>Lists: elements by their index.</summary>
-internal sealed class ListType : DataType
+internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.Strings), (10, RdbForm.ZipList), (14, RdbForm.ZipLists), (18, RdbForm.ListPacks))
 {
     public const ValueKind Tag = (ValueKind)2;
 
@@ -20,4 +20,24 @@ internal sealed class ListType : DataType
     ];
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "quicklist"u8;
+
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("RPUSH"u8, key, ref items, sink);
+
+    /// <summary>Only the positions in use: a queue may have many deleted elements around them.</summary>
+    public override ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind)
+    {
+        var list = db.List(key);
+        return list.Scan(0, list.Count);
+    }
+
+    protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
+    {
+        using var list = db.List(key);
+        while (items.MoveNext())
+        {
+            list.Push(items.Value, isFront: false);
+        }
+
+        return list.Count;
+    }
 }

@@ -69,7 +69,7 @@ internal ref struct ListValue : ICollectionValue
     {
         SetFirst(isFront ? _first - 1 : _first);
         Put(isFront ? 0 : Count, element);
-        _items.Watcher?.Push(_items.Database, _items.Key, element, isFront);
+        _items.Changes?.Add(isFront ? "LPUSH"u8 : "RPUSH"u8, _items.Key, element);
     }
 
     /// <summary>Takes the first element, or the last; there is one.</summary>
@@ -84,14 +84,19 @@ internal ref struct ListValue : ICollectionValue
     public void Set(long index, ReadOnlySpan<byte> element)
     {
         Put(index, element);
-        _items.Watcher?.SetElement(_items.Database, _items.Key, index, element);
+        _items.Changes?.Write("LSET"u8, _items.Key, index, element);
     }
 
     /// <summary>Adds an element beside another one.</summary>
     /// <param name="pivot">From <see cref="IndexOf"/>: no element before it is equal.</param>
     public void Insert(long pivot, bool isAfter, ReadOnlySpan<byte> element)
     {
-        _items.Watcher?.InsertElement(_items.Database, _items.Key, this[pivot], isAfter, element);
+        if (_items.Changes?.Begin("LINSERT"u8, 4, (long)this[pivot].Length + element.Length) is { } command)
+        {
+            command.Pair(_items.Key, isAfter ? "AFTER"u8 : "BEFORE"u8);
+            command.Pair(this[pivot], element);
+        }
+
         var index = isAfter ? pivot + 1 : pivot;
         var isFront = index < Count - index;
         using var moved = isFront ? Scan(0, index) : Scan(index, Count - index);
@@ -143,7 +148,7 @@ internal ref struct ListValue : ICollectionValue
         }
 
         RemoveEnds(isFront ? found : 0, isFront ? 0 : found);
-        _items.Watcher?.RemoveElements(_items.Database, _items.Key, element, most);
+        _items.Changes?.Write("LREM"u8, _items.Key, most, element);
         return found;
     }
 
@@ -158,7 +163,7 @@ internal ref struct ListValue : ICollectionValue
 
         // Few elements stay: a new collection takes them, and the flush thread removes the old one.
         using var kept = Scan(first, count);
-        _items.Watcher?.Trim(_items.Database, _items.Key, count == 0 ? 1 : first, count == 0 ? 0 : first + count - 1);
+        WriteTrim(count == 0 ? 1 : first, count == 0 ? 0 : first + count - 1);
         _items.IsSilent = true;
         _items.Clear();
         SetFirst(Middle);
@@ -179,7 +184,16 @@ internal ref struct ListValue : ICollectionValue
         if (first + last > 0)
         {
             RemoveEnds(first, last);
-            _items.Watcher?.Trim(_items.Database, _items.Key, first, -1 - last);
+            WriteTrim(first, -1 - last);
+        }
+    }
+
+    /// <summary>Tells replicas that only these elements stay. A negative index counts from the end.</summary>
+    private readonly void WriteTrim(long first, long last)
+    {
+        if (_items.Changes is { } changes)
+        {
+            changes.Write("LTRIM"u8, _items.Key, first, CommandNumbers.Text(last, stackalloc byte[CommandNumbers.TextBytesMax]));
         }
     }
 

@@ -3,7 +3,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Sets;
 
 /// <summary>Sets: members without an order.</summary>
-internal sealed class SetType : DataType
+internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings), (11, RdbForm.IntSet), (20, RdbForm.ListPack))
 {
     public const ValueKind Tag = (ValueKind)3;
 
@@ -34,5 +34,18 @@ internal sealed class SetType : DataType
         }
 
         return "intset"u8;
+    }
+
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("SADD"u8, key, ref items, sink);
+
+    protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
+    {
+        using var set = db.Set(key);
+        while (items.MoveNext())
+        {
+            _ = set.Add(items.Name) || items.TryRepeat();
+        }
+
+        return set.Count;
     }
 }

@@ -27,11 +27,12 @@ internal ref struct SetValue : ICollectionValue
         }
 
         _items.Put(Collection.Member, member, default, isNew: true);
+        _items.Changes?.Add("SADD"u8, _items.Key, member);
         return true;
     }
 
     /// <returns>True when it was a member.</returns>
-    public bool Remove(scoped ReadOnlySpan<byte> member) => _items.Delete(Collection.Member, member);
+    public bool Remove(scoped ReadOnlySpan<byte> member) => _items.DeleteMember("SREM"u8, member);
 
     /// <summary>Walks members in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange members = default) => _items.Scan(Collection.Member, members);

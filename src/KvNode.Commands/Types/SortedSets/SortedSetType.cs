@@ -3,7 +3,8 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>Sorted sets: members in the order of their scores. A geo index is a sorted set too.</summary>
-internal sealed class SortedSetType : DataType
+internal sealed class SortedSetType() : PlainType(
+    ItemParts.Both, (3, RdbForm.TextScores), (5, RdbForm.BinaryScores), (12, RdbForm.ZipList), (17, RdbForm.ListPack))
 {
     public const ValueKind Tag = (ValueKind)4;
 
@@ -40,5 +41,52 @@ internal sealed class SortedSetType : DataType
         }
 
         return count <= PackedMembersMax ? "listpack"u8 : "skiplist"u8;
+    }
+
+    public override long CountOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.SortedSet(key).Count;
+
+    /// <inheritdoc cref="ICommandSink.BeginItem"/>
+    public static void WriteMember(ICommandSink sink, ReadOnlySpan<byte> key, ReadOnlySpan<byte> member, double score, long count = 0)
+    {
+        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
+        sink.Add("ZADD"u8, key, text[..RespDouble.Format(score, text)], member, count);
+    }
+
+    /// <summary>The first half of the items leads from the members to their scores. The second half says the same.</summary>
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
+    {
+        while (items.MoveNext() && items.Kind == Collection.Member)
+        {
+            WriteMember(sink, key, items.Name, ScoreBytes.Read(items.Read(ScoreBytes.Length)), items.Count / 2);
+        }
+    }
+
+    public override bool TryReadValue(ref ReadOnlySpan<byte> element, RdbScratch scratch)
+    {
+        var isNumber = RespDouble.TryParse(element, out var score);
+        var value = scratch.Take(ScoreBytes.Length);
+        ScoreBytes.Write(value, score);
+        element = value;
+        return isNumber;
+    }
+
+    protected override void WriteValue(RespWriter to, ReadOnlySpan<byte> value) => RdbWriter.WriteScore(to, ScoreBytes.Read(value));
+
+    protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
+    {
+        using var set = db.SortedSet(key);
+        while (items.MoveNext())
+        {
+            if (!set.TryGetScore(items.Name, out var before))
+            {
+                set.Add(items.Name, ScoreBytes.Read(items.Value));
+            }
+            else if (items.TryRepeat())
+            {
+                set.Change(items.Name, before, ScoreBytes.Read(items.Value));
+            }
+        }
+
+        return set.Count;
     }
 }

@@ -36,9 +36,7 @@ internal ref struct SortedSetValue : ICollectionValue
     /// <summary>Adds what is no member yet.</summary>
     public void Add(scoped ReadOnlySpan<byte> member, double score)
     {
-        Span<byte> bytes = stackalloc byte[ScoreBytes.Length];
-        ScoreBytes.Write(bytes, score);
-        _items.Put(Collection.Member, member, bytes, isNew: true);
+        PutMember(member, score, isNew: true);
         PutByScore(score, member);
     }
 
@@ -48,9 +46,7 @@ internal ref struct SortedSetValue : ICollectionValue
     {
         if (score != newScore)
         {
-            Span<byte> bytes = stackalloc byte[ScoreBytes.Length];
-            ScoreBytes.Write(bytes, newScore);
-            _items.Put(Collection.Member, member, bytes, isNew: false);
+            PutMember(member, newScore, isNew: false);
             DeleteByScore(score, member);
             PutByScore(newScore, member);
         }
@@ -74,6 +70,7 @@ internal ref struct SortedSetValue : ICollectionValue
     {
         DeleteByScore(score, member);
         _items.DeleteKnown(Collection.Member, member);
+        _items.Changes?.Add("ZREM"u8, _items.Key, member);
     }
 
     /// <summary>The score that stands in the item of a member.</summary>
@@ -160,6 +157,17 @@ internal ref struct SortedSetValue : ICollectionValue
     /// <summary>A number for an item. The two items of a member have the sum 0.</summary>
     public static ulong Fingerprint(byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         kind == ByScore ? 0 - XxHash3.HashToUInt64(name) : XxHash3.HashToUInt64([.. value, .. name]);
+
+    private void PutMember(scoped ReadOnlySpan<byte> member, double score, bool isNew)
+    {
+        Span<byte> bytes = stackalloc byte[ScoreBytes.Length];
+        ScoreBytes.Write(bytes, score);
+        _items.Put(Collection.Member, member, bytes, isNew);
+        if (_items.Changes is { } changes)
+        {
+            SortedSetType.WriteMember(changes, _items.Key, member, score);
+        }
+    }
 
     private void PutByScore(double score, scoped ReadOnlySpan<byte> member)
     {

@@ -7,7 +7,7 @@ namespace KvNode.Commands.Types.Streams;
 internal ref struct RdbStreamEntries : IDisposable
 {
     /// <summary>A node of a Redis stream names the fields once, and has 100 entries unless somebody has set another number.</summary>
-    public const int NamesRepeatedInRedisMax = 1000;
+    private const int NamesRepeatedInRedisMax = 1000;
 
     private const int DeletedFlag = 1;
     private const int SameFieldsFlag = 2;
@@ -18,8 +18,10 @@ internal ref struct RdbStreamEntries : IDisposable
     private readonly RdbScratch _scratch = new();
     private readonly RdbScratch _packed = new();
     private readonly RespWriter _entry = new();
+    private readonly bool _takesShortLengths;
+
+    // The entries may be so many times as long as the unpacked payload, and Limits.WriteCostMax more.
     private readonly int _namesRepeatedMax;
-    private readonly int _level;
     private RdbReader _reader;
 
     // -1: their number is damaged.
@@ -38,14 +40,11 @@ internal ref struct RdbStreamEntries : IDisposable
     private long _sharedCount;
 
     /// <param name="bytes">The type and the value.</param>
-    /// <param name="namesRepeatedMax">The entries may be so many times as long as the unpacked payload, and <see cref="Limits.WriteCostMax"/>
-    /// more.</param>
-    /// <param name="level">See <see cref="ListPack.TryRead"/>.</param>
-    public RdbStreamEntries(ReadOnlySpan<byte> bytes, int namesRepeatedMax, int level)
+    public RdbStreamEntries(ReadOnlySpan<byte> bytes, RdbRules rules)
     {
         _reader = new RdbReader(bytes[1..]);
         _nodesLeft = _reader.TryReadCount(out var nodes) ? nodes : -1;
-        (_namesRepeatedMax, _level) = (namesRepeatedMax, level);
+        (_namesRepeatedMax, _takesShortLengths) = (rules.IsFromSource ? NamesRepeatedInRedisMax : 1, rules.TakesShortLengths);
     }
 
     public StreamId Id { get; private set; }
@@ -59,7 +58,7 @@ internal ref struct RdbStreamEntries : IDisposable
     /// <summary>Reads what stands behind the nodes, once they are complete.</summary>
     public readonly RdbReader Rest => _reader;
 
-    /// <inheritdoc cref="RdbValue.Measure"/>
+    /// <inheritdoc cref="IRdbCodec.Measure"/>
     /// <remarks>Each node says how many entries it has, and no other number of them can be read.</remarks>
     public static (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes)
     {
@@ -116,12 +115,15 @@ internal ref struct RdbStreamEntries : IDisposable
 
     private static bool TryReadNumber(scoped ref ReadOnlySpan<byte> elements, RdbScratch scratch, out long number)
     {
-        // No number is long enough for the level to matter.
+        // No number is long enough to be ambiguous.
         number = 0;
-        return ListPack.TryRead(ref elements, scratch, ClusterLevel.First, out var text) && CommandNumbers.TryParse(text, out number);
+        return ListPack.TryRead(ref elements, scratch, takesShortLengths: false, out var text) && CommandNumbers.TryParse(text, out number);
     }
 
     private bool TryReadNumber(out long number) => TryReadNumber(ref _elements, _scratch, out number);
+
+    private readonly bool TryReadWord(scoped ref ReadOnlySpan<byte> elements, out ReadOnlySpan<byte> word) =>
+        ListPack.TryRead(ref elements, _scratch, _takesShortLengths, out word);
 
     private bool TryOpenNode()
     {
@@ -149,7 +151,7 @@ internal ref struct RdbStreamEntries : IDisposable
         _shared = _elements;
         for (var left = _sharedCount; left > 0; left--)
         {
-            if (!ListPack.TryRead(ref _elements, _scratch, _level, out _))
+            if (!TryReadWord(ref _elements, out _))
             {
                 return false;
             }
@@ -180,7 +182,7 @@ internal ref struct RdbStreamEntries : IDisposable
         for (var i = 0L; i < 2 * count; i++)
         {
             var isShared = !hasOwnFields && i % 2 == 0;
-            if (!(isShared ? ListPack.TryRead(ref shared, _scratch, _level, out var word) : ListPack.TryRead(ref _elements, _scratch, _level, out word))
+            if (!(isShared ? TryReadWord(ref shared, out var word) : TryReadWord(ref _elements, out word))
                 || _entry.Length + StreamFields.BytesOf(word.Length) > Math.Min(_bytesLeft, StreamValue.EntryBytesMax))
             {
                 return false;

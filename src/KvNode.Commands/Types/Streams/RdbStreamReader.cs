@@ -5,20 +5,11 @@ namespace KvNode.Commands.Types.Streams;
 
 /// <summary>Reads the stream of a payload: what <see cref="RdbStreamWriter"/> writes, and the forms of Redis 5 and 7.2.</summary>
 /// <remarks>The bytes may come from anybody. Methods return false when they are wrong.</remarks>
-/// <param name="namesRepeatedMax">See <see cref="RdbStreamEntries"/>.</param>
-/// <param name="level">The cluster level, which says what is accepted.</param>
-internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedMax, int level)
+internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules)
 {
-    /// <summary>The form of Redis 5 and 6. It does not count added entries, and knows no deleted ones.</summary>
-    public const byte FirstType = 15;
-
-    private const byte TypeWithActiveTimes = 21;
-
     private readonly ReadOnlySpan<byte> _bytes = bytes;
     private readonly byte _type = bytes[0];
     private RdbReader _reader;
-
-    public static bool Reads(byte type) => type is FirstType or RdbStreamWriter.Type or TypeWithActiveTimes;
 
     /// <summary>Fills a stream that is empty. When this fails, the caller takes back what was written.</summary>
     public bool TryStore(ref StreamValue stream)
@@ -30,7 +21,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedM
         }
 
         var (deleted, added) = (default(StreamId), (ulong)stream.Length);
-        if (_type != FirstType && (!TryReadId(out _) || !TryReadId(out deleted) || !_reader.TryReadNumber(out added) || added > long.MaxValue))
+        if (_type != RdbTypes.FirstStream && (!TryReadId(out _) || !TryReadId(out deleted) || !_reader.TryReadNumber(out added) || added > long.MaxValue))
         {
             return false;
         }
@@ -46,11 +37,11 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedM
     }
 
     /// <summary>Redis 7.0 loads a stream whose stored length is wrong, unless it has no nodes. The entries count, and not that number.</summary>
-    private readonly bool Accepts(ulong stored, long entries) => stored == (ulong)entries || (level >= ClusterLevel.Second && _bytes[1] != 0);
+    private readonly bool Accepts(ulong stored, long entries) => stored == (ulong)entries || (rules.Level >= ClusterLevel.Second && _bytes[1] != 0);
 
     private bool TryReadEntries(ref StreamValue stream)
     {
-        using var entries = new RdbStreamEntries(_bytes, namesRepeatedMax, level);
+        using var entries = new RdbStreamEntries(_bytes, rules);
         while (entries.MoveNext())
         {
             stream.Add(entries.Id, entries.Fields);
@@ -72,7 +63,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedM
         var group = stream.AddGroup(name);
         group.LastId = last;
         var read = unchecked((ulong)stream.CountUpTo(last));
-        if (_type != FirstType && !_reader.TryReadNumber(out read))
+        if (_type != RdbTypes.FirstStream && !_reader.TryReadNumber(out read))
         {
             return false;
         }
@@ -106,7 +97,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, int namesRepeatedM
     {
         using var scratch = new RdbScratch();
         if (!_reader.TryReadString(scratch, out var name) || name.Length > StoreLimits.KeyBytesMax || stream.TryGetConsumer(group, name, out _)
-            || !TryReadTime(out var seenMs) || (_type == TypeWithActiveTimes && !TryReadTime(out _)) || !_reader.TryReadCount(out var pending))
+            || !TryReadTime(out var seenMs) || (_type == RdbTypes.StreamWithActiveTimes && !TryReadTime(out _)) || !_reader.TryReadCount(out var pending))
         {
             return false;
         }

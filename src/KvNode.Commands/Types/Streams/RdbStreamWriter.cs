@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -17,61 +16,27 @@ namespace KvNode.Commands.Types.Streams;
 /// </remarks>
 internal static class RdbStreamWriter
 {
-    /// <summary>The form of Redis 7.0. <see cref="RdbStreamReader"/> reads the others too.</summary>
-    public const byte Type = 19;
-
     // As a Redis cuts them by default.
     private const int NodeEntriesMax = 100;
     private const int NodeBytesMax = 4096;
 
-    public static void Write(RespWriter to, ref StreamValue stream)
+    /// <summary>Writes the value without its type byte.</summary>
+    /// <param name="written">Called after each small step, and may take the bytes out of the writer. Then only one node is in memory, and the
+    /// entries are read twice, because the number of nodes stands first.</param>
+    public static void Write(RespWriter to, ref StreamValue stream, Action? written)
     {
-        RdbWriter.WriteType(to, Type);
         using (var nodes = new RespWriter { BytesMax = to.BytesMax })
         {
-            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, written: null));
+            RdbWriter.WriteLength(to, WriteNodes(nodes, ref stream, written is null ? null : nodes.Reset + written));
             to.Raw(nodes.Written);
         }
 
-        WriteRest(to, ref stream, written: null);
-    }
-
-    /// <summary>Writes the value without its type, and holds one node in memory. It reads the entries twice, because the number of nodes stands first.</summary>
-    /// <param name="written">Called after each small step. It may take the bytes out of the writer.</param>
-    public static void WriteInPieces(RespWriter to, ref StreamValue stream, Action written)
-    {
-        using (var counted = new RespWriter { BytesMax = to.BytesMax })
+        if (written is not null)
         {
-            RdbWriter.WriteLength(to, WriteNodes(counted, ref stream, () =>
-            {
-                counted.Reset();
-                written();
-            }));
+            _ = WriteNodes(to, ref stream, written);
         }
 
-        _ = WriteNodes(to, ref stream, written);
         WriteRest(to, ref stream, written);
-    }
-
-    /// <summary>Finds an entry that no payload can bring to every server, see <see cref="ListPack.IsAmbiguous"/>.</summary>
-    /// <param name="step">Called for each entry.</param>
-    public static (StreamId Id, int TextBytes)? FindAmbiguous(ref StreamValue stream, Action? step)
-    {
-        using var entries = stream.Scan(default, StreamId.Last);
-        while (entries.MoveNext())
-        {
-            step?.Invoke();
-            var fields = new StreamFields(entries.Value);
-            for (var i = fields.Words; i > 0; i--)
-            {
-                if (fields.Next().Length is var length && ListPack.IsAmbiguousText(length))
-                {
-                    return (entries.Id, length);
-                }
-            }
-        }
-
-        return null;
     }
 
     /// <returns>The number of nodes.</returns>

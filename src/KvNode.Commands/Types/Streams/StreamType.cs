@@ -21,5 +21,11 @@ internal sealed class StreamType : DataType
         .. StreamInfoCommands.Table,
     ];
 
+    public override IRdbCodec Rdb { get; } = new StreamCodec();
+
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "stream"u8;
+
+    public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => StreamRewrite.FromItems(key, ref items, sink);
+
+    public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink) => StreamRewrite.FromView(db, key, sink);
 }

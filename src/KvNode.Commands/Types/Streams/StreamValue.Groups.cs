@@ -51,7 +51,7 @@ internal ref partial struct StreamValue
     {
         GroupCount++;
         var number = AddName(0, name);
-        _items.Watcher?.AddGroup(_items.Database, _items.Key, name);
+        _items.Changes?.AddGroup(_items.Key, name);
         return new StreamGroup { Number = number };
     }
 
@@ -62,10 +62,10 @@ internal ref partial struct StreamValue
         BinaryPrimitives.WriteUInt64BigEndian(name, group.Number);
         name[^1] = StateMark;
         FindFirst(PendingKind, name[..NumberBytes], ref group.Pending);
-        if (_items.Watcher is { } watcher
+        if (_items.Changes is { } changes
             && (!_items.TryGet(GroupKind, name, out _) || GroupAt(group.Number) is var old && (old.LastId != group.LastId || old.EntriesRead != group.EntriesRead)))
         {
-            watcher.SetGroup(_items.Database, _items.Key, NameOfGroup(group), group.LastId, group.EntriesRead);
+            changes.SetGroup(_items.Key, NameOfGroup(group), group.LastId, group.EntriesRead);
         }
 
         Span<byte> state = stackalloc byte[GroupStateBytes];
@@ -80,7 +80,7 @@ internal ref partial struct StreamValue
     /// <summary>Removes a group with its consumers and all that is pending.</summary>
     public void RemoveGroup(ReadOnlySpan<byte> name, in StreamGroup group)
     {
-        _items.Watcher?.RemoveGroup(_items.Database, _items.Key, name);
+        _items.Changes?.RemoveGroup(_items.Key, name);
         RemoveName(0, name);
         RemoveAll(GroupKind, group.Number);
         RemoveAll(PendingKind, group.Number);
@@ -135,7 +135,7 @@ internal ref partial struct StreamValue
     public StreamConsumer AddConsumer(ref StreamGroup group, ReadOnlySpan<byte> name)
     {
         group.ConsumerCount++;
-        _items.Watcher?.AddConsumer(_items.Database, _items.Key, NameOfGroup(group), name);
+        _items.Changes?.AddConsumer(_items.Key, NameOfGroup(group), name);
         return new StreamConsumer { Number = AddName(group.Number, name) };
     }
 
@@ -157,7 +157,7 @@ internal ref partial struct StreamValue
     /// <summary>Removes a consumer with all that is pending for it. The caller saves the group.</summary>
     public void RemoveConsumer(ref StreamGroup group, ReadOnlySpan<byte> name, StreamConsumer consumer)
     {
-        _items.Watcher?.RemoveConsumer(_items.Database, _items.Key, NameOfGroup(group), name);
+        _items.Changes?.RemoveConsumer(_items.Key, NameOfGroup(group), name);
         using (var pending = ScanPending(group, consumer, default, StreamId.Last))
         {
             while (pending.MoveNext())
@@ -234,14 +234,13 @@ internal ref partial struct StreamValue
         BinaryPrimitives.WriteInt64BigEndian(value, timeMs);
         BinaryPrimitives.WriteInt64BigEndian(value[sizeof(long)..], count);
         _ = _items.Put(GroupKind, NamePending(name, group, consumer.Number, id), value);
-        _items.Watcher?.SetPending(
-            _items.Database, _items.Key, NameOfGroup(group), NameOfConsumer(group, consumer.Number), id, timeMs, count);
+        _items.Changes?.SetPending(_items.Key, NameOfGroup(group), NameOfConsumer(group, consumer.Number), id, timeMs, count);
     }
 
     /// <summary>Ends that an entry is pending for its consumer. The caller saves the group and the consumer.</summary>
     public void RemovePending(ref StreamGroup group, ref StreamConsumer consumer, StreamId id)
     {
-        _items.Watcher?.RemovePending(_items.Database, _items.Key, NameOfGroup(group), id);
+        _items.Changes?.RemovePending(_items.Key, NameOfGroup(group), id);
         DeletePending(ref group, ref consumer, id);
     }
 

@@ -82,7 +82,12 @@ internal ref partial struct StreamValue : ICollectionValue
     {
         var isNew = !Exists;
         _items.Create();
-        _items.Watcher?.SetIds(_items.Database, _items.Key, lastId, entriesAdded, greatestDeletedId, isNew);
+        if (isNew)
+        {
+            _items.Changes?.AddEmpty(_items.Key, lastId);
+        }
+
+        _items.Changes?.SetIds(_items.Key, lastId, entriesAdded, greatestDeletedId);
         LastId = lastId;
         EntriesAdded = entriesAdded;
         GreatestDeletedId = greatestDeletedId;
@@ -97,7 +102,7 @@ internal ref partial struct StreamValue : ICollectionValue
         Span<byte> name = stackalloc byte[StreamId.Bytes];
         id.Write(name);
         _ = _items.Put(EntryKind, name, fields);
-        _items.Watcher?.AddEntry(_items.Database, _items.Key, id, fields);
+        _items.Changes?.AddEntry(_items.Key, id, fields);
         if (Length == 0)
         {
             FirstId = id;
@@ -122,7 +127,7 @@ internal ref partial struct StreamValue : ICollectionValue
         var isRemoved = _items.Exists && TryRemove(id);
         if (isRemoved)
         {
-            _items.Watcher?.RemoveEntry(_items.Database, _items.Key, id);
+            _items.Changes?.RemoveEntry(_items.Key, id);
         }
 
         if (isRemoved && id > GreatestDeletedId)
@@ -148,7 +153,7 @@ internal ref partial struct StreamValue : ICollectionValue
 
         if (removed > 0)
         {
-            _items.Watcher?.KeepEntries(_items.Database, _items.Key, Length);
+            _items.Changes?.KeepEntries(_items.Key, Length);
         }
 
         return removed;

@@ -1,56 +1,54 @@
-using System.Buffers.Text;
 using System.Text;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>
-/// Writes a snapshot's keys as the commands that make them, through one buffer of 256 KiB, values in pieces. One thread at
-/// a time.
-/// </summary>
+/// <summary>Writes a snapshot's keys as the commands that make them, values in pieces. One thread at a time.</summary>
 /// <remarks>SET for a string; for a collection a command for each 100 items, such as HSET; then PEXPIREAT if the key expires.
-/// SELECT stands before the first key of another database.</remarks>
-internal sealed partial class CommandWriter(Stream output)
+/// SELECT stands before the first key of another database. It is both ends of a rewrite, so that a long value passes in constant memory.</remarks>
+internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : ICommandSink, IItemSource, IDisposable
 {
     private const int ItemsMax = 100;
 
-    /// <summary>Kind, digits of a length and the line end.</summary>
-    private const int LengthBytesMax = 24;
-
-    private readonly byte[] _buffer = new byte[256 * 1024];
-    private int _length;
+    private readonly RespWriter _written = new();
+    private readonly byte[] _piece = new byte[StoreLimits.KeyBytesMax];
     private int _database;
     private bool _inCommand;
 
-    /// <summary>Writes the commands for one key; its value is taken from the record in hand.</summary>
-    public void Write(ReadOnlySpan<byte> key, ISnapshotRecords record)
+    // Of the key in hand: its layout's kinds of items, and whether its string is still to come.
+    private string _kinds = "";
+    private bool _hasString;
+
+    // The items that are still to come: of the key, and of the last command.
+    private long _keyItemsLeft;
+    private int _commandItemsLeft;
+
+    CommandDialect ICommandSink.Dialect => CommandDialect.Current;
+
+    long IItemSource.Count => record.ItemCount;
+
+    ReadOnlySpan<byte> IItemSource.Metadata => record.Metadata;
+
+    byte IItemSource.Kind => _kinds.Length == 1 ? (byte)_kinds[0] : record.ItemName[0];
+
+    ReadOnlySpan<byte> IItemSource.Name => record.ItemName[(_kinds.Length > 1 ? 1 : 0)..];
+
+    public int ValueLength => (int)record.ValueLength;
+
+    public void Dispose() => _written.Dispose();
+
+    /// <summary>Writes the commands for the record in hand.</summary>
+    public void Write(ReadOnlySpan<byte> key)
     {
         if (record.Database == KeyspaceView.SystemDatabase)
         {
-            WriteSystem(key, record);
-            return;
+            WriteSystem(key);
         }
-
-        if (record.Database >= StoreLimits.Databases)
+        else if (record.Database < StoreLimits.Databases)
         {
-            // It is aside: a copy of another server that was not complete. No client has seen it.
-            return;
-        }
-
-        if (record.Database != _database)
-        {
-            _database = record.Database;
-            Begin("SELECT"u8, 1);
-            AppendNumber(_database);
-        }
-
-        WriteValue(key, record);
-        if (record.Info.ExpireAtMs != 0)
-        {
-            Begin("PEXPIREAT"u8, 2);
-            AppendWord(key);
-            AppendNumber(record.Info.ExpireAtMs);
+            // The other databases are aside: a copy of another server that was not complete. No client has seen them.
+            WriteKey(key);
         }
 
         _inCommand = false;
@@ -61,7 +59,7 @@ internal sealed partial class CommandWriter(Stream output)
     {
         if (!_inCommand)
         {
-            Begin("SET"u8, 2);
+            _ = Begin("SET"u8, 2);
         }
 
         Flush();
@@ -73,197 +71,132 @@ internal sealed partial class CommandWriter(Stream output)
         output.Flush();
     }
 
+    public RespWriter Begin(ReadOnlySpan<byte> name, int arguments, long bytes = 0)
+    {
+        WriteOutIfLong();
+        _inCommand = true;
+        _written.ArrayHeader(1 + arguments);
+        _written.Bulk(name);
+        return _written;
+    }
+
+    RespWriter ICommandSink.BeginItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, int words, long bytes, long count)
+    {
+        WriteOutIfLong();
+        if (_commandItemsLeft == 0)
+        {
+            _keyItemsLeft = _keyItemsLeft == 0 ? count : _keyItemsLeft;
+            _commandItemsLeft = (int)Math.Min(_keyItemsLeft, ItemsMax);
+            Begin(name, 1 + (_commandItemsLeft * words)).Bulk(key);
+        }
+
+        _keyItemsLeft--;
+        _commandItemsLeft--;
+        return _written;
+    }
+
+    bool IItemSource.MoveNext()
+    {
+        _inCommand = _commandItemsLeft > 0;
+        var hasMore = _hasString || record.MoveNextItem();
+        _hasString = false;
+        return hasMore;
+    }
+
+    public ReadOnlySpan<byte> Read(int length)
+    {
+        var piece = _piece.AsSpan(0, Math.Min(length, _piece.Length));
+        for (var rest = piece; !rest.IsEmpty;)
+        {
+            rest = record.ReadValue(rest) is > 0 and var count ? rest[count..] : throw new SnapshotFormatException("corrupt: a value is too short for its type");
+        }
+
+        return piece;
+    }
+
+    public void CopyTo(RespWriter command, int length)
+    {
+        command.BulkHeader(length);
+        for (; length > 0; length -= _piece.Length)
+        {
+            command.Raw(Read(length));
+            WriteOutIfLong();
+        }
+
+        command.Raw("\r\n"u8);
+    }
+
+    private void WriteKey(ReadOnlySpan<byte> key)
+    {
+        if (record.Database != _database)
+        {
+            _database = record.Database;
+            _written.Select(_database);
+        }
+
+        var (type, items) = (DataType.Of(record.Info.Kind), this);
+        (_kinds, _hasString) = (type.Layout.ItemKinds, record.Info.Kind == ValueKind.String);
+        type.Rewrite(key, ref items, this);
+        if (_keyItemsLeft != 0)
+        {
+            throw new SnapshotFormatException("corrupt: a collection has other items than its type");
+        }
+
+        if (record.Info.ExpireAtMs != 0)
+        {
+            this.Write("PEXPIREAT"u8, key, record.Info.ExpireAtMs);
+        }
+    }
+
     /// <summary>Scripts come back as SCRIPT LOAD brings them, and libraries as FUNCTION LOAD does. The order in which EVAL brought
     /// scripts is of no use elsewhere.</summary>
-    private void WriteSystem(ReadOnlySpan<byte> key, ISnapshotRecords record)
+    private void WriteSystem(ReadOnlySpan<byte> key)
     {
         if (UserDirectory.IsUser(key))
         {
-            WriteUser(key[1..], record);
-            return;
+            WriteUser(key[1..]);
         }
-
-        if (ScriptStore.IsScript(key))
+        else if (ScriptStore.IsScript(key))
         {
-            Begin("SCRIPT"u8, 2);
-            AppendWord("LOAD"u8);
-            var kind = new byte[1];
-            _ = record.ReadValue(kind);
-            AppendValue(record, record.ValueLength - kind.Length);
+            Begin("SCRIPT"u8, 2).Bulk("LOAD"u8);
+            var kindBytes = Read(1).Length;
+            CopyTo(_written, ValueLength - kindBytes);
         }
         else if (FunctionStore.IsLibrary(key))
         {
-            Begin("FUNCTION"u8, 3);
-            AppendWord("LOAD"u8);
-            AppendWord("REPLACE"u8);
-            AppendValue(record);
-        }
-
-        _inCommand = false;
-    }
-
-    private void WriteValue(ReadOnlySpan<byte> key, ISnapshotRecords record)
-    {
-        switch (record.Info.Kind)
-        {
-            case ValueKind.Hash:
-                WriteItems("HSET"u8, key, record, hasNames: true, hasValues: true);
-                return;
-            case ValueKind.List:
-                WriteItems("RPUSH"u8, key, record, hasNames: false, hasValues: true);
-                return;
-            case ValueKind.Set:
-                WriteItems("SADD"u8, key, record, hasNames: true, hasValues: false);
-                return;
-            case ValueKind.SortedSet:
-                WriteSortedSet(key, record);
-                return;
-            case ValueKind.Stream:
-                WriteStream(key, record);
-                return;
-            default:
-                Begin("SET"u8, 2);
-                AppendWord(key);
-                AppendValue(record);
-                return;
+            Begin("FUNCTION"u8, 3).Pair("LOAD"u8, "REPLACE"u8);
+            CopyTo(_written, ValueLength);
         }
     }
 
-    private void WriteUser(ReadOnlySpan<byte> name, ISnapshotRecords record)
+    private void WriteUser(ReadOnlySpan<byte> name)
     {
-        var text = new byte[record.ValueLength];
-        var length = 0;
-        while (length < text.Length)
+        var text = new StringBuilder();
+        while (text.Length < ValueLength)
         {
-            length += record.ReadValue(text.AsSpan(length));
+            _ = text.Append(Encoding.Latin1.GetString(Read(ValueLength - text.Length)));
         }
 
-        var rules = Encoding.Latin1.GetString(text).Split('\n');
-        Begin("ACL"u8, 3 + rules.Length);
-        AppendWord("SETUSER"u8);
-        AppendWord(name);
-        AppendWord("reset"u8);
+        var rules = text.ToString().Split('\n');
+        Begin("ACL"u8, 3 + rules.Length).Pair("SETUSER"u8, name);
+        _written.Bulk("reset"u8);
         foreach (var rule in rules)
         {
-            AppendWord(Encoding.Latin1.GetBytes(rule));
-        }
-
-        _inCommand = false;
-    }
-
-    private void WriteItems(ReadOnlySpan<byte> command, ReadOnlySpan<byte> key, ISnapshotRecords record, bool hasNames, bool hasValues)
-    {
-        for (var left = record.ItemCount; left > 0; left -= ItemsMax)
-        {
-            var items = (int)Math.Min(left, ItemsMax);
-            Begin(command, 1 + (items * (hasNames && hasValues ? 2 : 1)));
-            AppendWord(key);
-            for (; items > 0 && record.MoveNextItem(); items--)
-            {
-                if (hasNames)
-                {
-                    AppendWord(record.ItemName);
-                }
-
-                if (hasValues)
-                {
-                    AppendValue(record);
-                }
-            }
+            _written.Bulk(Encoding.Latin1.GetBytes(rule));
         }
     }
 
-    /// <summary>Its first half leads from the members to their scores. The second half says the same.</summary>
-    private void WriteSortedSet(ReadOnlySpan<byte> key, ISnapshotRecords record)
+    private void WriteOutIfLong()
     {
-        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
-        for (var left = record.ItemCount / 2; left > 0; left -= ItemsMax)
-        {
-            var members = (int)Math.Min(left, ItemsMax);
-            Begin("ZADD"u8, 1 + (2 * members));
-            AppendWord(key);
-            for (; members > 0 && record.MoveNextItem(); members--)
-            {
-                var score = SortedSetValue.ReadScore(ReadSmallValue(record));
-                AppendWord(text[..RespDouble.Format(score, text)]);
-                AppendWord(record.ItemName[1..]);
-            }
-        }
-    }
-
-    private void Begin(ReadOnlySpan<byte> command, int arguments)
-    {
-        _inCommand = true;
-        AppendLength((byte)'*', arguments + 1);
-        AppendWord(command);
-    }
-
-    private void AppendWord(ReadOnlySpan<byte> word)
-    {
-        AppendLength((byte)'$', word.Length);
-        Append(word);
-        Append("\r\n"u8);
-    }
-
-    private void AppendNumber(long value)
-    {
-        Span<byte> digits = stackalloc byte[LengthBytesMax];
-        _ = Utf8Formatter.TryFormat(value, digits, out var length);
-        AppendWord(digits[..length]);
-    }
-
-    private void AppendValue(ISnapshotRecords record) => AppendValue(record, record.ValueLength);
-
-    /// <param name="length">So many bytes of the value are left.</param>
-    private void AppendValue(ISnapshotRecords record, long length)
-    {
-        AppendLength((byte)'$', length);
-        int count;
-        while ((count = record.ReadValue(FreeSpace())) > 0)
-        {
-            _length += count;
-        }
-
-        Append("\r\n"u8);
-    }
-
-    private void AppendLength(byte kind, long value)
-    {
-        if (_buffer.Length - _length < LengthBytesMax)
+        if (_written.Length >= Limits.ReplyChunkBytes)
         {
             WriteOut();
         }
-
-        _buffer[_length++] = kind;
-        _ = Utf8Formatter.TryFormat(value, _buffer.AsSpan(_length), out var digits);
-        _length += digits;
-        Append("\r\n"u8);
-    }
-
-    private void Append(ReadOnlySpan<byte> bytes)
-    {
-        while (!bytes.IsEmpty)
-        {
-            var count = Math.Min(bytes.Length, FreeSpace().Length);
-            bytes[..count].CopyTo(_buffer.AsSpan(_length));
-            _length += count;
-            bytes = bytes[count..];
-        }
-    }
-
-    private Span<byte> FreeSpace()
-    {
-        if (_length == _buffer.Length)
-        {
-            WriteOut();
-        }
-
-        return _buffer.AsSpan(_length);
     }
 
     private void WriteOut()
     {
-        output.Write(_buffer, 0, _length);
-        _length = 0;
+        output.Write(_written.Written);
+        _written.Truncate(0);
     }
 }

@@ -116,16 +116,16 @@ internal sealed class CompareTool(RespClient first, RespClient second, TextWrite
         {
             var (one, other) = (Read(first), Read(second));
             var isSameTime = IsSameTime(Read(first), Read(second));
-            var (print, otherPrint) = (PrintOf(one), PrintOf(other));
+            var (digest, otherDigest) = (DigestOf(one), DigestOf(other));
             if (isSameTime && IsStream(one) && IsStream(other))
             {
                 streams.Add(key);
             }
-            else if (one.IsError || other.IsError || one.IsNull != other.IsNull || !isSameTime || print != otherPrint)
+            else if (one.IsError || other.IsError || one.IsNull != other.IsNull || !isSameTime || digest != otherDigest)
             {
                 different.Add(key);
             }
-            else if (print is null && one.Text is { } payload && !payload.SequenceEqual(other.Text!))
+            else if (digest is null && one.Text is { } payload && !payload.SequenceEqual(other.Text!))
             {
                 different.Add(key);
             }
@@ -145,9 +145,13 @@ internal sealed class CompareTool(RespClient first, RespClient second, TextWrite
     }
 
     private static bool IsStream(ServerReply dump) =>
-        dump.IsError ? dump.ToString().StartsWith(ValueDump.AmbiguousStream, StringComparison.Ordinal) : ValueDigest.IsStream(dump.Text);
+        dump.IsError ? dump.ToString().StartsWith(StreamCodec.Ambiguous, StringComparison.Ordinal) : dump.Text is [var type, ..] && RdbTypes.IsStream(type);
 
-    private static ValueDigest? PrintOf(ServerReply dump) => dump is { IsError: false, Text: { } payload } ? ValueDigest.Of(payload) : null;
+    /// <returns>Null for a stream, and for what this program cannot read.</returns>
+    private static (IRdbCodec Codec, UInt128 Sum)? DigestOf(ServerReply dump) =>
+        !dump.IsError && RdbPayload.TryOpen(dump.Text, out var value, takesNewest: true) && DataType.CodecOf(value) is { } codec && codec.Digest(value) is { } sum
+            ? (codec, sum)
+            : null;
 
     private bool IsSameTime(ServerReply one, ServerReply other) =>
         long.TryParse(one.ToString(), CultureInfo.InvariantCulture, out var time) && long.TryParse(other.ToString(), CultureInfo.InvariantCulture, out var otherTime)

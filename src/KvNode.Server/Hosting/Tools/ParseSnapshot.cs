@@ -107,7 +107,7 @@ internal static class ParseSnapshot
         input.Position = start;
         using (var records = Open(kind, input))
         {
-            Emit(records, stripPrefix, new CommandWriter(output));
+            Emit(records, stripPrefix, output);
         }
 
         output.Flush();
@@ -179,13 +179,14 @@ internal static class ParseSnapshot
         return strip;
     }
 
-    private static void Emit(ISnapshotRecords records, bool stripPrefix, CommandWriter writer)
+    private static void Emit(ISnapshotRecords records, bool stripPrefix, Stream output)
     {
+        using var writer = new CommandWriter(records, output);
         try
         {
             while (records.MoveNext())
             {
-                writer.Write(stripPrefix ? records.Key[1..] : records.Key, records);
+                writer.Write(stripPrefix ? records.Key[1..] : records.Key);
             }
         }
         catch (SnapshotFormatException e)

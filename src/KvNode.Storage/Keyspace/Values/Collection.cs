@@ -62,7 +62,7 @@ public ref struct Collection
     /// <summary>No watcher hears of the changes. The caller tells of them.</summary>
     public bool IsSilent { get; set; }
 
-    /// <summary>Hears of changes of this key; null: nobody wants to know.</summary>
+    /// <summary>Hears of changes of this key; null: nobody wants to know. The type of value tells it of the items.</summary>
     public readonly IValueWatcher? Watcher => IsSilent ? null : Writer().Watcher;
 
     public readonly ReadOnlySpan<byte> Key => _key;
@@ -153,11 +153,6 @@ public ref struct Collection
     {
         var writer = Writer();
         Create();
-        if (writer.ValueWatcher is not null && kind == Member)
-        {
-            Watcher?.SetItem(writer.Database, _key, _info.Kind, member, value);
-        }
-
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
         writer.NoteLength(value);
@@ -193,15 +188,7 @@ public ref struct Collection
         layers.Top.Notes.NoteDeleted(layers.Sequence, _id, name);
         Items--;
         _isChanged = true;
-        if (writer.ValueWatcher is not null)
-        {
-            if (kind == Member)
-            {
-                Watcher?.RemoveItem(writer.Database, _key, _info.Kind, member);
-            }
-
-            _isNewToWatcher |= Items == 0;
-        }
+        _isNewToWatcher |= Items == 0;
     }
 
     /// <summary>Makes an empty collection where there is none.</summary>

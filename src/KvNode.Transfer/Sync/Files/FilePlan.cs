@@ -107,7 +107,7 @@ internal sealed class FilePlan
     private void ReadDump(FilePart part, SyncKeys keys)
     {
         var input = part.From(0);
-        using var file = new RdbFile(input, Limits.SourcePieceBytes) { CopiesUnknown = true };
+        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
         try
         {
             file.Open();

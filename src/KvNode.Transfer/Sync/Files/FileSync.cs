@@ -121,7 +121,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         {
             Databases = plan.DumpDatabases.ToDictionary(static database => database, database => options.Rules.DatabaseOf(plan.LastNumberOf(database), target)),
         };
-        using var file = new RdbFile(input, Limits.SourcePieceBytes)
+        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf)
         {
             CopiesUnknown = true,
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),

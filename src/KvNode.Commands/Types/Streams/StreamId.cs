@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 
-namespace KvNode.Storage;
+namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The id of a stream's entry: milliseconds, and a number among the entries of one millisecond.</summary>
-public readonly record struct StreamId(ulong Ms, ulong Number) : IComparable<StreamId>
+internal readonly record struct StreamId(ulong Ms, ulong Number) : IComparable<StreamId>
 {
     /// <summary>Length of an id on disk. Its bytes sort as ids do.</summary>
     public const int Bytes = 2 * sizeof(ulong);

@@ -1,0 +1,102 @@
+using System.Buffers.Binary;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Streams;
+
+/// <summary>Writes a whole stream as commands: its entries, its ids, then each group with its consumers and what is pending for them.</summary>
+/// <remarks>Replicas get groups and consumers in the order of their names. A snapshot can be read only in the order of their numbers.</remarks>
+internal static class StreamRewrite
+{
+    public static void FromView(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
+    {
+        var stream = db.Stream(key);
+        if (stream.Length == 0)
+        {
+            sink.AddEmpty(key, stream.LastId);
+        }
+
+        using (var entries = stream.Scan(default, StreamId.Last))
+        {
+            while (entries.MoveNext())
+            {
+                sink.AddEntry(key, entries.Id, entries.Value);
+            }
+        }
+
+        sink.SetIds(key, stream.LastId, stream.EntriesAdded, stream.GreatestDeletedId);
+        using var groups = stream.ScanGroups();
+        while (groups.MoveNext())
+        {
+            var group = stream.GroupAt(groups.Number);
+            sink.AddGroup(key, groups.Name, group.LastId, group.EntriesRead);
+            using var consumers = stream.ScanConsumers(group);
+            while (consumers.MoveNext())
+            {
+                sink.AddConsumer(key, groups.Name, consumers.Name);
+                using var pending = stream.ScanPending(group, stream.ConsumerAt(group, consumers.Number), default, StreamId.Last);
+                while (pending.MoveNext())
+                {
+                    _ = stream.TryGetPending(group, pending.Id, out var delivery);
+                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery.TimeMs, delivery.Count);
+                }
+            }
+        }
+    }
+
+    public static void FromItems<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
+        where T : IItemSource, allows ref struct
+    {
+        var (lastId, greatestDeletedId, entriesAdded, length) = ReadMetadata(items.Metadata);
+        if (length == 0)
+        {
+            sink.AddEmpty(key, lastId);
+        }
+
+        var hasMore = items.MoveNext();
+        for (; hasMore && items.Kind == StreamValue.EntryKind; hasMore = items.MoveNext())
+        {
+            var words = ReadNumber(ref items);
+            for (var command = sink.BeginEntry(key, StreamId.Read(items.Name), words, items.ValueLength); command is not null && words > 0; words--)
+            {
+                items.CopyTo(command, ReadNumber(ref items));
+            }
+        }
+
+        sink.SetIds(key, lastId, entriesAdded, greatestDeletedId);
+        byte[] group = [], consumer = [];
+        for (; hasMore && items.Kind == StreamValue.GroupKind; hasMore = items.MoveNext())
+        {
+            // The name of an item has the group's number, then the consumer's. Its length tells what the item is.
+            var value = items.Read(items.ValueLength);
+            switch (items.Name.Length)
+            {
+                case StreamValue.NumberBytes:
+                    group = value.ToArray();
+                    break;
+                case StreamValue.NumberBytes + 1:
+                    sink.AddGroup(key, group, StreamId.Read(value), entriesRead: BinaryPrimitives.ReadInt64BigEndian(value[(2 * StreamId.Bytes)..]));
+                    break;
+                case 2 * StreamValue.NumberBytes:
+                    consumer = value.ToArray();
+                    sink.AddConsumer(key, group, consumer);
+                    break;
+                case (2 * StreamValue.NumberBytes) + StreamId.Bytes:
+                    var (timeMs, count) = (BinaryPrimitives.ReadInt64BigEndian(value), BinaryPrimitives.ReadInt64BigEndian(value[sizeof(long)..]));
+                    sink.SetPending(key, group, consumer, StreamId.Read(items.Name[^StreamId.Bytes..]), timeMs, count);
+                    break;
+            }
+        }
+    }
+
+    private static (StreamId LastId, StreamId GreatestDeletedId, long EntriesAdded, long Length) ReadMetadata(ReadOnlySpan<byte> metadata) =>
+        (StreamId.Read(metadata[StreamValue.LastIdAt..]), StreamId.Read(metadata[StreamValue.GreatestDeletedIdAt..]),
+        BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.EntriesAddedAt..]), BinaryPrimitives.ReadInt64BigEndian(metadata[StreamValue.LengthAt..]));
+
+    /// <summary>Reads a number as <see cref="StreamFields"/> writes it.</summary>
+    private static int ReadNumber<T>(ref T items)
+        where T : IItemSource, allows ref struct
+    {
+        var first = items.Read(1)[0];
+        return StreamFields.IsLong(first) ? StreamFields.ReadNumber([first, .. items.Read(StreamFields.NumberBytesMax - 1)]) : first;
+    }
+}

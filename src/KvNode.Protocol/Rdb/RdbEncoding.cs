@@ -1,0 +1,53 @@
+namespace KvNode.Protocol.Rdb;
+
+/// <summary>The meaning of the byte that stands before a value.</summary>
+/// <param name="Width">The elements of one item: 2 for a field and its value, or a member and its score.</param>
+internal readonly record struct RdbEncoding(byte Type, RdbForm Form, int Width = 1);
+
+/// <summary>How a value's elements stand in a payload.</summary>
+internal enum RdbForm : byte
+{
+    /// <summary>One string.</summary>
+    String,
+
+    /// <summary>The number of items, then their strings.</summary>
+    Strings,
+
+    /// <summary>The same with strings and scores by turns; the scores are text.</summary>
+    TextScores,
+
+    /// <summary>The same with scores of 8 bytes.</summary>
+    BinaryScores,
+
+    // One string that holds all elements.
+    ZipMap,
+    ZipList,
+    ListPack,
+    IntSet,
+
+    // The two forms of a QuickList.
+    ZipLists,
+    ListPacks,
+
+    /// <summary>Nodes of entries, and consumer groups. <see cref="RdbValue"/> does not read it.</summary>
+    Stream,
+}
+
+/// <summary>PERSISTED by every Redis: type bytes that several readers need.</summary>
+internal static class RdbTypes
+{
+    /// <summary>Every Redis reads the types up to this one: plain strings, lists, sets, sorted sets and hashes.</summary>
+    public const byte OldestMax = 4;
+
+    /// <summary>The form of Redis 5 and 6. It does not count added entries, and knows no deleted ones.</summary>
+    public const byte FirstStream = 15;
+
+    /// <summary>The form of Redis 7.0.</summary>
+    public const byte Stream = 19;
+
+    /// <summary>The form of Redis 7.2.</summary>
+    public const byte StreamWithActiveTimes = 21;
+
+    /// <summary>A stream in any form, those of Redis 8.6 and 8.8 included.</summary>
+    public static bool IsStream(byte type) => type is FirstStream or Stream or StreamWithActiveTimes or 26 or 27;
+}
