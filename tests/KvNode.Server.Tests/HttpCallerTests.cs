@@ -32,7 +32,7 @@ public sealed class HttpCallerTests
         {
             caller.Add(Wire.Encode("SET"u8.ToArray(), "k"u8.ToArray(), "v"u8.ToArray()).Raw);
             var reply = caller.RunAsync(1).AsTask();
-            Assert.True(clients.Kill(caller.Session.Info.Id));
+            Assert.True(clients.Kill(caller.Client.Info.Id));
             try
             {
                 _ = await Assert.ThrowsAsync<IOException>(() => reply.WaitAsync(Patience));
@@ -52,10 +52,10 @@ public sealed class HttpCallerTests
         {
             var body = new Pipe();
             var context = new DefaultHttpContext { Request = { Method = "POST", Body = body.Reader.AsStream() } };
-            caller.Session.Info.LastActiveMs = 0;
+            caller.Client.Info.LastActiveMs = 0;
             var answering = new WebdisRoutes(HttpSettings.Default).AnswerAsync(context, caller);
             _ = await body.Writer.WriteAsync("PI"u8.ToArray());
-            Assert.True(SpinWait.SpinUntil(() => caller.Session.Info.LastActiveMs > 0, Patience));
+            Assert.True(SpinWait.SpinUntil(() => caller.Client.Info.LastActiveMs > 0, Patience));
             _ = await body.Writer.WriteAsync("NG"u8.ToArray());
             await body.Writer.CompleteAsync();
             await answering;

@@ -151,17 +151,17 @@ internal sealed class LoneNode : IDisposable
 
         private readonly Pipe _commands = new(new PipeOptions(pauseWriterThreshold: 1 << 20));
         private readonly Pipe _replies = new(new PipeOptions(pauseWriterThreshold: 1 << 20));
-        private readonly RespSession _session;
+        private readonly Session _session;
         private readonly Task _running;
         private int _asked;
 
         public LoneClient(LoneNode node)
         {
             var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0 };
-            _session = new RespSession(
-                node._services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None);
+            _session = new Session(
+                node._services, new ClientConnection(node._services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None));
             _running = node.Turns.Run(_session.RunAsync);
-            node._services.Executor.State.Users.Changed += _session.NoteChange;
+            node._services.Executor.State.Users.Changed += _session.Client.NoteChange;
         }
 
         /// <summary>False: the node has closed the connection.</summary>

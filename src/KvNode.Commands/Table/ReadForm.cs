@@ -8,11 +8,8 @@ internal static class ReadForm
 {
     private const string Suffix = "_RO";
 
-    /// <summary>The read that a command is which does not store its result; null: it stores it.</summary>
-    /// <param name="spec">A command that can do both.</param>
-    /// <param name="args">Its arguments.</param>
-    public static byte[]? Of(CommandSpec spec, CommandArgs args) => KeyPositions.NextTarget(spec, args) > 0 ? null : Rename(spec, args);
+    public static byte[] NameOf(CommandSpec write) => Encoding.ASCII.GetBytes(write.Name + Suffix);
 
     /// <summary>The same arguments behind the name of the read.</summary>
-    public static byte[] Rename(CommandSpec spec, CommandArgs args) => args.Behind(1, Encoding.ASCII.GetBytes(spec.Name + Suffix));
+    public static byte[] Rename(CommandSpec spec, CommandArgs args) => args.Behind(1, NameOf(spec));
 }

@@ -15,6 +15,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     private readonly Pipe _commands = new(PipeOptionsWith(PipeScheduler.Inline));
     private readonly Pipe _replies = new(PipeOptionsWith(PipeScheduler.ThreadPool));
     private readonly ReplyScanner _scanner = new();
+    private Session _session = null!;
     private ReadOnlySequence<byte> _taken;
     private string? _login;
     private UserRights? _rights;
@@ -29,14 +30,14 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <summary>Protected mode: nobody has set a password, and the client is on another machine.</summary>
     public bool IsLockedOut { get; init; }
 
-    public RespSession Session { get; private set; } = null!;
+    public ClientState Client => _session.Client;
 
     /// <summary>The commands, as the session reads them.</summary>
     PipeReader IDuplexPipe.Input => _commands.Reader;
 
     PipeWriter IDuplexPipe.Output => _replies.Writer;
 
-    public void Begin(RespSession session) => Session = session;
+    public void Begin(Session session) => _session = session;
 
     /// <summary>The session has ended by itself, for example because its user was deleted. Any thread.</summary>
     public void NoteEnd()
@@ -48,7 +49,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <summary>Ends the session, and a command that waits in it.</summary>
     public void End()
     {
-        Session.Stop();
+        _session.Connection.Stop();
         _commands.Writer.Complete();
         _replies.Reader.Complete();
         Hold(0);
@@ -144,9 +145,9 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <param name="login">The request's Authorization header.</param>
     public async ValueTask<bool> TryLoginAsync(string login)
     {
-        if (login == _login && ReferenceEquals(_rights, Session.User.Rights))
+        if (login == _login && ReferenceEquals(_rights, Client.User.Rights))
         {
-            return Session.IsLoggedIn;
+            return Client.IsLoggedIn;
         }
 
         _login = null;
@@ -155,7 +156,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
             Add(CommandArgs.Encode("AUTH"u8.ToArray(), name, password));
             if (await HasSucceededAsync())
             {
-                (_login, _rights) = (login, Session.User.Rights);
+                (_login, _rights) = (login, Client.User.Rights);
                 return true;
             }
         }
@@ -169,7 +170,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
         _login = null;
 
         // Somebody may have set a password since the last request.
-        Session.Logout();
+        Client.Logout();
     }
 
     private static PipeOptions PipeOptionsWith(PipeScheduler readers) => new(
@@ -193,7 +194,7 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <returns>False: there is no such database, or the user may not select one.</returns>
     public ValueTask<bool> TrySelectAsync(int usual, ReadOnlySpan<byte> named)
     {
-        Session.SelectDatabase(usual);
+        Client.SelectDatabase(usual);
         return named.IsEmpty ? new(true) : TryAsync("SELECT"u8, named);
     }
 

@@ -62,7 +62,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
         await next(connection);
     }
 
-    private async Task RunAsync(RespSession session, HttpCaller caller, ConnectionContext connection)
+    private async Task RunAsync(Session session, HttpCaller caller, ConnectionContext connection)
     {
         try
         {
@@ -75,7 +75,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
         catch (Exception e)
         {
             Log.ClientFailed(log, e, session.Info.RemoteAddress);
-            session.CutOff("a defect");
+            session.Connection.CutOff("a defect");
         }
         finally
         {

@@ -47,7 +47,7 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
         }
 
         caller.Logout();
-        return caller.IsLockedOut && !caller.IsCertified || !caller.Session.IsLoggedIn ? ChallengeAsync(context, "a login is needed")
+        return caller.IsLockedOut && !caller.IsCertified || !caller.Client.IsLoggedIn ? ChallengeAsync(context, "a login is needed")
             : caller.IsCertified || names.IsHost(context.Request.Host.Host) ? new(caller)
             : RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost);
     }
@@ -76,13 +76,13 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 
     private async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login)
     {
-        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut && caller.Session.User.Rights.HasNoPassword))
+        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut && caller.Client.User.Rights.HasNoPassword))
         {
             return await ChallengeAsync(context, "the name or the password is wrong");
         }
 
         // Any token logs in as a user without a password, so it proves nothing about a page.
-        return caller.Session.User.Rights.HasNoPassword && !caller.IsCertified && names.IsPageAtUnknownHost(context.Request)
+        return caller.Client.User.Rights.HasNoPassword && !caller.IsCertified && names.IsPageAtUnknownHost(context.Request)
             ? await RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost)
             : caller;
     }

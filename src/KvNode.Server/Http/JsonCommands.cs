@@ -41,7 +41,7 @@ internal sealed class JsonCommands(HttpSettings settings)
             return;
         }
 
-        caller.Session.SelectDatabase(settings.Database);
+        caller.Client.SelectDatabase(settings.Database);
         await RunAsync(context, caller, text, count, isTransaction, isList);
     }
 

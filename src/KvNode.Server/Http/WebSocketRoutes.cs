@@ -37,7 +37,7 @@ internal sealed class WebSocketRoutes
         }
         else if (await _gate.AdmitAsync(context) is { } caller)
         {
-            caller.Session.SelectDatabase(_settings.Database);
+            caller.Client.SelectDatabase(_settings.Database);
             using var socket = await context.WebSockets.AcceptWebSocketAsync();
             using var conversation = new Conversation(this, context, caller, socket, isRaw);
             await conversation.RunAsync();
@@ -138,7 +138,7 @@ internal sealed class WebSocketRoutes
             {
                 await SendAsync(isRaw ? "-ERR Forbidden\r\n"u8.ToArray() : """{"error":true,"message":"Forbidden","http_status":403}"""u8.ToArray());
             }
-            else if (!isSubscribing && caller.Session.IsSubscriber)
+            else if (!isSubscribing && caller.Client.IsSubscriber)
             {
                 await SendAsync("Command not allowed after subscribe"u8.ToArray());
             }

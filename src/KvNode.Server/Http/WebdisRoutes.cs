@@ -202,7 +202,7 @@ internal sealed class WebdisRoutes(HttpSettings settings)
             caller.Hold(result.Buffer.Length);
 
             // The session sees nothing of it yet, and must not take the client for idle.
-            caller.Session.Info.LastActiveMs = Environment.TickCount64;
+            caller.Client.Info.LastActiveMs = Environment.TickCount64;
             if (result.IsCompleted)
             {
                 await HttpCaller.LeaveLoopAsync(result.Buffer.Length);

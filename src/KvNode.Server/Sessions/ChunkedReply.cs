@@ -18,9 +18,6 @@ internal sealed class ChunkedReply(string address, Action<string> cutOff, long b
 
     public long BeganAt => beganAt;
 
-    /// <summary>Set when nobody waits for the rest any more.</summary>
-    public CancellationToken Gone { get; set; }
-
     /// <summary>It has been told to end.</summary>
     public bool IsCutOff { get; private set; }
 

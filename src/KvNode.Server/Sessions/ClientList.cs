@@ -5,7 +5,7 @@ namespace KvNode.Server.Sessions;
 /// <summary>All connected clients, and the once-a-second look after the idle ones.</summary>
 internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 {
-    private readonly ConcurrentDictionary<long, RespSession> _sessions = new();
+    private readonly ConcurrentDictionary<long, Session> _sessions = new();
     private long _lastId;
     private int _count;
     private volatile bool _stopping;
@@ -22,7 +22,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             var infos = new List<ClientInfo>(Count);
             foreach (var (_, session) in _sessions)
             {
-                session.Info.OutputBufferBytes = session.UnsentBytes;
+                session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
                 infos.Add(session.Info);
             }
 
@@ -33,7 +33,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 
     public long NextId() => Interlocked.Increment(ref _lastId);
 
-    public void Add(RespSession session)
+    public void Add(Session session)
     {
         _sessions[session.Info.Id] = session;
         Interlocked.Increment(ref _count);
@@ -41,11 +41,11 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         if (_stopping)
         {
             // It came in between the decision to stop and the end of listening.
-            session.Stop();
+            session.Connection.Stop();
         }
     }
 
-    public void Remove(RespSession session)
+    public void Remove(Session session)
     {
         if (_sessions.TryRemove(session.Info.Id, out _))
         {
@@ -54,14 +54,14 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     }
 
     /// <summary>Null: there is none of this number, or it is cut off.</summary>
-    public RespSession? Find(long id) => _sessions.GetValueOrDefault(id) is { IsCutOff: false } session ? session : null;
+    public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.Output.Closed: false } session ? session.Client : null;
 
     /// <summary>Ends a connection at once.</summary>
     /// <returns>False when there is none of this number.</returns>
     public bool Kill(long id)
     {
         var isKnown = _sessions.TryGetValue(id, out var session);
-        session?.CutOff("CLIENT KILL");
+        session?.Connection.CutOff("CLIENT KILL");
         return isKnown;
     }
 
@@ -70,7 +70,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         foreach (var (_, session) in _sessions)
         {
-            session.NoteChange(user);
+            session.Client.NoteChange(user);
         }
     }
 
@@ -79,19 +79,19 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (session.IsSubscriber)
+            if (session.Client.IsSubscriber)
             {
-                session.CutOff(reason);
+                session.Connection.CutOff(reason);
             }
         }
     }
 
-    /// <inheritdoc cref="RespSession.AbandonWait"/>
+    /// <inheritdoc cref="BlockedClient.Abandon"/>
     public void AbandonWaits()
     {
         foreach (var (_, session) in _sessions)
         {
-            session.AbandonWait();
+            session.Blocked.Abandon();
         }
     }
 
@@ -100,9 +100,9 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (!session.IsSubscriber)
+            if (!session.Client.IsSubscriber)
             {
-                session.Stop();
+                session.Connection.Stop();
             }
         }
     }
@@ -113,7 +113,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         _stopping = true;
         foreach (var (_, session) in _sessions)
         {
-            session.Stop();
+            session.Connection.Stop();
         }
     }
 
@@ -140,7 +140,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             if (session.IdleMs(now) > idleMs)
             {
                 Interlocked.Increment(ref stats.ClientsClosedIdle);
-                session.CutOff("idle");
+                session.Connection.CutOff("idle");
             }
         }
     }
@@ -162,7 +162,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 
         // The sum is taken again. A large client may have left meanwhile, and the others must not go in its place.
         held = 0;
-        var holders = new List<(RespSession Session, long Bytes)>();
+        var holders = new List<(Session Session, long Bytes)>();
         foreach (var (_, session) in _sessions)
         {
             var bytes = session.HeldBytes;
@@ -183,7 +183,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 
             held -= bytes;
             Interlocked.Increment(ref stats.ClientsEvicted);
-            session.CutOff("all clients together hold too much memory, and this one much of it");
+            session.Connection.CutOff("all clients together hold too much memory, and this one much of it");
         }
     }
 }

@@ -2,7 +2,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>The answer of <see cref="ColdGate.Look"/>.</summary>
+/// <summary>The answer of <see cref="ColdGate.Poll"/>.</summary>
 internal enum Warmth
 {
     /// <summary>The command will hardly wait for the disk.</summary>
@@ -24,15 +24,9 @@ internal sealed class ColdGate(SessionServices services)
     private static RespWriter? t_dropped;
 
     private readonly PageRequest _request = new(services.Fetchers);
-    private ArgRange[] _ranges = [];
-    private byte[] _held = [];
-    private int _heldBytes;
     private int _rounds;
 
-    /// <summary>A command waits here.</summary>
-    public bool IsHolding => _heldBytes > 0;
-
-    /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the gate holds a copy of the command.</summary>
+    /// <summary>Finds the pages that a command lacks. After <see cref="Warmth.Cold"/> the caller holds the command.</summary>
     /// <param name="behind">The bytes that the client has sent after it. The pages of these commands are read at the same time.</param>
     /// <param name="view">With the client's database. It may have another one afterwards.</param>
     public Warmth Poll(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> behind, KeyspaceView view)
@@ -41,7 +35,6 @@ internal sealed class ColdGate(SessionServices services)
         var warmth = Find(spec, args, view);
         if (pages.Count > 0 && ++_rounds < ColdPages.RoundsMax)
         {
-            Hold(args.Raw);
             WarmPipeline(behind, view);
             warmth = Warmth.Cold;
         }
@@ -59,15 +52,6 @@ internal sealed class ColdGate(SessionServices services)
     /// <summary>Completes when the pages have come, on a thread that has others to serve.</summary>
     public ValueTask FetchAsync() => _request.FetchAsync();
 
-    /// <summary>Gives the held command back. Its bytes stay until the gate holds another one.</summary>
-    public CommandArgs Release()
-    {
-        _ = CommandReader.TryParse(_held.AsSpan(0, _heldBytes), ref _ranges, out var args, out _);
-        _heldBytes = 0;
-        _held = _held.Length > Limits.ColdCommandBytesKept ? [] : _held;
-        return args;
-    }
-
     /// <summary>Reads the pages of a command with very many keys, and waits for them. Not on a thread that others wait for.</summary>
     public static void WarmHere(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
@@ -78,14 +62,6 @@ internal sealed class ColdGate(SessionServices services)
         }
 
         view.Cold = null;
-    }
-
-    private void Hold(ReadOnlySpan<byte> raw)
-    {
-        // A command that is held once more may lie in this buffer already.
-        _held = _held.Length < raw.Length ? new byte[raw.Length] : _held;
-        raw.CopyTo(_held);
-        _heldBytes = raw.Length;
     }
 
     private Warmth Find(CommandSpec spec, CommandArgs args, KeyspaceView view)

@@ -154,6 +154,9 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
         return true;
     }
 
+    /// <summary>For CLIENT LIST.</summary>
+    public void ShowIn(ClientInfo client) => (client.QueuedCommands, client.QueuedBytes) = (IsOpen ? Count : -1, _length);
+
     /// <summary>EXEC will run nothing.</summary>
     public void Refuse()
     {

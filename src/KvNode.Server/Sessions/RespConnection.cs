@@ -124,7 +124,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
     /// <param name="transport">Brings commands, and takes replies.</param>
     /// <returns>Null: there are too many clients.</returns>
-    public RespSession? Register(ConnectionContext connection, IDuplexPipe transport)
+    public Session? Register(ConnectionContext connection, IDuplexPipe transport)
     {
         if (clients.Count >= services.Options.ClientsMax)
         {
@@ -148,7 +148,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             LastActiveMs = now,
             Errors = services.Stats.Errors,
         };
-        var session = new RespSession(services, transport, info, reason =>
+        var client = new ClientConnection(services, transport, info, reason =>
         {
             Log.ClientClosed(log, info.RemoteAddress, reason);
             connection.Abort(new ConnectionAbortedException(reason));
@@ -157,6 +157,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             Socket = connection.Features.Get<PolledSocket>(),
             IsOverHttp = transport != connection.Transport,
         };
+        var session = new Session(services, client);
         clients.Add(session);
         return session;
     }

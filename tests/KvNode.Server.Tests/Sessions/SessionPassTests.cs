@@ -45,12 +45,12 @@ public sealed class SessionPassTests : IDisposable
 
         // It has had them all: it stops with one piece and the reply that filled it.
         using var patience = new CancellationTokenSource(Patience);
-        while (session.UnsentBytes == 0)
+        while (session.Connection.Output.UnsentBytes == 0)
         {
             await Task.Delay(1, patience.Token);
         }
 
-        Assert.InRange(session.UnsentBytes, 1, 4 * Limits.ReplyChunkBytes);
+        Assert.InRange(session.Connection.Output.UnsentBytes, 1, 4 * Limits.ReplyChunkBytes);
         Assert.Null(_aborted);
 
         await _commands.Writer.CompleteAsync();
@@ -70,12 +70,12 @@ public sealed class SessionPassTests : IDisposable
         {
             while (!ended.IsCancellationRequested)
             {
-                session.EndTurn();
+                session.Connection.EndTurn();
             }
         });
         var running = session.RunAsync();
         using var patience = new CancellationTokenSource(Patience);
-        while (session.UnsentBytes == 0)
+        while (session.Connection.Output.UnsentBytes == 0)
         {
             await Task.Delay(1, patience.Token);
         }
@@ -135,10 +135,10 @@ public sealed class SessionPassTests : IDisposable
     public void AMessageNeverCutsAReplyOfWhichAPartWasPutAside()
     {
         using var session = Session();
-        Assert.True(session.Hold(6));
-        session.Release("begin "u8);
-        session.Push("!"u8);
-        session.Deliver("end"u8, 1, isPart: false);
+        Assert.True(session.Sink.Hold(6));
+        session.Sink.Release("begin "u8);
+        session.Client.Push("!"u8);
+        session.Sink.Deliver("end"u8, 1, isPart: false);
         Assert.True(_replies.Reader.TryRead(out var sent));
         Assert.Equal("begin end!", Encoding.ASCII.GetString(sent.Buffer));
     }
@@ -280,7 +280,7 @@ public sealed class SessionPassTests : IDisposable
         return Encoding.ASCII.GetString(said.ToArray());
     }
 
-    private RespSession Session()
+    private Session Session()
     {
         var services = new SessionServices(
             CommandTable.Default,
@@ -294,8 +294,8 @@ public sealed class SessionPassTests : IDisposable
             new SessionSettings(OutputBytesMax, ReadLevel.Local, ClientsMax: 1, TimeSpan.Zero),
             Answers: null!);
         var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Errors = _stats.Errors };
-        return new RespSession(
-            services, new Ends(_commands.Reader, _replies.Writer), info, reason => _aborted = reason, CancellationToken.None);
+        return new Session(
+            services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, reason => _aborted = reason, CancellationToken.None));
     }
 
     private sealed record Ends(PipeReader Input, PipeWriter Output) : IDuplexPipe;

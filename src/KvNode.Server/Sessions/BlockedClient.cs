@@ -1,0 +1,183 @@
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>A client's command that finds nothing, and waits for its keys: see <see cref="WaitingClients"/>. Its next commands wait unread.</summary>
+internal sealed class BlockedClient(SessionServices services, ClientConnection connection, ClientState client, Reader reader, Invoker invoker)
+{
+    // Beyond, a timer cannot count: 49 days.
+    private const long WaitMillisecondsMax = uint.MaxValue - 1;
+
+    private long _heldBytes;
+    private volatile Waiter? _waiter;
+
+    /// <summary>The memory of the command that waits. Any thread.</summary>
+    public long HeldBytes => Volatile.Read(ref _heldBytes);
+
+    /// <summary>Ends the command that waits, because there is no leader. Any thread.</summary>
+    public void Abandon()
+    {
+        if (_waiter is { } waiter)
+        {
+            using var failure = new RespWriter();
+            OutcomeError.ClusterDown(failure, reason: null);
+            services.Waiting.End(waiter, failure.Written.ToArray());
+        }
+    }
+
+    /// <returns>False when the command does not wait: it has not run.</returns>
+    public async ValueTask<bool> TryRunAsync(PendingCommand command, WaitRule rule)
+    {
+        if (!rule.TryReadTime(command.Args, out var milliseconds) || OpenWaiter(command, rule) is not { } waiter)
+        {
+            return false;
+        }
+
+        byte[]? reply = null;
+        if (command.Spec is ReadCommand)
+        {
+            var level = reader.Level;
+            reply = await PassBarrierAsync(level, command);
+            if (reply is null && FindsMuch(command))
+            {
+                return false;
+            }
+
+            waiter.IsFresh = level != ReadLevel.Local;
+            reply ??= await ReadFirstAsync(command, waiter);
+        }
+
+        connection.Replies.Expect(1);
+        reply ??= await WaitAsync(command, waiter, milliseconds);
+
+        // A worker looks for another node when its connection ends. Many workers would end by the error.
+        var isSentAway = OutcomeError.IsUnavailable(reply);
+        if (isSentAway || (client.Info.Ended.IsCancellationRequested && WaitingClients.IsNothing(reply)))
+        {
+            connection.CloseAfterReply();
+        }
+
+        connection.Replies.Deliver(isSentAway && !connection.IsOverHttp ? [] : reply, 1);
+        return true;
+    }
+
+    private Waiter? OpenWaiter(PendingCommand command, WaitRule rule)
+    {
+        var (first, count) = (0, 0);
+        foreach (var at in new KeyPositions(command.Spec, command.Args))
+        {
+            first = count++ == 0 ? at : first;
+            if (command.Spec.FurtherAccess != KeyAccess.None)
+            {
+                // The target of BLMOVE is only written.
+                break;
+            }
+        }
+
+        // One that is as long as a large write has thousands of keys.
+        if (count == 0 || command.Raw.Length >= Limits.LargeCommandBytes)
+        {
+            return null;
+        }
+
+        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count);
+        waiter.Sink = new WaitingReply(services, connection, reader, waiter);
+        return waiter;
+    }
+
+    /// <summary>There is so much for a read that it need not wait. A thread that serves other clients must not make such a reply.</summary>
+    private bool FindsMuch(PendingCommand command)
+    {
+        using var view = reader.OpenView();
+        return command.Spec.Work?.Invoke(command.Args, view) > Limits.PromptCostMax;
+    }
+
+    /// <summary>Runs a read before it waits. The same view gives its meaning to <c>$</c>.</summary>
+    /// <returns>Null when it has found nothing.</returns>
+    private async ValueTask<byte[]?> ReadFirstAsync(PendingCommand command, Waiter waiter)
+    {
+        using var reply = connection.NewReply();
+        await reader.ReadAsync(view => invoker.Read(command, view, reply), Fix, reply, isSlow: false);
+        waiter.IsBlocked = WaitingClients.IsNothing(reply.Written);
+        return waiter.IsBlocked ? null : reply.Written.ToArray();
+
+        void Fix(StoreReadView view) => waiter.Args = waiter.Rule.Fix?.Invoke(waiter.Args, view) ?? waiter.Args;
+    }
+
+    private async Task<byte[]> WaitAsync(PendingCommand command, Waiter waiter, long milliseconds)
+    {
+        waiter.IsFresh |= services.Engine.CanReadLocally(ReadLevel.Linearizable);
+        var isFresh = waiter.IsFresh;
+        services.Waiting.Add(waiter, client.Info.Database);
+        Volatile.Write(ref _heldBytes, (2L * command.Raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
+        _waiter = waiter;
+        using var wait = new ClientWait(client.Info);
+        using var ended = wait.Ended.UnsafeRegister(_ => services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
+        client.EndForbiddenWait();
+        var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
+        using var time = milliseconds is 0 or > WaitMillisecondsMax ? null
+            : new Timer(_ => _ = TimeOutAsync(waiter, hasLooked), state: null, milliseconds, Timeout.Infinite);
+        var reply = await waiter.Reply;
+        _waiter = null;
+        Volatile.Write(ref _heldBytes, 0);
+        return reply;
+    }
+
+    /// <summary>"Nothing came" is a read: the node says so only when it knows all writes from before the command. While it has a leader, it also
+    /// applies those that were acknowledged during the wait.</summary>
+    private async Task TimeOutAsync(Waiter waiter, Task<bool> hasLooked)
+    {
+        if (await hasLooked)
+        {
+            await services.Engine.CatchUpAsync(reader.Level);
+            services.Waiting.LookAgain(waiter);
+            services.Waiting.End(waiter, Unanswered(isError: false));
+        }
+    }
+
+    /// <summary>Writes that another node acknowledged before the command came may not be here yet.</summary>
+    /// <returns>False when the node cannot get them. The wait ends then.</returns>
+    private async Task<bool> TryLookAgainAsync(PendingCommand command, Waiter waiter)
+    {
+        if (await PassBarrierAsync(ReadLevel.Linearizable, command) is { } failure)
+        {
+            services.Waiting.End(waiter, failure);
+            return false;
+        }
+
+        services.Waiting.LookAgain(waiter);
+        return true;
+    }
+
+    /// <returns>The reply to the command when the node cannot get the acknowledged writes; null when it has them.</returns>
+    private async ValueTask<byte[]?> PassBarrierAsync(ReadLevel level, PendingCommand command)
+    {
+        using var failure = connection.NewReply();
+        return await reader.TryPassBarrierAsync(level, command, failure) ? null : failure.Written.ToArray();
+    }
+
+    private byte[] Unanswered(bool isError)
+    {
+        using var reply = new RespWriter(client.Protocol);
+        if (isError)
+        {
+            reply.Error(RespError.Unblocked);
+        }
+        else
+        {
+            reply.NullArray();
+        }
+
+        return reply.Written.ToArray();
+    }
+
+    /// <summary>The replies to the command of a client that waits, each time that it runs.</summary>
+    private sealed class WaitingReply(SessionServices services, ClientConnection connection, Reader reader, Waiter waiter)
+        : InnerReply(services, connection, reader)
+    {
+        private readonly WaitingClients _waiting = services.Waiting;
+
+        protected override void Take(ReadOnlySpan<byte> replies, int operations) => _waiting.Take(waiter, replies.ToArray());
+    }
+}

@@ -1,0 +1,191 @@
+using System.Diagnostics;
+using System.IO.Pipelines;
+using KvNode.Raft;
+using KvNode.Sockets;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>A client's input and output, the ways in which they end, and the waits that end with them.</summary>
+internal sealed class ClientConnection : IDisposable
+{
+    [ThreadStatic]
+    private static RespWriter? t_reply;
+
+    private readonly SessionServices _services;
+    private readonly CancellationTokenSource _gone = new();
+
+    // Set when the client has ended its sending, too. It still gets replies, but nothing waits for it any more.
+    private readonly CancellationTokenSource _ended;
+    private volatile bool _stopping;
+
+    // When this client last let others run.
+    private long _turnBegan = Stopwatch.GetTimestamp();
+
+    /// <param name="closed">Set by the transport when the client sends nothing more.</param>
+    public ClientConnection(SessionServices services, IDuplexPipe transport, ClientInfo info, Action<string> abort, CancellationToken closed)
+    {
+        _services = services;
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(closed, _gone.Token);
+        Input = transport.Input;
+        Parser = new CommandReader(services.RespLimits);
+        Output = new SessionOutput(transport.Output, services.Stats, services.Options.OutputBufferBytesMax, reason =>
+        {
+            abort(reason);
+            Leave();
+        });
+        Replies = new ReplyQueue(Output);
+        Info = info;
+        Info.End = Stop;
+        Info.Ended = _ended.Token;
+    }
+
+    public ClientInfo Info { get; }
+
+    public PipeReader Input { get; }
+
+    public CommandReader Parser { get; }
+
+    public SessionOutput Output { get; }
+
+    public ReplyQueue Replies { get; }
+
+    /// <summary>Null where .NET polls the sockets.</summary>
+    public PolledSocket? Socket { get; init; }
+
+    /// <summary>Such a client gets every error: the status 503 sends it to another node.</summary>
+    public bool IsOverHttp { get; init; }
+
+    /// <summary>Set when nobody takes the replies any more.</summary>
+    public CancellationToken Gone => _gone.Token;
+
+    /// <summary>It was stopped or cut off.</summary>
+    public bool IsEnding => _stopping || Output.Closed;
+
+    public bool ClosesAfterReply { get; private set; }
+
+    public bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
+
+    /// <summary>So much waits for the log that the next command must wait.</summary>
+    public bool IsOverloaded => _services.Proposer.IsOverloaded(Parser.BufferedBytes);
+
+    public void Dispose()
+    {
+        Parser.Dispose();
+        _ended.Dispose();
+        _gone.Dispose();
+    }
+
+    public void BeginTurn() => _turnBegan = Stopwatch.GetTimestamp();
+
+    public void EndTurn() => _turnBegan = 0;
+
+    /// <summary>The writer for replies that this thread makes, and sends before anything is handed to the apply thread. All sessions on a thread
+    /// share it, so the caller must not wait while it has replies.</summary>
+    public RespWriter BeginThreadReply(int bytesMax, int itemsMax)
+    {
+        var reply = t_reply ??= new RespWriter();
+        reply.Reset();
+        reply.BytesMax = bytesMax;
+        reply.ItemsMax = itemsMax;
+        reply.Protocol = Info.Protocol;
+        reply.Client = Info;
+        return reply;
+    }
+
+    public void SendThreadReply()
+    {
+        if (t_reply is { } reply)
+        {
+            Replies.Answer(reply.Written);
+            reply.Reset();
+        }
+    }
+
+    /// <summary>A writer for a command that waits. A longer reply would cut the client off all the same, after it has cost its memory.</summary>
+    public RespWriter NewReply() => new(Info.Protocol)
+    {
+        Client = Info,
+        BytesMax = (int)Math.Min(Limits.ReplyBytesMax, _services.Options.OutputBufferBytesMax),
+    };
+
+    /// <summary>Completes when nothing is outstanding and the client has taken every reply.</summary>
+    public async ValueTask WhenDrainedAsync()
+    {
+        await Replies.WhenDrainedAsync();
+        await Output.WhenFlushedAsync();
+    }
+
+    /// <summary>Waits until the writes in flight leave room for one that costs much.</summary>
+    /// <param name="forSubscribers">It also waits until the subscribers have caught up.</param>
+    /// <returns>False when the client went away meanwhile.</returns>
+    public async ValueTask<bool> WaitForRoomAsync(bool forSubscribers = false)
+    {
+        while (!Output.Closed && (!_services.Proposer.HasRoomForCost || (forSubscribers && _services.Node.Channels.IsBehind)))
+        {
+            await Task.Delay(1);
+        }
+
+        return !Output.Closed;
+    }
+
+    /// <summary>Waits for what may take long. A client that sends nothing more gets its replies, but most such clients have gone: a long wait
+    /// or walk would only keep others waiting.</summary>
+    /// <exception cref="OperationCanceledException">Nobody takes the reply any more, as far as this node can tell.</exception>
+    public async ValueTask<T> WithPatienceAsync<T>(Func<CancellationToken, ValueTask<T>> wait)
+    {
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(_gone.Token);
+        using var ended = _ended.Token.UnsafeRegister(
+            static patience => ((CancellationTokenSource)patience!).CancelAfter(Limits.EndedClientMilliseconds), patience);
+        return await wait(patience.Token);
+    }
+
+    /// <param name="isSlow">The work gets a thread of the <see cref="SlowCommandPool"/>. Otherwise it runs at once.</param>
+    /// <inheritdoc cref="WithPatienceAsync"/>
+    public ValueTask<T> RunAsync<T>(bool isSlow, Func<T> work) =>
+        isSlow ? WithPatienceAsync(gone => _services.SlowCommandPool.RunAsync(work, gone)) : new(work());
+
+    public void CloseAfterReply() => ClosesAfterReply = true;
+
+    /// <summary>Ends the session after the replies that are due. Any thread.</summary>
+    public void Stop()
+    {
+        _stopping = true;
+        Input.CancelPendingRead();
+        Leave();
+    }
+
+    /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>
+    public void CutOff(string reason) => Output.Abort(reason);
+
+    /// <inheritdoc cref="IReplySink.HangUp"/>
+    public void HangUp()
+    {
+        if (_services.Options.HangsUp && !IsOverHttp)
+        {
+            CutOff("this node cannot execute its command now");
+        }
+    }
+
+    /// <summary>Ends the connection if the client should try another node after this failure.</summary>
+    public void SendAwayAfter(ProposalOutcome outcome, CommandSpec? spec = null)
+    {
+        if (FailureReplies.SendsAway(outcome, spec))
+        {
+            CloseAfterReply();
+            HangUp();
+        }
+    }
+
+    // Any thread. It does not run the code that waits: the caller may hold a lock.
+    private void Leave()
+    {
+        try
+        {
+            _ = _gone.CancelAsync();
+        }
+        catch (ObjectDisposedException)
+        {
+            // It ended by itself meanwhile.
+        }
+    }
+}

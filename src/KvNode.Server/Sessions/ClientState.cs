@@ -1,0 +1,247 @@
+using System.Text;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>What a client has chosen for its connection: user, database, protocol, reply mode, subscriptions, tracking. Local commands see
+/// and change it.</summary>
+internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput, IMonitor
+{
+    private readonly SessionServices _services;
+    private readonly ClientConnection _connection;
+    private readonly Reader _reader;
+    private ReplyMode _replyMode;
+    private volatile bool _hasOtherRights;
+
+    public ClientState(SessionServices services, ClientConnection connection, Reader reader)
+    {
+        (_services, _connection, _reader) = (services, connection, reader);
+        Info = connection.Info;
+        Queued = new QueuedTransaction(services.RespLimits.CommandBytesMax);
+        Login = FirstUser();
+        connection.Parser.IsOfStranger = !IsLoggedIn;
+    }
+
+    public ClientInfo Info { get; }
+
+    public QueuedTransaction Queued { get; }
+
+    /// <summary>The user whose rights count: Nobody until the client has logged in.</summary>
+    public User Login { get; private set; }
+
+    public User User => IsLoggedIn ? Login : Users.Default;
+
+    Caller IClientControl.User => User;
+
+    public bool IsLoggedIn => !ReferenceEquals(Login, User.Nobody);
+
+    /// <summary>2 or 3. Changes only while nothing is outstanding.</summary>
+    public int Protocol => Info.Protocol;
+
+    public bool WantsReplies => _replyMode == ReplyMode.On;
+
+    public Subscriptions Subscriptions => Info.Subscriptions ??= new Subscriptions(_services.Node.Channels, this);
+
+    public bool IsSubscriber => Info.Subscriptions is { Total: > 0 };
+
+    public TrackingClient Tracking => Info.Tracking ??= new TrackingClient(_services.Node.Channels.Tracking, this);
+
+    public bool IsTracking => Info.Tracking is { IsOn: true };
+
+    /// <summary>Gets the connection after the last reply; null: nobody.</summary>
+    public Func<IHandedConnection, Task>? NextOwner { get; private set; }
+
+    private UserDirectory Users => _services.Executor.State.Users;
+
+    public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
+    {
+        var user = Users.Find(name) ?? User.Nobody;
+        if (Users.IsPending || !user.Rights.Accepts(password))
+        {
+            return false;
+        }
+
+        Become(user);
+        return true;
+    }
+
+    public void NoteFailedLogin(ReadOnlySpan<byte> command, ReadOnlySpan<byte> name) => Users.Refusals.Add(
+        Denial.Login, Queued.IsOpen, Encoding.Latin1.GetString(command), Encoding.Latin1.GetString(name), Info);
+
+    public void Logout() => Become(FirstUser());
+
+    /// <summary>The rights of a user have changed. Any thread.</summary>
+    public void NoteChange(User user)
+    {
+        if (ReferenceEquals(Login, user))
+        {
+            _hasOtherRights = true;
+            _connection.Input.CancelPendingRead();
+            EndForbiddenWait();
+        }
+    }
+
+    /// <summary>A deleted user's connection ends at once when it waits: otherwise it would take the next element. Any thread.</summary>
+    public void EndForbiddenWait()
+    {
+        if (Login.IsDeleted && Info.Wait is not null)
+        {
+            CutOff("its user was deleted");
+            _connection.Stop();
+        }
+    }
+
+    /// <summary>The connection must end: its user is gone, or may not listen to all that it listens to.</summary>
+    public bool HasLostRights() => _hasOtherRights && !KeepsRights();
+
+    /// <summary>The bytes of a command as they go into the log, or among the reads of a transaction.</summary>
+    /// <returns>Null: as the client sent it.</returns>
+    public byte[]? LogFormOf(CommandSpec spec, CommandArgs args)
+    {
+        var form = spec.LogForm?.Invoke(args, Login);
+        var isScript = spec is WriteCommand { AppliesSlowly: true, KeyCountAt: > 0 };
+        return isScript && _services.Node.IsFull ? RunAsCommands.WithoutSpace(form is null ? args : CommandReader.Parse(form)) : form;
+    }
+
+    public async ValueTask<byte[]?> WriteAsNodeAsync(IReadOnlyList<byte[][]> commands)
+    {
+        var inner = new InnerReply(_services, _connection, _reader);
+        _services.Proposer.AddLoneWrite(inner, OwnTransaction.Encode(commands), isLong: true, cost: 0);
+        return OwnTransaction.FailureIn(await inner.WaitAsync());
+    }
+
+    public void SetProtocol(int version) => Info.Protocol = version;
+
+    public void SelectDatabase(int database) => Info.Database = database;
+
+    public void SetReadOnly(bool readOnly) => _reader.IsReadOnly = readOnly;
+
+    public void EndTurn() => _connection.EndTurn();
+
+    public void CloseAfterReply() => _connection.CloseAfterReply();
+
+    public void CutOff(string reason) => _connection.CutOff(reason);
+
+    public void HandOver(Func<IHandedConnection, Task> serve)
+    {
+        NextOwner = serve;
+        CloseAfterReply();
+    }
+
+    public void Push(ReadOnlySpan<Delivery> deliveries) => _connection.Replies.Push(deliveries, Protocol);
+
+    public void Push(ReadOnlySpan<byte> message) => _connection.Replies.Push(message);
+
+    public void Monitor()
+    {
+        if (!Info.IsMonitor)
+        {
+            Info.IsMonitor = true;
+            _services.Node.Monitors.Add(this);
+        }
+    }
+
+    public void EndMonitor()
+    {
+        if (Info.IsMonitor)
+        {
+            _services.Node.Monitors.Remove(this);
+            Info.IsMonitor = false;
+        }
+    }
+
+    public void Unwatch() => Queued.Unwatch();
+
+    public void DiscardTransaction()
+    {
+        Queued.End();
+        Queued.ShowIn(Info);
+    }
+
+    /// <summary>Nothing is outstanding.</summary>
+    public void SetReplies(ReplyMode mode)
+    {
+        if (mode == _replyMode)
+        {
+            return;
+        }
+
+        // The replies before this one are sent or dropped as it was then.
+        _connection.SendThreadReply();
+        _replyMode = mode == ReplyMode.SkipNext && _replyMode == ReplyMode.Off ? ReplyMode.Off : mode;
+        _connection.Output.IsMuted = _replyMode != ReplyMode.On;
+        EndTurn();
+    }
+
+    /// <summary>The next command is SUBSCRIBE or its like, which is confirmed in every reply mode.</summary>
+    public void UnmuteForConfirmation()
+    {
+        _replyMode = _replyMode == ReplyMode.Off ? ReplyMode.Confirming : ReplyMode.On;
+        _connection.Output.IsMuted = false;
+    }
+
+    /// <summary>CLIENT REPLY SKIP and CLIENT CACHING speak of the next command only, which begins now. The latter lasts for a transaction.</summary>
+    /// <returns>True: its reply is dropped.</returns>
+    public bool BeginCommand()
+    {
+        if (Info.Tracking is { IsCaching: not null } tracking && !Queued.IsOpen && !Info.LastCommand.StartsWith("client|", StringComparison.Ordinal))
+        {
+            tracking.IsCaching = null;
+        }
+
+        var skips = _replyMode == ReplyMode.SkipNext;
+        _replyMode = skips ? ReplyMode.Skipping : _replyMode;
+        return skips;
+    }
+
+    /// <summary>Ends a reply mode of one command. It has been answered: a pass that runs such a command waits for its reply.</summary>
+    public void BeginPass()
+    {
+        if (_replyMode is ReplyMode.Skipping or ReplyMode.Confirming)
+        {
+            _connection.Output.IsMuted = _replyMode == ReplyMode.Confirming;
+            _replyMode = _connection.Output.IsMuted ? ReplyMode.Off : ReplyMode.On;
+        }
+    }
+
+    /// <summary>Remembers what the client has cached, once all replies to its reads are on their way to it.</summary>
+    public void EndPass()
+    {
+        if (Info.Tracking is { HasReads: true } tracking && _connection.Replies.Outstanding == 0)
+        {
+            tracking.RememberReads(_reader.OpenView);
+        }
+    }
+
+    /// <summary>Everybody is the user <c>default</c> while that one needs no password.</summary>
+    private User FirstUser() => !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
+
+    private void Become(User user)
+    {
+        Login = user;
+        _connection.Parser.IsOfStranger = !IsLoggedIn;
+        Info.User = User.Name;
+    }
+
+    private bool KeepsRights()
+    {
+        _hasOtherRights = false;
+        if (Login.IsDeleted)
+        {
+            return false;
+        }
+
+        var selectors = Login.Rights.Selectors;
+        foreach (var kind in (ReadOnlySpan<TopicKind>)[TopicKind.Channel, TopicKind.Pattern, TopicKind.ShardChannel])
+        {
+            foreach (var name in Info.Subscriptions?.Names(kind) ?? [])
+            {
+                if (!selectors.Exists(selector => selector.HasChannel(name, kind == TopicKind.Pattern)))
+                {
+                    return false;
+                }
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,163 @@
+using KvNode.Raft;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Runs the commands that could not run within a pass: they had to wait for outstanding operations, or they take long.</summary>
+/// <remarks>While one runs, the session's loop waits and nothing else is outstanding, so the output is its own.</remarks>
+internal sealed class DeferredRunner(
+    SessionServices services, ClientConnection connection, Reader reader, Gate gate, Invoker invoker, ReplySink sink, Transaction transaction,
+    BlockedClient blocked)
+{
+    public async ValueTask RunAsync(PendingCommand command)
+    {
+        var spec = command.Spec;
+        if (spec is TransactionCommand { Step: TransactionStep.Execute })
+        {
+            await transaction.ExecuteAsync();
+            return;
+        }
+
+        var isAnswered = command.IsSlow ? await TryAnswerAsideAsync(command) : TryAnswer(command);
+        if (isAnswered || (spec.Wait is { } rule && await blocked.TryRunAsync(command, rule)))
+        {
+            return;
+        }
+
+        await (spec switch
+        {
+            WriteCommand => WriteAsync(command),
+            TransactionCommand => transaction.WatchAsync(command),
+            _ => AnswerAsync(command),
+        });
+    }
+
+    private ValueTask<bool> TryAnswerAsideAsync(PendingCommand command) => connection.RunAsync(isSlow: true, () => TryAnswer(command));
+
+    /// <summary>Runs the command if it is of the kind that answers at once, or refuses it. Of a write it takes the cost.</summary>
+    private bool TryAnswer(PendingCommand command)
+    {
+        var reply = connection.BeginThreadReply(Limits.ReplyBytesMax, itemsMax: int.MaxValue);
+        if (gate.AdmitsDeferred(command, reply))
+        {
+            WarmIfSlow(command);
+            if (command.Spec is LocalCommand { IsAfterWrites: false, CatchesUp: null } local)
+            {
+                invoker.RunLocal(local, command.Args, reply);
+            }
+            else if (gate.AdmitsCost(command, reply))
+            {
+                return false;
+            }
+        }
+
+        connection.SendThreadReply();
+        return true;
+    }
+
+    /// <summary>Reads the cold pages of all the command's keys together. Not on a thread that others wait for.</summary>
+    private void WarmIfSlow(PendingCommand command)
+    {
+        if (command.IsSlow && command.Spec.IsBlind?.Invoke(command.Args) != true && KeyWarmer.NamesKeys(command.Spec) && services.Store.HasColdPages)
+        {
+            using var view = reader.OpenView();
+            ColdGate.WarmHere(command.Spec, command.Args, view);
+        }
+    }
+
+    // A write that costs much enters the log when those in flight leave room, and its client's next command waits for it.
+    private async ValueTask WriteAsync(PendingCommand command)
+    {
+        if (await connection.WaitForRoomAsync(forSubscribers: command.Spec.Flags.HasFlag(CommandFlags.PubSub) && services.Node.Channels.IsBehind))
+        {
+            connection.Replies.Expect(1);
+            invoker.Propose(command, sink);
+        }
+    }
+
+    private async ValueTask AnswerAsync(PendingCommand command)
+    {
+        var spec = command.Spec;
+        if (spec is not (ReadCommand or LocalCommand))
+        {
+            Interlocked.Increment(ref spec.Stats.Calls);
+        }
+
+        using var reply = connection.NewReply();
+        connection.Replies.Expect(1);
+        try
+        {
+            await invoker.CatchUpAsync(command);
+            await (spec switch
+            {
+                AsyncCommand => invoker.RunAsync(command, reply),
+                LocalCommand local => RunLocalAsync(local, command, reply),
+                _ => ReadAsync(command, reply),
+            });
+            connection.Replies.Deliver(reply.Written, 1);
+        }
+        catch (OperationCanceledException)
+        {
+            // The client went away, or was cut off, in the middle of its reply.
+            connection.CloseAfterReply();
+            connection.Replies.Deliver([], 1);
+        }
+    }
+
+    /// <summary>Runs a local command that comes after the writes of others.</summary>
+    private async ValueTask RunLocalAsync(LocalCommand local, PendingCommand command, RespWriter reply)
+    {
+        // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
+        if (local.IsAfterWrites && await services.Engine.ReadBarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
+        {
+            connection.CutOff("this node catches up, and would send old messages");
+            return;
+        }
+
+        // A message may come as soon as the client has subscribed. It is kept until the reply has left.
+        connection.Replies.Stream([]);
+        _ = await connection.RunAsync(command.IsSlow, () =>
+        {
+            invoker.RunLocal(local, command.Args, reply);
+            return true;
+        });
+    }
+
+    private async ValueTask ReadAsync(PendingCommand command, RespWriter reply)
+    {
+        if (!await reader.TryPassBarrierAsync(reader.Level, command, reply))
+        {
+            return;
+        }
+
+        if (command.Spec is not ReadCommand { Long: null } read)
+        {
+            await new ChunkedRead(services, connection, reader, command, reply).RunAsync();
+            return;
+        }
+
+        await FetchCursorAsync(read, command);
+
+        // A plain one that is not slow is here because no entry can move the clock for it. It needs no thread of its own.
+        await reader.ReadAndSendAsync(view => invoker.Read(command, view, reply), reply, isSlow: !read.IsPlain || command.IsSlow);
+    }
+
+    /// <summary>Asks the node that gave out the command's cursor where the walk stands. If nobody knows, the walk begins anew.</summary>
+    private async ValueTask FetchCursorAsync(ReadCommand read, PendingCommand command)
+    {
+        var cursors = services.Executor.Cursors;
+        if (read.CursorAt == 0 || !cursors.IsElsewhere(command.Args[read.CursorAt], out var cursor))
+        {
+            return;
+        }
+
+        foreach (var member in services.Node.Status.Members)
+        {
+            if (member.Id != cursors.Node && ScanCursors.IsOf(cursor, member.Id)
+                && await services.Engine.AskHostAsync(member.Id, ScanCursors.Ask(cursor)) is { } answer
+                && cursors.TryAdopt(cursor, answer))
+            {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,682 @@
+using System.Buffers;
+using System.Diagnostics;
+using System.Text;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>What the session does after a command, or after a pass.</summary>
+internal enum Turn
+{
+    /// <summary>Go on with the next command. No pass ends so.</summary>
+    Next,
+
+    /// <summary>Everything received has been dealt with.</summary>
+    NeedMore,
+
+    /// <summary>The pending command is to be run when nothing is outstanding.</summary>
+    Deferred,
+
+    /// <summary>Too much is outstanding, or a command is held: no further command is read before all is answered.</summary>
+    Full,
+
+    /// <summary>The held command waits for its pages.</summary>
+    Cold,
+
+    /// <summary>The pass has taken long enough: others get their turn.</summary>
+    Pause,
+
+    /// <summary>The connection is to be closed once the replies are out.</summary>
+    Close,
+}
+
+/// <summary>
+/// One pass over the received bytes: runs reads and local commands at once, and from the first write on adds to the
+/// proposer's batch, whose lock it then holds until the pass ends. It never waits.
+/// </summary>
+internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> received)
+{
+    private const int TimedCommands = 16;
+
+    // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
+    [ThreadStatic]
+    private static ColdPages? t_unwanted;
+
+    private readonly ref ReadOnlySequence<byte> _received = ref received;
+    private readonly Session _session = session;
+    private readonly SessionServices _services = session.Services;
+    private readonly ClientConnection _connection = session.Connection;
+    private readonly ReplyQueue _replies = session.Connection.Replies;
+    private readonly ClientState _client = session.Client;
+    private readonly RespWriter _reply = session.Connection.BeginThreadReply(Limits.PromptBytesMax, Limits.PromptItemsMax);
+    private StoreReadView? _view;
+
+    // The store's state when the pass began to add: good enough for estimates, too old for answers.
+    private StoreReadView? _estimates;
+    private bool _adding;
+
+    // A monitor sees the commands, the node holds up or refuses some, or the client does not want or caches replies.
+    // Other clients do not pay for it: a pass asks once whether there is any of this.
+    private bool _isSupervised;
+
+    // The present command may need pages that are not in memory.
+    private bool _mayBeCold;
+    private long _beganMs;
+    private int _commands;
+
+    // Replies that the apply thread will make, before those in _reply, and that the queue does not know of yet.
+    private int _owed;
+
+    /// <summary>The command that has ended the pass with <see cref="Turn.Deferred"/>.</summary>
+    public PendingCommand? Pending { get; private set; }
+
+    // Looking at the clock for every command would cost as much as a fast command.
+    private readonly bool IsOver => _commands % TimedCommands == TimedCommands - 1 && _connection.IsTurnOver;
+
+    // No operation of the client is before the present command, so it may be answered here.
+    private readonly bool Direct => !_adding && _replies.Outstanding == 0;
+
+    public Turn Run()
+    {
+        _client.Info.LastActiveMs = _beganMs = Environment.TickCount64;
+        _client.BeginPass();
+        _isSupervised = !_client.WantsReplies || _client.IsTracking || _session.Gate.IsNodeRestricted || _services.Node.Monitors.Any;
+        if (_replies.Outstanding == 0)
+        {
+            _session.Sink.LongestWriteBytes = 0;
+        }
+
+        if (_session.Held.Reason != HoldReason.None && DispatchHeld() is not Turn.Next and var held)
+        {
+            return held;
+        }
+
+        var isCold = _services.Store.HasColdPages;
+        var parser = _connection.Parser;
+        while (true)
+        {
+            if (IsOver)
+            {
+                return Turn.Pause;
+            }
+
+            if (_replies.Outstanding + _owed > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _replies.KeptBytes > Limits.ReplyChunkBytes)
+            {
+                return Turn.Full;
+            }
+
+            var status = parser.TryRead(ref _received, out var args);
+            if (status == ReadStatus.NeedMore)
+            {
+                return Turn.NeedMore;
+            }
+
+            _commands++;
+            var turn = status != ReadStatus.Command ? RefuseBytes(status)
+                : isCold ? DispatchIfWarm(args)
+                : _isSupervised ? DispatchSupervised(args) : Dispatch(args);
+            if (turn == Turn.Next && _reply.Length > Limits.ReplyChunkBytes)
+            {
+                turn = SendChunk();
+            }
+
+            if (turn != Turn.Next)
+            {
+                return turn;
+            }
+        }
+    }
+
+    /// <summary>Sends what was answered here and lets go of everything the pass held.</summary>
+    public void End()
+    {
+        _view?.Dispose();
+        _view = null;
+        _estimates?.Dispose();
+        _estimates = null;
+        Settle();
+        if (_adding)
+        {
+            EndAdding();
+        }
+
+        _client.EndPass();
+        if (_commands > 0)
+        {
+            Interlocked.Add(ref _services.Stats.CommandsProcessed, _commands);
+            _client.Info.Commands += _commands;
+            _services.Executor.EndStretch(Environment.TickCount64 - _beganMs);
+        }
+    }
+
+    private Turn DispatchHeld() =>
+        _session.Held.Reason == HoldReason.ColdPages ? DispatchIfWarm(_session.Held.Release()) : DispatchSupervised(_session.Held.Release());
+
+    private Turn DispatchIfWarm(CommandArgs args)
+    {
+        var warmth = _client.IsLoggedIn && _services.Table.TryFindForClients(args, out var spec) && MayNeedPages(spec, args)
+            && (_client.Login.IsUnrestricted || _client.Login.Rights.Check(spec, args, out _) == Denial.None)
+            ? _session.ColdGate.Poll(spec, args, _received.FirstSpan, Estimates())
+            : Warmth.Warm;
+        if (warmth == Warmth.Cold)
+        {
+            _session.Held.Hold(args, HoldReason.ColdPages);
+            return Turn.Cold;
+        }
+
+        _mayBeCold = warmth == Warmth.Unknown;
+        var turn = _isSupervised ? DispatchSupervised(args) : Dispatch(args);
+        _mayBeCold = false;
+        return turn;
+    }
+
+    // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.
+    private readonly bool MayNeedPages(CommandSpec spec, CommandArgs args) =>
+        (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
+        && (spec.IsBlind?.Invoke(args) != true || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
+
+    private Turn DispatchSupervised(CommandArgs args)
+    {
+        if (_services.Table.TryFindForClients(args, out var spec) && !spec.ArityFits(args.Count))
+        {
+            // It is refused anyway.
+            spec = null;
+        }
+
+        if (spec is not null && _session.Gate.IsPaused(spec))
+        {
+            _session.Held.Hold(args, HoldReason.Pause);
+            return Turn.Full;
+        }
+
+        if (spec is not null && !_session.Gate.AdmitsInNodeState(spec, args, _reply))
+        {
+            if (_session.Held.Reason == HoldReason.CatchUp)
+            {
+                return Turn.Full;
+            }
+
+            _session.Transaction.Refuse();
+            return Turn.Next;
+        }
+
+        var confirms = !_client.WantsReplies && spec is { IsForSubscribers: true } && spec.Flags.HasFlag(CommandFlags.PubSub);
+        if (confirms)
+        {
+            if (_reply.Length > 0 || !Direct)
+            {
+                // The replies before this one are dropped first.
+                _session.Held.Hold(args, HoldReason.Pause);
+                return Turn.Full;
+            }
+
+            _client.UnmuteForConfirmation();
+        }
+
+        // The buffer that the words lie in may be gone after the command.
+        var monitors = _services.Node.Monitors;
+        var words = spec is not null && monitors.Any ? Monitors.Describe(spec, args) : null;
+        var skips = _client.BeginCommand();
+        var turn = Dispatch(args);
+        if (words is not null && _session.Held.Reason != HoldReason.CatchUp)
+        {
+            monitors.Show(_client.Info, words);
+        }
+
+        var waits = skips || confirms || (_client.IsTracking && !Direct && spec is not null && MayRead(spec));
+        return waits && turn is not (Turn.Deferred or Turn.Close) ? Turn.Full : turn;
+    }
+
+    /// <summary>The apply thread may run reads of this command: the next one of a client that caches waits for them.</summary>
+    private static bool MayRead(CommandSpec spec) => spec is not WriteCommand || spec.Acl.HasFlag(AclCategories.Scripting);
+
+    private Turn Dispatch(CommandArgs args)
+    {
+        var replyAt = _reply.Length;
+        var spec = _session.Gate.Admit(args, _reply);
+        if (spec is null)
+        {
+            return EndRefused(args[0], replyAt);
+        }
+
+        _client.Info.LastCommand = spec.DisplayName;
+        if (Router.IsPlain(spec, args) && !_client.Queued.IsOpen)
+        {
+            if (spec is ReadCommand plain)
+            {
+                return Direct ? ReadNow(plain, args) : EnqueueRead(plain, args);
+            }
+
+            if (!_services.Store.HoldsLongValues)
+            {
+                return Write(spec, args, isLong: false);
+            }
+        }
+
+        return DispatchByRoute(spec, args);
+    }
+
+    private Turn DispatchByRoute(CommandSpec spec, CommandArgs args)
+    {
+        if (!_session.Gate.AdmitsDatabase(spec, args, _reply))
+        {
+            _client.Queued.Refuse();
+            return Turn.Next;
+        }
+
+        var facts = new RouteFacts(
+            IsInTransaction: _client.Queued.IsOpen,
+            HasOutstanding: !Direct,
+            HasManySubscriptions: _client.Info.Subscriptions is { Total: > Limits.PromptArgumentsMax },
+            HoldsLongValues: _services.Store.HoldsLongValues,
+            AreSubscribersBehind: spec.Flags.HasFlag(CommandFlags.PubSub) && _services.Node.Channels.IsBehind);
+        return Router.Of(spec, args, facts) switch
+        {
+            Route.TransactionStep => RunStep((TransactionCommand)spec, args),
+            Route.Queue => Enqueue(spec, args),
+            Route.Write => Write(spec, args, isLong: false),
+            Route.EstimatedWrite => WriteWithinCost(spec, args),
+            Route.Script => RunScript(spec, args),
+            Route.ReadForm => DispatchByRoute(ReadRowOf(spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
+            Route.Read => Read((ReadCommand)spec, args),
+            Route.Local => RunLocal((LocalCommand)spec, args),
+            Route.Alone or Route.Block => Defer(spec, args),
+            Route.Slow => Defer(spec, args, isSlow: true),
+            _ => throw new UnreachableException(),
+        };
+    }
+
+    private readonly Turn RefuseBytes(ReadStatus status)
+    {
+        _client.Queued.Refuse();
+        _reply.Error(_connection.Parser.Error);
+
+        // After a protocol error nobody knows where the next command begins.
+        return status == ReadStatus.ProtocolError ? Turn.Close : Turn.Next;
+    }
+
+    /// <param name="replyAt">Start of the error that the gate has written.</param>
+    private readonly Turn EndRefused(ReadOnlySpan<byte> name, int replyAt)
+    {
+        if (_session.Held.Reason == HoldReason.CatchUp)
+        {
+            return Turn.Full;
+        }
+
+        if (Ascii.EqualsIgnoreCase(name, "POST"u8) || Ascii.EqualsIgnoreCase(name, "Host:"u8))
+        {
+            // A web page can make a browser send a request here, its body full of commands. As Redis does, the
+            // connection ends before the body is read.
+            _connection.CutOff("an HTTP request");
+            return Turn.Close;
+        }
+
+        if (Ascii.EqualsIgnoreCase(name, "EXEC"u8))
+        {
+            _session.Transaction.RefuseExecute(_reply, replyAt);
+        }
+        else
+        {
+            _session.Transaction.Refuse();
+        }
+
+        return Turn.Next;
+    }
+
+    private Turn Defer(CommandSpec spec, CommandArgs args, bool isSlow = false)
+    {
+        Pending = new PendingCommand(spec, args.Raw.ToArray(), isSlow);
+        return Turn.Deferred;
+    }
+
+    private Turn RunLocal(LocalCommand command, CommandArgs args)
+    {
+        var mark = _reply.Length;
+        try
+        {
+            _session.Invoker.RunLocal(command, args, _reply);
+        }
+        catch (ReplyTooLargeException)
+        {
+            _reply.Truncate(mark);
+            return Defer(command, args, isSlow: true);
+        }
+
+        return _connection.ClosesAfterReply ? Turn.Close
+            : _connection.IsTurnOver ? Turn.Pause
+            : Turn.Next;
+    }
+
+    // The bytes of a large one take a way of their own, on which it could pass the writes before it.
+    private Turn Write(CommandSpec spec, CommandArgs args, bool isLong, long cost = 0) =>
+        _services.Proposer.ExpectsRefusal || (args.Raw.Length >= Limits.LargeCommandBytes && !Direct) ? Defer(spec, args) : Add(args.Raw, isLong, cost);
+
+    private Turn Add(ReadOnlySpan<byte> raw, bool isLong, long cost)
+    {
+        Owe();
+        var sink = _session.Sink;
+        sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
+        if (raw.Length < Limits.LargeCommandBytes)
+        {
+            _services.Proposer.AddWrite(sink, raw, isLong, cost);
+            return Turn.Next;
+        }
+
+        Settle();
+        EndAdding();
+        _services.Proposer.AddLargeWrite(sink, raw, isLong, cost);
+        return Turn.Full;
+    }
+
+    /// <summary>A script that is known to read only needs no log entry.</summary>
+    private Turn RunScript(CommandSpec spec, CommandArgs args)
+    {
+        var scripts = _services.Executor.State.Scripts;
+        if (scripts.KnowsReaders && ScriptCommands.AsRead(spec, args, scripts, Estimates()) is { } read)
+        {
+            Pending = new PendingCommand(ReadRowOf(spec), read, isSlow: CommandCost.IsLong(args));
+            return Turn.Deferred;
+        }
+
+        if (!CommandCost.IsPlain(spec, args, _services.Store.HoldsLongValues))
+        {
+            return WriteWithinCost(spec, args);
+        }
+
+        var cost = spec.Work is null ? 0 : ScriptCosts.Estimate(args);
+        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args);
+    }
+
+    /// <summary>A write whose work its own length does not bound; one that costs too much for now waits by itself.</summary>
+    private Turn WriteWithinCost(CommandSpec spec, CommandArgs args)
+    {
+        if ((CommandCost.ReadsValues(spec, args) || spec.Work is not null) && CommandCost.IsLong(args))
+        {
+            return Defer(spec, args, isSlow: true);
+        }
+
+        // The copied value may be one that the same pipeline has just written.
+        var cost = CommandCost.EstimateAtOnce(spec, args, Estimates()) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
+        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args, isSlow: cost > Limits.CostInFlightMax && !spec.AppliesSlowly);
+    }
+
+    private readonly bool HasRoomFor(long cost) => cost <= Limits.CostInFlightMax && _services.Proposer.HasRoomForCost;
+
+    /// <summary>Adds a write that may stand in the log otherwise than the client sent it.</summary>
+    private Turn WriteLogForm(CommandSpec spec, CommandArgs args, long cost)
+    {
+        var isLong = spec.AppliesSlowly || cost > Limits.PromptCostMax;
+        if (_client.LogFormOf(spec, args) is not { } raw)
+        {
+            return Write(spec, args, isLong, cost);
+        }
+
+        return raw.Length >= Limits.LargeCommandBytes || _services.Proposer.ExpectsRefusal ? Defer(spec, args) : Add(raw, isLong, cost);
+    }
+
+    private readonly CommandSpec ReadRowOf(CommandSpec write)
+    {
+        var isKnown = _services.Table.TryFind(ReadForm.NameOf(write), out var read);
+        Invariant.Check(isKnown, "a write that may only read has a row for that");
+        return read!;
+    }
+
+    private Turn Read(ReadCommand command, CommandArgs args) =>
+        command.Work is { } work && IsLong(work, args) ? Defer(command, args, isSlow: true)
+        : command.CursorAt > 0 && _services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _) ? Defer(command, args)
+        : Direct ? ReadNow(command, args)
+        : EnqueueRead(command, args);
+
+    private bool IsLong(CommandWork work, CommandArgs args)
+    {
+        try
+        {
+            return work(args, Estimates()) > Limits.PromptCostMax;
+        }
+        catch (LongWalkException)
+        {
+            return true;
+        }
+    }
+
+    private Turn ReadNow(ReadCommand command, CommandArgs args)
+    {
+        if (_view is null && !_session.Reader.CanReadLocally)
+        {
+            // It waits its turn until a leader has confirmed what is newest.
+            return EnqueueRead(command, args);
+        }
+
+        var view = View();
+        var mark = _reply.Length;
+        try
+        {
+            _services.Executor.Read(command, args, view, _reply);
+            if (!_session.Reader.IsOld(view))
+            {
+                return Turn.Next;
+            }
+
+            _reply.Truncate(mark);
+            return EnqueueRead(command, args, isOld: true);
+        }
+        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException)
+        {
+            _reply.Truncate(mark);
+            return Defer(command, args, isSlow: true);
+        }
+    }
+
+    /// <param name="isOld">The state's clock is known to be behind a key that the command found.</param>
+    private Turn EnqueueRead(ReadCommand command, CommandArgs args, bool isOld = false)
+    {
+        if (_mayBeCold || IsTooLongAmongWrites(command, args))
+        {
+            return Defer(command, args, isSlow: true);
+        }
+
+        var needsClock = isOld || (_services.Store.HoldsExpiring && DueReads.MayFind(command, args, Estimates(), _services.Engine.TimeMs));
+        return TryAddRead(args.Raw, needsClock) ? Turn.Next : Defer(command, args);
+    }
+
+    /// <summary>The thread that would run it applies everybody's writes: it has no time to copy long values.</summary>
+    private bool IsTooLongAmongWrites(ReadCommand command, CommandArgs args) =>
+        (_services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Work is not null)
+        && CommandCost.ReadsValues(command, args)
+        && CommandCost.EstimateAtOnce(command, args, Estimates()) > Limits.PromptCostMax;
+
+    private bool TryAddRead(ReadOnlySpan<byte> raw, bool needsClock)
+    {
+        if (needsClock && _session.Reader.MovesClockAlone)
+        {
+            return false;
+        }
+
+        Owe();
+        _services.Proposer.AddRead(_session.Sink, raw, needsClock);
+        return true;
+    }
+
+    private readonly Turn Enqueue(CommandSpec spec, CommandArgs args)
+    {
+        _session.Transaction.Enqueue(spec, args, _reply);
+        return Turn.Next;
+    }
+
+    private Turn RunStep(TransactionCommand command, CommandArgs args)
+    {
+        if (_session.Transaction.TryAnswer(command, _reply))
+        {
+            return Turn.Next;
+        }
+
+        if (command.Step == TransactionStep.Watch)
+        {
+            return Watch(command, args);
+        }
+
+        if (!TryExecute(_client.Queued))
+        {
+            return Defer(command, args);
+        }
+
+        _client.DiscardTransaction();
+        return Turn.Next;
+    }
+
+    private Turn Watch(TransactionCommand command, CommandArgs args)
+    {
+        if (!Direct || CommandCost.IsLong(args) || !_session.Reader.CanReadLocally)
+        {
+            return Defer(command, args, isSlow: CommandCost.IsLong(args));
+        }
+
+        var view = View();
+        try
+        {
+            Transaction.FindKeys(args, view);
+            if (_session.Reader.IsOld(view))
+            {
+                return Defer(command, args);
+            }
+
+            _session.Transaction.Watch(args, view, _reply);
+            return Turn.Next;
+        }
+        catch (ColdPageException)
+        {
+            return Defer(command, args, isSlow: true);
+        }
+    }
+
+    /// <summary>Most transactions enter the log, or are read, within the pass.</summary>
+    /// <returns>False: it is long, costs much, or holds commands about the node or the connection.</returns>
+    private bool TryExecute(QueuedTransaction transaction)
+    {
+        var isPlain = transaction.IsPlain(_services.Store.HoldsLongValues);
+        if (transaction.Locals.Count > 0 || transaction.Length >= Limits.LargeCommandBytes || (!isPlain && transaction.IsLong))
+        {
+            return false;
+        }
+
+        var cost = isPlain ? transaction.CostOfArguments
+            : TransactionCost.Estimate(_services.Table, transaction.Commands, Estimates(), Limits.CostInFlightMax);
+        return transaction.HasWrites ? TryWrite(transaction, cost) : cost <= Limits.PromptCostMax && TryRead(transaction);
+    }
+
+    private bool TryWrite(QueuedTransaction transaction, long cost)
+    {
+        if ((cost > 0 && !HasRoomFor(cost)) || _services.Proposer.ExpectsRefusal)
+        {
+            return false;
+        }
+
+        Owe();
+        _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, isLong: transaction.AppliesSlowly || cost > Limits.PromptCostMax, cost);
+        return true;
+    }
+
+    private bool TryRead(QueuedTransaction transaction)
+    {
+        if (!Direct || !_session.Reader.CanReadLocally)
+        {
+            var needsClock = _services.Store.HoldsExpiring && DueReads.MayFind(_services.Table, transaction.Bytes, Estimates(), _services.Engine.TimeMs);
+            return TryAddRead(transaction.Bytes, needsClock);
+        }
+
+        var mark = _reply.Length;
+        try
+        {
+            var view = View();
+            _services.Executor.ReadTransaction(transaction.Bytes, view, _reply);
+            if (!_session.Reader.IsOld(view))
+            {
+                return true;
+            }
+        }
+        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException)
+        {
+            // It is read again where it keeps nobody waiting.
+        }
+
+        _reply.Truncate(mark);
+        return false;
+    }
+
+    /// <summary>The view for answers. The caller has made sure that the client may read locally.</summary>
+    private StoreReadView View()
+    {
+        _view ??= OpenView();
+        _view.Database = _client.Info.Database;
+        return _view;
+    }
+
+    private readonly StoreReadView OpenView()
+    {
+        var view = _session.Reader.OpenView();
+        view.DeletedItemsMax = Limits.PromptItemsMax;
+        (view.Cold = t_unwanted ??= new ColdPages()).Clear();
+        return view;
+    }
+
+    private StoreReadView Estimates()
+    {
+        if (_estimates is null)
+        {
+            // By the state's own clock: it tells which keys are due.
+            _estimates = _services.Store.OpenView();
+            _estimates.DeletedItemsMax = Limits.PromptItemsMax;
+        }
+
+        _estimates.Database = _client.Info.Database;
+        return _estimates;
+    }
+
+    /// <summary>The apply thread answers the next command, which is about to be added to the proposer's batch.</summary>
+    private void Owe()
+    {
+        if (_reply.Length > 0)
+        {
+            Settle();
+        }
+
+        _owed++;
+        if (!_adding)
+        {
+            _view?.Dispose();
+            _view = null;
+            _services.Proposer.BeginTurn();
+            _adding = true;
+        }
+    }
+
+    /// <summary>From here on the apply thread may answer what was added.</summary>
+    private void EndAdding()
+    {
+        _adding = false;
+        _services.Proposer.EndTurn();
+    }
+
+    /// <summary>Tells the queue what is owed, and gives it what was answered here after that.</summary>
+    private void Settle()
+    {
+        if (_owed > 0)
+        {
+            _replies.Expect(_owed);
+            _owed = 0;
+        }
+
+        _replies.Answer(_reply.Written);
+        _reply.Reset();
+    }
+
+    // Sends replies of every kind, errors too: a few bytes can ask for thousands, and one pass may read a megabyte
+    // of them.
+    private Turn SendChunk()
+    {
+        Settle();
+        return _connection.Output.Behind ? Turn.Full
+            : _connection.Output.Closed ? Turn.Close
+            : Turn.Next;
+    }
+}

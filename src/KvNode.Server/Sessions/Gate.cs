@@ -1,0 +1,193 @@
+using System.Text;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>All reasons for which a client's command does not run. The methods stand in the order in which they are asked.</summary>
+/// <remarks>A method that refuses has written the error, unless it has held the command until the node has caught up. A user that may do
+/// everything costs one comparison a command.</remarks>
+internal sealed class Gate(SessionServices services, ClientState client, Reader reader, HeldCommand held)
+{
+    // The node has caught up since it received the last bytes.
+    private bool _hasCaughtUp;
+
+    /// <summary>False: neither <see cref="IsPaused"/> nor <see cref="AdmitsInNodeState"/> need be asked.</summary>
+    public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || IsNodeReadOnly;
+
+    /// <summary>A write may cost so much, beside its arguments.</summary>
+    public long CostMax => Math.Max(Limits.WriteCostMax, services.RespLimits.ValueBytesMax);
+
+    private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
+
+    /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
+    public bool IsPaused(CommandSpec spec) => services.Node.Pause.Holds(
+        writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write)
+        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0)
+        || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
+
+    /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
+    public bool AdmitsInNodeState(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        var refusal = IsNodeReadOnly && spec.ShownFlags.HasFlag(CommandFlags.Write) ? RespError.ReadOnlyReplica
+            : services.Node.IsFull && (spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || TakesSpaceWithin(spec, args)) ? RespError.OutOfMemory
+            : default;
+        if (!refusal.IsEmpty && !TryHoldRefused(args))
+        {
+            Reject(spec);
+            reply.Error(refusal);
+        }
+
+        return refusal.IsEmpty;
+    }
+
+    /// <summary>Every command passes here: name and arity, login, rights, limits and options, a subscriber's few commands, the cluster level.</summary>
+    /// <returns>The row that runs; null: it is refused.</returns>
+    public CommandSpec? Admit(CommandArgs args, RespWriter reply)
+    {
+        var spec = client.Login.IsUnrestricted ? services.Table.Admit(args, reply, services.RespLimits.ValueBytesMax) : AdmitWithinRights(args, reply);
+        if (spec is { IsForSubscribers: false } && client.Protocol == 2 && client.IsSubscriber)
+        {
+            Reject(spec);
+            RespError.NotForSubscribers(reply, spec.DisplayName);
+            return null;
+        }
+
+        return spec is not null && IsKnownToAll(spec, reply) ? spec : null;
+    }
+
+    /// <summary>Clients of Redis Cluster have one database.</summary>
+    public bool AdmitsDatabase(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        if (spec.LeavesDatabase is { } leaves && services.Node.IsClusterMode && leaves(args))
+        {
+            RespError.NotInClusterMode(reply, spec.Name);
+            return false;
+        }
+
+        return true;
+    }
+
+    public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
+        SentinelOrders.MayQueue(spec, args, client.Info, services.Node, reply)
+        && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || reply.Refuse(RespError.NotInsideMulti));
+
+    /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
+    public bool AdmitsDeferred(PendingCommand command, RespWriter reply) =>
+        CommandTable.AdmitResolved(command.Spec, command.Args, reply, services.RespLimits.ValueBytesMax) is not null && IsKnownToAll(command.Spec, reply);
+
+    /// <summary>For a command that another one gives in the client's place, whatever its rights.</summary>
+    /// <returns>Null: it is refused.</returns>
+    public PendingCommand? AdmitInner(byte[] raw, RespWriter reply) =>
+        services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is { } spec && IsKnownToAll(spec, reply)
+        && new PendingCommand(spec, raw) is var command && AdmitsCost(command, reply) ? command : null;
+
+    /// <summary>Estimates a write. Once it is in the log every node must apply it: this is the last place that can refuse it.</summary>
+    public bool AdmitsCost(PendingCommand command, RespWriter reply)
+    {
+        if (command.Spec is not WriteCommand)
+        {
+            return true;
+        }
+
+        using var view = reader.OpenView();
+        command.Cost = CommandCost.Estimate(command.Spec, command.Args, view);
+        if (AdmitsCost(command.Cost, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
+        {
+            return true;
+        }
+
+        Reject(command.Spec);
+        return false;
+    }
+
+    /// <param name="errorCode">The beginning of the error.</param>
+    public bool AdmitsCost(long cost, long costOfArguments, ReadOnlySpan<byte> errorCode, RespWriter reply) =>
+        cost <= CostMax + costOfArguments || reply.Refuse(RespError.Compose(
+            [.. errorCode, .. "the values of these keys are too long together: one write may go through "u8], CostMax, " bytes"u8));
+
+    /// <summary>For a command that is held with <see cref="HoldReason.CatchUp"/>.</summary>
+    public async ValueTask CatchUpAsync()
+    {
+        await services.Engine.CatchUpAsync(reader.Level);
+        _hasCaughtUp = true;
+    }
+
+    /// <summary>The client may have sent these bytes after further writes were acknowledged.</summary>
+    public void NoteInput() => _hasCaughtUp = false;
+
+    private static void Reject(CommandSpec spec) => Interlocked.Increment(ref spec.Stats.Rejected);
+
+    /// <summary>Nothing tells a script within another command that there is no space.</summary>
+    private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.InnerCommandAt > 0
+        && services.Table.TryFindForClients(args.From(spec.InnerCommandAt), out var inner)
+        && (inner.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || (inner is WriteCommand && inner.Acl.HasFlag(AclCategories.Scripting)));
+
+    private CommandSpec? AdmitWithinRights(CommandArgs args, RespWriter reply)
+    {
+        if (services.Table.Resolve(args, reply) is not { } spec)
+        {
+            return null;
+        }
+
+        if (IsPermitted(spec, args, reply))
+        {
+            return CommandTable.AdmitResolved(spec, args, reply, services.RespLimits.ValueBytesMax);
+        }
+
+        if (held.Reason != HoldReason.CatchUp)
+        {
+            Reject(spec);
+        }
+
+        return null;
+    }
+
+    private bool IsPermitted(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        var users = services.Executor.State.Users;
+        if (!client.IsLoggedIn)
+        {
+            // The user default may have lost its password since the client came.
+            client.Logout();
+            if (!client.IsLoggedIn)
+            {
+                return users.IsPending ? spec.Name == "QUIT" || reply.Refuse(RespError.Loading)
+                    : spec.Flags.HasFlag(CommandFlags.NoAuth) || reply.Refuse(RespError.AuthRequired);
+            }
+        }
+
+        var denial = client.Login.Rights.Check(spec, args, out var at);
+        if (denial == Denial.None || TryHoldRefused(args))
+        {
+            return denial == Denial.None;
+        }
+
+        var subject = denial == Denial.Command ? spec.DisplayName : Encoding.Latin1.GetString(args[at]);
+        users.Refusals.Add(denial, client.Queued.IsOpen, subject, client.Login.Name, client.Info);
+        Refusals.Write(reply, denial, spec);
+        return false;
+    }
+
+    /// <summary>This node's state refuses a command, but an acknowledged write may have allowed it: ACL SETUSER or REPLICAOF NO ONE, say.</summary>
+    /// <returns>True when the command runs again after the node has caught up.</returns>
+    private bool TryHoldRefused(CommandArgs args)
+    {
+        if (_hasCaughtUp || !client.WantsReplies || reader.CanReadLocally)
+        {
+            return false;
+        }
+
+        held.Hold(args, HoldReason.CatchUp);
+        return true;
+    }
+
+    /// <summary>False: a member's program is too old for the command.</summary>
+    private bool IsKnownToAll(CommandSpec spec, RespWriter reply) => spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply);
+
+    private bool RefuseLevel(CommandSpec spec, RespWriter reply)
+    {
+        Reject(spec);
+        var status = services.Engine.Status;
+        return reply.Refuse(Encoding.UTF8.GetBytes(
+            $"ERR '{spec.DisplayName}' needs cluster level {spec.Level}; {MemberCommands.OldestOf(status)} is at {status.Level}"));
+    }
+}

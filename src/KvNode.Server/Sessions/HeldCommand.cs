@@ -1,0 +1,44 @@
+namespace KvNode.Server.Sessions;
+
+/// <summary>What a <see cref="HeldCommand"/> waits for.</summary>
+internal enum HoldReason
+{
+    /// <summary>No command is held.</summary>
+    None,
+
+    /// <summary>Its pages are not in memory.</summary>
+    ColdPages,
+
+    /// <summary>The replies before it, and the end of CLIENT PAUSE if there is one.</summary>
+    Pause,
+
+    /// <summary>This node's state refuses it, and may be behind.</summary>
+    CatchUp,
+}
+
+/// <summary>A command that has been read and not admitted yet. The next pass begins with it, as if it had just come.</summary>
+internal sealed class HeldCommand
+{
+    private ArgRange[] _ranges = [];
+    private byte[] _bytes = [];
+    private int _length;
+
+    public HoldReason Reason { get; private set; }
+
+    public void Hold(CommandArgs args, HoldReason reason)
+    {
+        // A command that is held once more may lie in this buffer already.
+        _bytes = _bytes.Length < args.Raw.Length ? new byte[args.Raw.Length] : _bytes;
+        args.Raw.CopyTo(_bytes);
+        (_length, Reason) = (args.Raw.Length, reason);
+    }
+
+    /// <summary>Gives the command back. Its bytes stay until another one is held.</summary>
+    public CommandArgs Release()
+    {
+        _ = CommandReader.TryParse(_bytes.AsSpan(0, _length), ref _ranges, out var args, out _);
+        Reason = HoldReason.None;
+        _bytes = _bytes.Length > Limits.ColdCommandBytesKept ? [] : _bytes;
+        return args;
+    }
+}

@@ -1,0 +1,82 @@
+using System.Diagnostics;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Runs one admitted command in a client's name, alone or as a part of a transaction. The caller sees to the order.</summary>
+internal sealed class Invoker(SessionServices services, ClientConnection connection, ClientState client, Reader reader, Gate gate)
+{
+    public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
+    {
+        var calls = Interlocked.Increment(ref command.Stats.Calls);
+        var began = (calls & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
+        var errors = reply.Errors;
+        var cx = new LocalContext(args, reply, services.Node, client);
+        command.Run(ref cx);
+        if (began != 0 || errors != reply.Errors)
+        {
+            services.Executor.Account(command, args, began, reply, errors);
+        }
+    }
+
+    /// <summary>Applies the acknowledged writes, if the command answers from replicated state.</summary>
+    public Task CatchUpAsync(PendingCommand command) =>
+        command.Spec.CatchesUp?.Invoke(command.Args) == true ? services.Engine.CatchUpAsync(reader.Level) : Task.CompletedTask;
+
+    /// <summary>Runs an <see cref="AsyncCommand"/> for as long as somebody wants its reply.</summary>
+    public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false) =>
+        _ = await connection.WithPatienceAsync(async patience =>
+        {
+            // A move of keys that has begun must not stop half way.
+            var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
+            await ((AsyncCommand)command.Spec).Run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, RunInnerAsync, gone)
+            {
+                Client = client.Info,
+                Connection = client,
+                IsWithinTransaction = isWithinTransaction,
+            });
+            return true;
+        });
+
+    /// <summary>Runs a read with the rights of the client's user.</summary>
+    public void Read(PendingCommand command, StoreReadView view, RespWriter reply)
+    {
+        var args = client.LogFormOf(command.Spec, command.Args) is { } form ? CommandReader.Parse(form) : command.Args;
+        _ = services.Table.TryFindRow(args, out var spec);
+        services.Executor.Read((ReadCommand)spec!, args, view, reply);
+    }
+
+    /// <summary>Gives a write whose cost is known to the log. The client adds nothing more until it is answered.</summary>
+    public void Propose(PendingCommand write, IReplySink sink)
+    {
+        var isLong = write.Spec.AppliesSlowly || write.Spec.Flags.HasFlag(CommandFlags.Slow) || write.Cost > Limits.PromptCostMax;
+        var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
+        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, isLong, write.Cost);
+    }
+
+    /// <summary>Runs a command for one of this connection's that waits, which gets the reply.</summary>
+    private async ValueTask<byte[]> RunInnerAsync(byte[][] words)
+    {
+        var inner = new InnerReply(services, connection, reader);
+        ProposeInner(CommandArgs.Encode(words), inner);
+        return await inner.WaitAsync();
+    }
+
+    private void ProposeInner(byte[] raw, InnerReply inner)
+    {
+        using var refusal = new RespWriter(client.Protocol);
+        if (gate.AdmitInner(raw, refusal) is not { } command)
+        {
+            inner.Deliver(refusal.Written, 1, isPart: false);
+        }
+        else if (command.Spec is WriteCommand)
+        {
+            Propose(command, inner);
+        }
+        else
+        {
+            Invariant.Check(command.Spec is ReadCommand, "a waiting command runs reads and writes only");
+            services.Proposer.AddLoneRead(inner, raw, needsClock: services.Store.HoldsExpiring && !reader.MovesClockAlone && reader.MayBeOld(command));
+        }
+    }
+}

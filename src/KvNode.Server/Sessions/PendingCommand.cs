@@ -1,0 +1,31 @@
+namespace KvNode.Server.Sessions;
+
+/// <summary>An admitted command that runs outside of a pass. It has a copy of its bytes: the buffer that they came in is gone by then.</summary>
+internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow = false)
+{
+    private ArgRange[] _ranges = [];
+
+    public CommandSpec Spec => spec;
+
+    public byte[] Raw => raw;
+
+    /// <summary>It needs a thread that keeps nobody waiting.</summary>
+    public bool IsSlow => isSlow;
+
+    /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
+    public long Cost { get; set; }
+
+    /// <summary>Parsed at the first use, which for a slow command is on its own thread.</summary>
+    public CommandArgs Args
+    {
+        get
+        {
+            if (_ranges.Length == 0)
+            {
+                Invariant.Check(CommandReader.TryParse(raw, ref _ranges, out _, out _), "a command that was read parses again");
+            }
+
+            return new CommandArgs(raw, _ranges);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>How one client sees the store: its read level, its views, and the clock by which its keys expire.</summary>
+/// <remarks>Only an entry of the log moves the state's clock. A read that finds a key whose time has come is old: it runs again behind such an
+/// entry.</remarks>
+internal sealed class Reader(SessionServices services, ClientConnection connection)
+{
+    // The leader, whose disk is full, has just said so to the command that runs.
+    private bool _isClockRefused;
+
+    /// <summary>The client has said READONLY.</summary>
+    public bool IsReadOnly { private get; set; }
+
+    // Proxies of a Redis Cluster send READONLY to masters too, where Redis ignores it. They take a leader that is cut off for the master
+    // until they learn of the next one.
+    public ReadLevel Level =>
+        IsReadOnly && !(services.Node.IsClusterMode && services.Engine.IsLastLeader) ? ReadLevel.Local : services.Options.ReadLevel;
+
+    /// <summary>This node's state is new enough for the client without a read barrier.</summary>
+    public bool CanReadLocally => services.Engine.CanReadLocally(Level);
+
+    /// <summary>No entry can move the state's clock for this client: a full disk takes none, or there is no leader and its reads need none. So
+    /// its views show no key whose time has come. An entry must move it while one can: a renewal that is not applied here yet comes before it.</summary>
+    public bool HasOwnClock => _isClockRefused || (Level == ReadLevel.Local ? !services.Engine.CanMoveClock : services.Engine.WriteRefusal is not null);
+
+    /// <summary>An entry that moves the clock would take other commands with it when it is refused.</summary>
+    public bool MovesClockAlone => HasOwnClock || services.Proposer.ExpectsRefusal;
+
+    public StoreReadView OpenView()
+    {
+        var view = services.Store.OpenView();
+        view.Database = connection.Info.Database;
+        if (HasOwnClock)
+        {
+            view.ShowTime(services.Engine.TimeMs);
+        }
+
+        return view;
+    }
+
+    /// <summary>A key that was found in the view has expired since.</summary>
+    public bool IsOld(StoreReadView view) => view.EarliestExpiryMs != long.MaxValue && view.EarliestExpiryMs <= services.Engine.TimeMs;
+
+    /// <summary>For a read that cannot run again: it may find a key that has expired, so the clock must move before it.</summary>
+    public bool MayBeOld(PendingCommand command)
+    {
+        using var view = OpenView();
+        return DueReads.MayFind(command.Spec, command.Args, view, services.Engine.TimeMs);
+    }
+
+    /// <summary>Waits until this node has the writes that a read of this level must see.</summary>
+    /// <returns>False after the reply says why it cannot get them.</returns>
+    public async ValueTask<bool> TryPassBarrierAsync(ReadLevel level, PendingCommand command, RespWriter reply)
+    {
+        var barrier = await services.Engine.ReadBarrierAsync(level);
+        if (!barrier.Ok)
+        {
+            services.Proposer.Failures.Answer(reply, barrier.Outcome, command.Spec, command.Args);
+            connection.SendAwayAfter(barrier.Outcome, command.Spec);
+        }
+
+        return barrier.Ok;
+    }
+
+    /// <summary>Reads, and reads again after an entry has moved the clock if it has found an expired key.</summary>
+    /// <param name="read">May run twice. It has no effect but on the reply.</param>
+    /// <param name="accept">Runs once, after the read that counts, with its view and on its thread.</param>
+    /// <param name="isSlow">It needs a thread that keeps nobody waiting.</param>
+    public async ValueTask ReadAsync(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool isSlow)
+    {
+        if (!await TryAsync(mayBeOld: false) && await TryMoveClockAsync(reply))
+        {
+            _ = await TryAsync(mayBeOld: true);
+        }
+
+        ValueTask<bool> TryAsync(bool mayBeOld) => connection.RunAsync(isSlow, () => TryRead(read, accept, reply, mayBeOld));
+    }
+
+    /// <summary>The same, and sends the reply from the thread that has made it, because it may be long.</summary>
+    public ValueTask ReadAndSendAsync(Action<StoreReadView> read, RespWriter reply, bool isSlow)
+    {
+        return ReadAsync(read, Send, reply, isSlow);
+
+        void Send(StoreReadView view)
+        {
+            connection.Replies.Stream(reply.Written);
+            reply.Reset();
+        }
+    }
+
+    /// <summary>A key has expired, and the state's clock is not there yet: an entry moves it.</summary>
+    /// <returns>False after the reply says why there is no such entry.</returns>
+    public async ValueTask<bool> TryMoveClockAsync(RespWriter reply)
+    {
+        if (HasOwnClock)
+        {
+            return true;
+        }
+
+        var inner = new InnerReply(services, connection, this);
+        services.Proposer.MoveClock(inner);
+        var moved = await inner.WaitAsync();
+
+        // If this node's own disk is full, another node may have renewed the key, and this one does not know it.
+        _isClockRefused = moved.AsSpan().StartsWith("-MISCONF"u8) && services.Engine.CanMoveClock;
+        if (moved[0] != (byte)'-' || HasOwnClock)
+        {
+            return true;
+        }
+
+        reply.Raw(moved);
+        return false;
+    }
+
+    /// <summary>A leader's refusal to move the clock holds for one command.</summary>
+    public void EndCommand() => _isClockRefused = false;
+
+    // False: there is no reply, for it would be old.
+    private bool TryRead(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool mayBeOld)
+    {
+        using var view = OpenView();
+        try
+        {
+            read(view);
+            if (!mayBeOld && IsOld(view))
+            {
+                reply.Reset();
+                return false;
+            }
+
+            accept?.Invoke(view);
+        }
+        catch (ReplyTooLargeException e)
+        {
+            connection.CutOff(e.Message);
+            reply.Reset();
+        }
+
+        return true;
+    }
+}

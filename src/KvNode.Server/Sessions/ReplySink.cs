@@ -1,0 +1,74 @@
+namespace KvNode.Server.Sessions;
+
+/// <summary>Takes the replies to a client's outstanding operations from the apply thread to the client.</summary>
+internal sealed class ReplySink(ClientConnection connection, Reader reader) : IReplySink
+{
+    private readonly ReplyQueue _replies = connection.Replies;
+
+    public ClientInfo Info { get; } = connection.Info;
+
+    public int Protocol => Info.Protocol;
+
+    public int Database => Info.Database;
+
+    public bool HasKept => _replies.KeptBytes > 0;
+
+    /// <summary>Bytes of the longest write that is outstanding, or of one before them. The session's thread.</summary>
+    public int LongestWriteBytes { get; set; }
+
+    public bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
+
+    public void CutOff(string reason) => connection.CutOff(reason);
+
+    public void HangUp() => connection.HangUp();
+
+    public bool Hold(int bytes) => connection.Output.Hold(bytes);
+
+    public void Release(ReadOnlySpan<byte> replies)
+    {
+        connection.Output.Release(replies.Length);
+        _replies.Stream(replies);
+    }
+
+    public void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart)
+    {
+        _replies.Deliver(replies, operations, isPart);
+        if (Info.Tracking is { HasOwn: true } tracking)
+        {
+            tracking.SendOwn();
+        }
+    }
+}
+
+/// <summary>Takes the reply to a command that the session gives in its client's place. The client does not get it.</summary>
+internal class InnerReply(SessionServices services, ClientConnection connection, Reader reader) : OwnReplies
+{
+    private readonly TaskCompletionSource<byte[]> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long _heldBytes;
+
+    public override int Protocol => connection.Info.Protocol;
+
+    public override int Database => connection.Info.Database;
+
+    /// <exception cref="OperationCanceledException">The client is gone.</exception>
+    public Task<byte[]> WaitAsync() => _reply.Task.WaitAsync(connection.Gone);
+
+    public override void CutOff(string reason) => connection.CutOff(reason);
+
+    public override void HangUp() => connection.HangUp();
+
+    public override bool MayRepeat(int reads) => !reader.HasOwnClock;
+
+    public override bool Hold(int bytes)
+    {
+        _heldBytes += bytes;
+        if (_heldBytes > services.Options.OutputBufferBytesMax)
+        {
+            CutOff("output buffer limit reached");
+        }
+
+        return !connection.Output.Closed;
+    }
+
+    protected override void Take(ReadOnlySpan<byte> replies, int operations) => _reply.SetResult(replies.ToArray());
+}

@@ -1,0 +1,93 @@
+namespace KvNode.Server.Sessions;
+
+/// <summary>The way of an admitted command.</summary>
+internal enum Route
+{
+    /// <summary>MULTI, EXEC, DISCARD or WATCH.</summary>
+    TransactionStep,
+
+    /// <summary>It joins the open transaction.</summary>
+    Queue,
+
+    /// <summary>It joins the proposer's batch. Its own length bounds its work.</summary>
+    Write,
+
+    /// <summary>It joins the batch if its estimated cost allows that now.</summary>
+    EstimatedWrite,
+
+    /// <summary>A write whose time nobody knows before. A script that only reads needs no entry.</summary>
+    Script,
+
+    /// <summary>A write that only reads with these arguments: its <see cref="ReadForm"/> is routed instead.</summary>
+    ReadForm,
+
+    /// <summary>It runs on a view now, or in a batch: behind outstanding operations, or behind a read barrier.</summary>
+    Read,
+
+    /// <summary>It runs now, without the store.</summary>
+    Local,
+
+    /// <summary>It is deferred until nothing is outstanding.</summary>
+    Alone,
+
+    /// <summary>It is deferred, and may then wait for its keys.</summary>
+    Block,
+
+    /// <summary>It is deferred, and gets a thread that keeps nobody waiting.</summary>
+    Slow,
+}
+
+/// <summary>What the route of a command depends on, beside its row and its arguments.</summary>
+/// <param name="IsInTransaction">The client has said MULTI.</param>
+/// <param name="HasOutstanding">Operations before it are not answered yet.</param>
+/// <param name="HasManySubscriptions">To end all of them takes long.</param>
+/// <param name="HoldsLongValues">A value in the store may be long.</param>
+/// <param name="AreSubscribersBehind">A further message must wait.</param>
+internal readonly record struct RouteFacts(
+    bool IsInTransaction = false, bool HasOutstanding = false, bool HasManySubscriptions = false, bool HoldsLongValues = false,
+    bool AreSubscribersBehind = false);
+
+/// <summary>Chooses the way of a command. It looks at no state: what needs a view, the <see cref="Dispatcher"/> decides on that way.</summary>
+internal static class Router
+{
+    /// <summary>The short cut of GET, SET and their like. Outside of a transaction such a read has <see cref="Route.Read"/>. Such a write joins
+    /// the batch while the store holds no long value.</summary>
+    public static bool IsPlain(CommandSpec spec, CommandArgs args) =>
+        spec.IsPlain && args.Count <= CommandCost.FewArguments && args.Raw.Length <= Limits.PromptBytesMax;
+
+    public static Route Of(CommandSpec spec, CommandArgs args, RouteFacts facts) => spec switch
+    {
+        TransactionCommand => Route.TransactionStep,
+        not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
+        WriteCommand => OfWrite(spec, args, facts),
+        ReadCommand or LocalCommand when IsSlow(spec, args, facts) => Route.Slow,
+        ReadCommand { Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Block,
+        ReadCommand => Route.Read,
+        LocalCommand { IsAfterWrites: false, CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
+        _ => Route.Alone,
+    };
+
+    private static Route OfWrite(CommandSpec spec, CommandArgs args, RouteFacts facts)
+    {
+        if (facts.AreSubscribersBehind && spec.Flags.HasFlag(CommandFlags.PubSub))
+        {
+            return Route.Alone;
+        }
+
+        if ((spec.TargetWordFrom > 0 && KeyPositions.NextTarget(spec, args) <= 0) || spec.IsReadOnly?.Invoke(args) == true)
+        {
+            return Route.ReadForm;
+        }
+
+        var isPlain = CommandCost.IsPlain(spec, args, facts.HoldsLongValues);
+        return !isPlain && spec.Wait is not null ? Route.Block
+            : spec.AppliesSlowly ? Route.Script
+            : isPlain ? Route.Write
+            : Route.EstimatedWrite;
+    }
+
+    // Of a subscriber's commands, all but the independent ones may end every subscription.
+    private static bool IsSlow(CommandSpec spec, CommandArgs args, RouteFacts facts) =>
+        CommandCost.IsLong(args) || spec.Flags.HasFlag(CommandFlags.Slow)
+        || (facts.HasManySubscriptions && spec.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
+}

@@ -1,0 +1,238 @@
+using System.Buffers;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>One client: the loop that reads its commands, the back-pressure on it, and the end of its connection.</summary>
+/// <remarks>
+/// With nothing outstanding, the <see cref="Dispatcher"/> runs commands at once. After a write has been handed to the proposer, operations are
+/// outstanding: further writes and reads join the proposer's open batch, and the apply thread answers them. Commands that depend
+/// on nothing before them run at once all the same; the rest waits until nothing is outstanding (<see cref="DeferredRunner"/>). The
+/// <see cref="ReplyQueue"/> keeps all replies in order.
+/// </remarks>
+internal sealed class Session : IDisposable
+{
+    /// <summary>The longest wait before a session looks again whether it may add more.</summary>
+    private const int OverloadPauseMillisecondsMax = 16;
+
+    private readonly DeferredRunner _deferred;
+    private ReadOnlySequence<byte> _received;
+    private PendingCommand? _pending;
+    private int _secondsBehind;
+    private long _servedAtMs = long.MinValue;
+    private long _sendsSeen;
+
+    public Session(SessionServices services, ClientConnection connection)
+    {
+        Services = services;
+        Connection = connection;
+        Reader = new Reader(services, connection);
+        Sink = new ReplySink(connection, Reader);
+        Client = new ClientState(services, connection, Reader);
+        Gate = new Gate(services, Client, Reader, Held);
+        Invoker = new Invoker(services, connection, Client, Reader, Gate);
+        Transaction = new Transaction(services, connection, Client, Reader, Gate, Invoker, Sink);
+        Blocked = new BlockedClient(services, connection, Client, Reader, Invoker);
+        _deferred = new DeferredRunner(services, connection, Reader, Gate, Invoker, Sink, Transaction, Blocked);
+    }
+
+    public SessionServices Services { get; }
+
+    public ClientConnection Connection { get; }
+
+    public Reader Reader { get; }
+
+    public ReplySink Sink { get; }
+
+    public ClientState Client { get; }
+
+    public HeldCommand Held { get; } = new();
+
+    public Gate Gate { get; }
+
+    /// <summary>Made when the session first meets a store with cold pages.</summary>
+    public ColdGate ColdGate => field ??= new ColdGate(Services);
+
+    public Invoker Invoker { get; }
+
+    public Transaction Transaction { get; }
+
+    public BlockedClient Blocked { get; }
+
+    public ClientInfo Info => Connection.Info;
+
+    /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
+    /// Any thread; about.</summary>
+    public long HeldBytes => Connection.Parser.HeldBytes + Client.Queued.HeldBytes + Connection.Output.UnsentBytes + (Info.Subscriptions?.Bytes ?? 0)
+        + Blocked.HeldBytes + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
+
+    // The network brings late what a client sent while this node was away. The client has given up, and may have written a newer value
+    // through another node. A connection may have waited for a moment until it was accepted.
+    private bool IsTooLate => Connection.Socket is { HasPeerEnded: true }
+        && Services.Engine.SinceAway.TotalMilliseconds < Environment.TickCount64 - Info.ConnectedAtMs + Limits.AcceptMilliseconds;
+
+    /// <summary>Serves the client until it goes away, is cut off or the node stops.</summary>
+    public async Task RunAsync()
+    {
+        try
+        {
+            await ServeAsync();
+            await Connection.WhenDrainedAsync();
+            if (Client.NextOwner is { } serve && !Connection.IsEnding)
+            {
+                await serve(new HandedConnection(Info, Connection.Input, Connection.Parser, Connection.Output, Services.Answers));
+            }
+        }
+        finally
+        {
+            Client.EndMonitor();
+            Info.EndTracking();
+            Connection.Output.Complete();
+            if (Info.Subscriptions is { } subscriptions)
+            {
+                // There may be many.
+                _ = ThreadPool.UnsafeQueueUserWorkItem(static subscriptions => subscriptions.Clear(), subscriptions, preferLocal: false);
+            }
+        }
+    }
+
+    /// <summary>Gives buffers back; after <see cref="RunAsync"/> has ended.</summary>
+    public void Dispose()
+    {
+        Client.Queued.Dispose();
+        Connection.Dispose();
+    }
+
+    /// <summary>Cuts off a subscriber that has been far behind each time for so long. Once a second.</summary>
+    public void CheckSubscriber()
+    {
+        _secondsBehind = Client.IsSubscriber && Connection.Output.UnsentBytes > Limits.SubscriberLagBytesMax ? _secondsBehind + 1 : 0;
+        if (_secondsBehind == Limits.SubscriberLagSeconds)
+        {
+            Interlocked.Increment(ref Services.Stats.ClientsClosedByLimit);
+            Connection.CutOff("the subscriber has been slow for too long");
+        }
+    }
+
+    /// <summary>For how long the client has neither said nor taken anything, nor waited for the node. Once a second.</summary>
+    public long IdleMs(long nowMs)
+    {
+        var sends = Connection.Socket?.ResumedSends ?? 0;
+        if (Connection.Replies.Outstanding > 0 || _pending is not null || Held.Reason != HoldReason.None || sends != _sendsSeen
+            || Client.IsSubscriber || Info.IsMonitor || Client.NextOwner is not null)
+        {
+            (_servedAtMs, _sendsSeen) = (nowMs, sends);
+        }
+
+        return nowMs - Math.Max(_servedAtMs, Info.LastActiveMs);
+    }
+
+    private async Task ServeAsync()
+    {
+        var (input, output) = (Connection.Input, Connection.Output);
+        var carried = 0L;
+        while (true)
+        {
+            var reading = input.ReadAsync();
+            var hasWaited = !reading.IsCompleted;
+            if (!hasWaited && Connection.IsTurnOver)
+            {
+                // Input that arrives while the session works is there at once, so the session could go on for ever.
+                await PauseAsync();
+            }
+
+            var result = await reading;
+            if (hasWaited)
+            {
+                Connection.BeginTurn();
+            }
+
+            _received = result.Buffer;
+            Gate.NoteInput();
+            Interlocked.Add(ref Services.Stats.NetInputBytes, _received.Length - carried);
+            var turn = IsTooLate ? Turn.Close : RunPass();
+            while (turn is not (Turn.NeedMore or Turn.Close))
+            {
+                if (turn == Turn.Cold)
+                {
+                    await ColdGate.FetchAsync();
+                    Connection.BeginTurn();
+                }
+
+                turn = turn == Turn.Cold && !output.Behind && !output.Closed ? RunPass() : await ResumeAsync(turn);
+            }
+
+            carried = _received.Length;
+            Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
+            input.AdvanceTo(_received.Start, _received.End);
+            _received = default;
+            if (turn == Turn.Close || result.IsCompleted || Connection.IsEnding || Client.HasLostRights())
+            {
+                return;
+            }
+
+            if (output.Behind)
+            {
+                // A client that does not take its replies is not asked for more commands.
+                await Connection.WhenDrainedAsync();
+            }
+        }
+    }
+
+    private async ValueTask PauseAsync()
+    {
+        await Task.Yield();
+        Connection.BeginTurn();
+    }
+
+    // One pass over what has been received; never waits.
+    private Turn RunPass()
+    {
+        var dispatcher = new Dispatcher(this, ref _received);
+        try
+        {
+            return dispatcher.Run();
+        }
+        finally
+        {
+            _pending = dispatcher.Pending;
+            dispatcher.End();
+        }
+    }
+
+    private async ValueTask<Turn> ResumeAsync(Turn turn)
+    {
+        var output = Connection.Output;
+        if (turn == Turn.Pause && !output.Behind)
+        {
+            await PauseAsync();
+            return output.Closed ? Turn.Close : RunPass();
+        }
+
+        await Connection.WhenDrainedAsync();
+        if (Held.Reason == HoldReason.CatchUp)
+        {
+            await Gate.CatchUpAsync();
+        }
+        else if (Held.Reason == HoldReason.Pause)
+        {
+            // A write of a client that has gone would come over those of others.
+            _ = await Services.Node.Pause.WaitAsync(Info.Ended);
+        }
+
+        var backoff = new Backoff(minMs: 1, OverloadPauseMillisecondsMax);
+        while (Connection.IsOverloaded && !output.Closed)
+        {
+            await Task.Delay(backoff.Next());
+        }
+
+        if (turn == Turn.Deferred)
+        {
+            await _deferred.RunAsync(_pending!);
+            _pending = null;
+            Reader.EndCommand();
+            await Connection.WhenDrainedAsync();
+        }
+
+        return Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass();
+    }
+}

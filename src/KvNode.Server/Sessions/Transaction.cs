@@ -1,0 +1,266 @@
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>A client's way from WATCH and MULTI to EXEC. A transaction enters the log, or is read, as one command.</summary>
+/// <remarks>The <see cref="Dispatcher"/> does that within its pass where it can. The asynchronous methods here run while nothing is
+/// outstanding.</remarks>
+internal sealed class Transaction(
+    SessionServices services, ClientConnection connection, ClientState client, Reader reader, Gate gate, Invoker invoker, ReplySink sink)
+{
+    private readonly QueuedTransaction _queued = client.Queued;
+    private UserRights? _rightsAtMulti;
+
+    /// <summary>Takes a step that needs no store.</summary>
+    /// <returns>False: it is a WATCH or an EXEC that has to run.</returns>
+    public bool TryAnswer(TransactionCommand command, RespWriter reply)
+    {
+        Interlocked.Increment(ref command.Stats.Calls);
+        switch (command.Step)
+        {
+            case TransactionStep.Watch when !_queued.IsOpen:
+                return false;
+            case TransactionStep.Execute when _queued.IsOpen:
+                return TryAnswerExecute(reply);
+            case TransactionStep.Begin when !_queued.IsOpen:
+                _queued.Begin(client.Info.Database);
+                _rightsAtMulti = client.Login.Rights;
+                reply.Ok();
+                break;
+            case TransactionStep.Discard when _queued.IsOpen:
+                _queued.End();
+                reply.Ok();
+                break;
+            default:
+                reply.Error(command.Step switch
+                {
+                    TransactionStep.Begin => RespError.MultiNested,
+                    TransactionStep.Watch => RespError.WatchInsideMulti,
+                    TransactionStep.Execute => RespError.ExecWithoutMulti,
+                    _ => RespError.DiscardWithoutMulti,
+                });
+                break;
+        }
+
+        _queued.ShowIn(client.Info);
+        return true;
+    }
+
+    public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        if (gate.AdmitsAfterMulti(spec, args, reply)
+            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode)
+                || reply.Refuse(RespError.TransactionTooLong)))
+        {
+            reply.Raw("+QUEUED\r\n"u8);
+            _queued.ShowIn(client.Info);
+        }
+        else
+        {
+            Refuse();
+        }
+    }
+
+    /// <summary>A command was refused. After MULTI, EXEC will run no other one.</summary>
+    public void Refuse()
+    {
+        _queued.Refuse();
+        _queued.ShowIn(client.Info);
+    }
+
+    /// <summary>EXEC itself was refused. It ends the transaction all the same.</summary>
+    /// <param name="replyAt">Start of the error.</param>
+    public void RefuseExecute(RespWriter reply, int replyAt)
+    {
+        var refused = RespError.ExecRefused(reply.Written[replyAt..^2]);
+        reply.Truncate(replyAt);
+        reply.Error(refused);
+        client.DiscardTransaction();
+    }
+
+    /// <summary>Looks up the keys of WATCH, so that the view knows whether one has expired.</summary>
+    public static void FindKeys(CommandArgs args, StoreReadView view)
+    {
+        for (var i = 1; i < args.Count; i++)
+        {
+            _ = view.Exists(args[i]);
+        }
+    }
+
+    /// <summary>Notes the revisions of the keys, and answers.</summary>
+    public void Watch(CommandArgs args, StoreReadView view, RespWriter reply)
+    {
+        for (var i = 1; i < args.Count; i++)
+        {
+            if (!_queued.TryWatch(view.Database, args[i], view.TryGetInfo(args[i], out var info) ? info.Revision : 0))
+            {
+                reply.Error(RespError.WatchedTooLong);
+                return;
+            }
+        }
+
+        reply.Ok();
+    }
+
+    public async ValueTask WatchAsync(PendingCommand command)
+    {
+        using var reply = connection.NewReply();
+        if (await reader.TryPassBarrierAsync(reader.Level, command, reply))
+        {
+            await reader.ReadAsync(view => FindKeys(command.Args, view), view => Watch(command.Args, view, reply), reply, isSlow: false);
+        }
+
+        connection.Replies.Answer(reply.Written);
+    }
+
+    public async ValueTask ExecuteAsync()
+    {
+        using var reply = connection.NewReply();
+        connection.Replies.Expect(1);
+        try
+        {
+            var cost = _queued.IsPlain(services.Store.HoldsLongValues) ? _queued.CostOfArguments : await connection.RunAsync(isSlow: true, Estimate);
+            var isAdmitted = !_queued.HasWrites || gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply);
+            if (isAdmitted && _queued.Locals.Count > 0)
+            {
+                await ExecuteWithLocalsAsync(cost, reply);
+            }
+            else if (isAdmitted && !_queued.HasWrites)
+            {
+                await ReadAsync(reply, isPart: false);
+            }
+            else if (isAdmitted && await TryWriteAsync(sink, cost))
+            {
+                return;
+            }
+
+            connection.Replies.Deliver(reply.Written, 1);
+        }
+        catch (Exception e) when (e is OperationCanceledException or ReplyTooLargeException)
+        {
+            // The client went away, or asked for more than it may.
+            connection.CutOff(e.Message);
+            connection.Replies.Deliver([], 1);
+        }
+        finally
+        {
+            client.DiscardTransaction();
+        }
+    }
+
+    private bool TryAnswerExecute(RespWriter reply)
+    {
+        if (_queued.IsRefused)
+        {
+            reply.Error(RespError.ExecAborted);
+        }
+        else if (_rightsAtMulti?.HasReachOf(client.Login.Rights) != true)
+        {
+            reply.Error(RespError.RightsChanged);
+        }
+        else if (_queued is { Count: 0, IsLocal: true })
+        {
+            reply.ArrayHeader(0);
+        }
+        else
+        {
+            return false;
+        }
+
+        client.DiscardTransaction();
+        return true;
+    }
+
+    private long Estimate()
+    {
+        using var view = reader.OpenView();
+        return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments);
+    }
+
+    private async ValueTask<bool> TryWriteAsync(IReplySink target, long cost)
+    {
+        if (!await connection.WaitForRoomAsync())
+        {
+            return false;
+        }
+
+        services.Proposer.AddLoneWrite(target, _queued.Bytes, isLong: _queued.AppliesSlowly || cost > Limits.PromptCostMax, cost);
+        return true;
+    }
+
+    /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
+    private async ValueTask ReadAsync(RespWriter reply, bool isPart)
+    {
+        if (await services.Engine.ReadBarrierAsync(reader.Level) is { Ok: false } barrier)
+        {
+            OutcomeError.NotExecuted(reply, barrier.Outcome);
+            connection.SendAwayAfter(barrier.Outcome);
+            return;
+        }
+
+        await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
+
+        void Read(StoreReadView view) => services.Executor.ReadTransaction(_queued.Bytes, view, reply);
+    }
+
+    /// <summary>The commands about the node and the connection run once the others have, and only then.</summary>
+    private async ValueTask ExecuteWithLocalsAsync(long cost, RespWriter reply)
+    {
+        using var others = connection.NewReply();
+        if (_queued.IsLocal)
+        {
+            others.ArrayHeader(0);
+        }
+        else if (!_queued.HasWrites)
+        {
+            await ReadAsync(others, isPart: true);
+        }
+        else if (new InnerReply(services, connection, reader) is var inner && await TryWriteAsync(inner, cost))
+        {
+            others.Raw(await inner.WaitAsync());
+        }
+
+        if (!others.Written.StartsWith("*"u8) || others.Written.StartsWith("*-"u8))
+        {
+            reply.Raw(others.Written);
+            return;
+        }
+
+        reply.ArrayHeader(_queued.Count);
+        var at = others.Written.IndexOf((byte)'\n') + 1;
+        var done = 0;
+        foreach (var local in _queued.Locals)
+        {
+            for (; done < local.At; done++)
+            {
+                var length = ReplyReader.LengthOfFirst(others.Written[at..]);
+                reply.Raw(others.Written.Slice(at, length));
+                at += length;
+            }
+
+            await RunLocalAsync(new PendingCommand(local.Spec, local.Raw), reply);
+            done++;
+        }
+
+        reply.Raw(others.Written[at..]);
+    }
+
+    private async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
+    {
+        await invoker.CatchUpAsync(command);
+        if (command.Spec is not LocalCommand local)
+        {
+            Interlocked.Increment(ref command.Spec.Stats.Calls);
+            await invoker.RunAsync(command, reply, isWithinTransaction: true);
+            return;
+        }
+
+        if (local.IsAfterWrites)
+        {
+            // Messages are kept until the reply has left.
+            connection.Replies.Stream([]);
+        }
+
+        invoker.RunLocal(local, command.Args, reply);
+    }
+}
