@@ -46,6 +46,7 @@ internal sealed class ServerStats
     /// <summary>Somebody was connected within the last second.</summary>
     public volatile bool HasClients;
 
+    private CommandStats[] _commands = [];
     private long _dataPeakBytes;
     private volatile ClusterSettings _settings = ClusterSettings.Default;
     private Sample _sample = new(Stopwatch.GetTimestamp(), 0, 0, 0);
@@ -99,13 +100,15 @@ internal sealed class ServerStats
         _sample = now;
     }
 
-    /// <summary>Notes a timed command where it took long.</summary>
-    public void NoteTime(CommandSpec command, CommandArgs args, TimeSpan time, ClientInfo client)
+    /// <summary>Takes the counters of the node's commands, to clear them and to have them timed. Once, before any command runs.</summary>
+    public ServerStats Counting(IEnumerable<CommandStats> commands)
     {
-        SlowLog.Offer(command, args, (long)time.TotalMicroseconds, client);
-        Latency.Offer(
-            command.Flags.HasFlag(CommandFlags.Fast) ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
+        _commands = [.. commands];
+        return this;
     }
+
+    /// <inheritdoc cref="CommandStats.LookCloser"/>
+    public void LookCloser() => Array.ForEach(_commands, static command => command.LookCloser());
 
     /// <summary>Keys that had expired when the statistics began.</summary>
     public long ExpiredBefore { get; private set; }
@@ -117,7 +120,7 @@ internal sealed class ServerStats
         {
             // A command in 64 is not enough to find one that is not even slow.
             CommandStats.TimesAll = settings.SlowLogMicroseconds is >= 0 and < 1000;
-            CommandTable.Default.LookCloser();
+            LookCloser();
         }
 
         SlowLog.MicrosecondsMin = settings.SlowLogMicroseconds;
@@ -146,6 +149,7 @@ internal sealed class ServerStats
         _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
         HeapPeakBytes = 0;
         Errors.Clear();
+        Array.ForEach(_commands, static command => command.Clear());
     }
 
     private readonly record struct Sample(long Time, long Commands, long Input, long Output);

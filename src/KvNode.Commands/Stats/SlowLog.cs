@@ -12,6 +12,9 @@ internal sealed class SlowLog
     private long _lastId = -1;
     private long _lengthMax = 128;
 
+    /// <summary>Stands in the place of a password.</summary>
+    public static ReadOnlySpan<byte> Redacted => "(redacted)"u8;
+
     /// <summary>Commands that take at least so long are noted; below 0 none.</summary>
     public long MicrosecondsMin { get; set; } = 10_000;
 
@@ -40,18 +43,19 @@ internal sealed class SlowLog
     }
 
     /// <summary>Notes a command if it took long enough.</summary>
-    public void Offer(CommandSpec command, CommandArgs args, long microseconds, ClientInfo client)
+    /// <param name="isSecret">Finds the passwords among the arguments; null: there are none.</param>
+    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long microseconds, string clientAddress, string clientName)
     {
-        if (MicrosecondsMin < 0 || microseconds < MicrosecondsMin || command.Flags.HasFlag(CommandFlags.SkipSlowLog))
+        if (MicrosecondsMin < 0 || microseconds < MicrosecondsMin)
         {
             return;
         }
 
-        var words = CopyWords(command, args);
+        var words = CopyWords(args, isSecret);
         lock (_lock)
         {
             var time = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
-            _newestFirst.AddFirst(new Entry(++_lastId, time, microseconds, words, client.RemoteAddress, client.Name));
+            _newestFirst.AddFirst(new Entry(++_lastId, time, microseconds, words, clientAddress, clientName));
             Shorten();
         }
     }
@@ -81,14 +85,14 @@ internal sealed class SlowLog
         }
     }
 
-    private static byte[][] CopyWords(CommandSpec command, CommandArgs args)
+    private static byte[][] CopyWords(CommandArgs args, Func<CommandArgs, int, bool>? isSecret)
     {
         var words = new byte[Math.Min(args.Count, ArgumentsMax)][];
         for (var i = 0; i < words.Length; i++)
         {
             words[i] = i == ArgumentsMax - 1 && args.Count > ArgumentsMax
                 ? RespError.Compose("... ("u8, args.Count - ArgumentsMax + 1, " more arguments)"u8)
-                : SecretWords.Holds(command, args, i) ? SecretWords.Shown.ToArray()
+                : isSecret?.Invoke(args, i) == true ? Redacted.ToArray()
                 : args[i].Length > ArgumentBytesMax
                     ? [.. args[i][..ArgumentBytesMax], .. RespError.Compose("... ("u8, args[i].Length - ArgumentBytesMax, " more bytes)"u8)]
                     : args[i].ToArray();

@@ -265,6 +265,9 @@ internal abstract class CommandSpec(
     /// <summary>Answers a command about a connection or a node in a script, which has neither. Null: no script may run such a command.</summary>
     public Action<CommandArgs, KeyspaceView, RespWriter>? RunInScript { get; init; }
 
+    /// <summary>Whether the argument at a position holds a password, which neither SLOWLOG nor MONITOR may show. Null for most.</summary>
+    public Func<CommandArgs, int, bool>? IsSecret { get; init; }
+
     /// <summary>The argument at which another command begins. The user must have the right to that one too. 0 for most.</summary>
     public int InnerCommandAt { get; init; }
 

@@ -41,15 +41,6 @@ internal sealed class CommandTable
     /// <summary>Names the features of <see cref="Default"/>. The program calls it before anything else; later calls change nothing.</summary>
     public static void SetDefault(Func<Feature[]> features) => s_default ??= new(() => new CommandTable(features()));
 
-    /// <inheritdoc cref="CommandStats.LookCloser"/>
-    public void LookCloser()
-    {
-        foreach (var row in All)
-        {
-            row.Stats.LookCloser();
-        }
-    }
-
     /// <summary>Finds a command by its name in any letter case. Subcommands are not found here.</summary>
     public bool TryFind(ReadOnlySpan<byte> name, [NotNullWhen(true)] out CommandSpec? spec) =>
         _names.TryFind(name, out spec);

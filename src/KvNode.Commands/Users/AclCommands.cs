@@ -50,6 +50,7 @@ internal static class AclCommands
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPasswords(args), user),
             Event = KeyEvent.None,
+            IsSecret = static (_, at) => at > 2,
         },
         new WriteCommand("ACL|DELUSER", -3, KeySpec.None, Admin | CommandFlags.AnyKey, "server",
             "Deletes users, and closes their connections.", DeleteUsers)

@@ -17,6 +17,7 @@ internal static class AclFileCommands
             HiddenFlags = CommandFlags.Write,
             AppliesSlowly = true,
             Level = ClusterLevel.Second,
+            IsSecret = static (_, at) => at > 1,
         },
     ];
 

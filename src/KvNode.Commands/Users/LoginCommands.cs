@@ -12,6 +12,7 @@ internal static class LoginCommands
             Syntax = "[username] password",
             Complexity = "O(N) where N is the number of passwords of the user.",
             CatchesUp = static _ => true,
+            IsSecret = static (_, at) => at > 0,
         },
     ];
 

@@ -17,6 +17,8 @@ internal static class RunAsCommands
             Syntax = "username command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
             Work = ScriptCosts.Work,
+            IsSecret = static (args, at) => at >= CommandAt && CommandTable.Default.TryFindRow(args.From(CommandAt), out var inner)
+                && inner.IsSecret?.Invoke(args.From(CommandAt), at - CommandAt) == true,
         },
         new WriteCommand("NOSPACE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
             "Runs a script whose commands cannot take more space.", RunWithoutSpace)

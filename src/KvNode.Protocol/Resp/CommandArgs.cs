@@ -46,6 +46,10 @@ internal readonly ref struct CommandArgs(ReadOnlySpan<byte> raw, ReadOnlySpan<Ar
         return copies;
     }
 
+    /// <summary>Whether an option's word, in any letter case, stands at most so many arguments before a position.</summary>
+    public bool IsBehind(int at, ReadOnlySpan<byte> word, int within = 1) =>
+        within > 0 && at > 0 && (Ascii.EqualsIgnoreCase(this[at - 1], word) || IsBehind(at - 1, word, within - 1));
+
     /// <summary>One of the arguments from a position on is this word, in any letter case.</summary>
     public bool HasWord(int from, ReadOnlySpan<byte> word)
     {

@@ -18,7 +18,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     // The engine's.
     private ArgRange[] _checkRanges = new ArgRange[16];
 
-    public ServerStats Stats { get; } = stats;
+    public ServerStats Stats { get; } = stats.Counting(table.All.Select(static row => row.Stats));
 
     public CommandTable Table => table;
 
@@ -76,7 +76,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         if (milliseconds > 0 && Stats.SlowLog.MicrosecondsMin is >= 0 and var slow && milliseconds * 1000 >= slow)
         {
-            table.LookCloser();
+            Stats.LookCloser();
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began);
             if (reply.Client is ClientInfo client)
             {
-                Stats.NoteTime(command, args, time, client);
+                NoteTime(command, args, time, client);
             }
         }
     }
@@ -182,6 +182,18 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             return e.Message;
         }
+    }
+
+    /// <summary>Notes a timed command if it took long.</summary>
+    private void NoteTime(CommandSpec command, CommandArgs args, TimeSpan time, ClientInfo client)
+    {
+        if (!command.Flags.HasFlag(CommandFlags.SkipSlowLog))
+        {
+            Stats.SlowLog.Offer(args, command.IsSecret, (long)time.TotalMicroseconds, client.RemoteAddress, client.Name);
+        }
+
+        Stats.Latency.Offer(
+            command.Flags.HasFlag(CommandFlags.Fast) ? LatencyEventNames.FastCommand : LatencyEventNames.Command, (long)time.TotalMilliseconds);
     }
 
     private void CountLookups(int hits, int misses)

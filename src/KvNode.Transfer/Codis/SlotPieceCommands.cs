@@ -43,6 +43,7 @@ internal static class SlotPieceCommands
             Syntax = "password",
             CatchesUp = static _ => true,
             Acl = AclCategories.Connection,
+            IsSecret = static (_, at) => at > 0,
         },
         new LocalCommand("SLOTSRESTORE-ASYNC-ACK", 3, CommandFlags.NoScript | CommandFlags.Fast, Group,
             "The answer to a server that moves keys here. No client may send it.", RefuseAnswer)

@@ -22,6 +22,9 @@ internal static class MigrateCommand
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             NeedsAllKeys = static args => args[KeyAt].IsEmpty,
             Tips = ["nondeterministic_output"],
+
+            // A key of the name AUTH hides the next one, which does no harm.
+            IsSecret = static (args, at) => at > 6 && (args.IsBehind(at, "AUTH"u8) || args.IsBehind(at, "AUTH2"u8, within: 2)),
         };
 
     private static async ValueTask MoveAsync(AsyncContext cx)

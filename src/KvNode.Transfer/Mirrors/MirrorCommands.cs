@@ -20,6 +20,9 @@ internal static class MirrorCommands
             NeedsAllKeys = static _ => true,
             Check = Fits,
             CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8),
+
+            // The address has a password in it.
+            IsSecret = static (args, at) => at == 3 && args.IsBehind(at, "ADD"u8),
         },
     ];
 

@@ -22,6 +22,7 @@ internal static class MirrorLogCommands
         {
             Syntax = "prefix url direction winner site pair other-site",
             HiddenFlags = CommandFlags.Write,
+            IsSecret = static (_, at) => at == 2,
         },
         new WriteCommand("MIRROR.REMOVE", 2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, Group,
             "Ends a mirror. Both sites keep their keys.", Remove)

@@ -33,6 +33,11 @@ public sealed class DiagnosticsTests
     [InlineData("MIGRATE host 1 k 0 10 AUTH2 me secret COPY", "MIGRATE host 1 k 0 10 AUTH2 (redacted) (redacted) COPY")]
     [InlineData("SLOTSRESTORE-ASYNC-AUTH secret", "SLOTSRESTORE-ASYNC-AUTH (redacted)")]
     [InlineData("AS me CONFIG SET timeout 5 masterauth secret", "AS me CONFIG SET timeout 5 masterauth (redacted)")]
+    [InlineData("AUTH me secret", "AUTH (redacted) (redacted)")]
+    [InlineData("ACL SETUSER me on >secret", "ACL SETUSER me (redacted) (redacted)")]
+    [InlineData("ACL.REPLACE me you rules", "ACL.REPLACE me (redacted) (redacted)")]
+    [InlineData("RAFT MIRROR ADD url prefix", "RAFT MIRROR ADD (redacted) prefix")]
+    [InlineData("MIRROR.BEGIN prefix url", "MIRROR.BEGIN prefix (redacted)")]
     [InlineData("AS me EVAL return 0", "AS me EVAL return 0")]
     public void NobodySeesAPassword(string command, string shown)
     {
@@ -123,6 +128,7 @@ public sealed class DiagnosticsTests
         var (raw, ranges) = Wire.Encode([.. words.Select(Wire.Bytes)]);
         var args = new CommandArgs(raw, ranges);
         _ = CommandTable.Default.TryFindRow(args, out var command);
-        log.Offer(command!, args, microseconds, new FakeClient().Info);
+        var client = new FakeClient().Info;
+        log.Offer(args, command!.IsSecret, microseconds, client.RemoteAddress, client.Name);
     }
 }

@@ -124,7 +124,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         using var client = Connect();
         Assert.Equal("+OK", client.Text("CLIENT", "SETNAME", "me"));
         _services!.Stats.SlowLog.MicrosecondsMin = 0;
-        _services.Table.LookCloser();
+        _services.Executor.Stats.LookCloser();
         Assert.Equal("+OK", client.Text("SET", "a", "1"));
         Assert.Equal("\"1\"", client.Text("GET", "a"));
         Assert.Equal("[\"a\"]", client.Text("KEYS", "*"));

@@ -68,6 +68,7 @@ internal static class ConnectionCommands
             Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
             Since = "6.0.0",
             CatchesUp = static args => args.HasWord(from: 2, "AUTH"u8),
+            IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
         },
     ];
 

@@ -55,7 +55,7 @@ internal sealed class Monitors
         for (var i = 0; i < Math.Min(args.Count, ArgumentsMax); i++)
         {
             text.Raw(" \""u8);
-            Quote(text, SecretWords.Holds(command, args, i) ? SecretWords.Shown : args[i]);
+            Quote(text, command.IsSecret?.Invoke(args, i) == true ? SlowLog.Redacted : args[i]);
             text.Raw("\""u8);
         }
 

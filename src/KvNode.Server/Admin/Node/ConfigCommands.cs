@@ -36,6 +36,7 @@ internal static class ConfigCommands
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => Change(ClusterSettings.Default, args, reply) is not null,
             Event = KeyEvent.None,
+            IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8),
         },
         new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
             "Lets this node's statistics begin anew.", ResetStatistics),
@@ -121,11 +122,6 @@ internal static class ConfigCommands
     private static void ResetStatistics(ref LocalContext cx)
     {
         cx.Node.Stats.Clear(cx.Node.StoreStatus.ExpiredKeys);
-        foreach (var row in CommandTable.Default.All)
-        {
-            row.Stats.Clear();
-        }
-
         cx.Reply.Ok();
     }
 
