@@ -9,12 +9,13 @@ public static class Seeds
     public const string Variable = "KVNODE_SEED";
 
     /// <summary>The seed from the environment, else a fresh one; printed either way.</summary>
+    /// <remarks>In continuous integration the test's name gives the seed, so that a new find does not refuse an unrelated change.</remarks>
     public static int Next(string test)
     {
         var given = Environment.GetEnvironmentVariable(Variable);
-        var seed = given is null
-            ? Random.Shared.Next(1, int.MaxValue)
-            : int.Parse(given, NumberStyles.Integer, CultureInfo.InvariantCulture);
+        var seed = given is not null ? int.Parse(given, NumberStyles.Integer, CultureInfo.InvariantCulture)
+            : Environment.GetEnvironmentVariable("CI") == "true" && !Soak.IsOn ? test.Aggregate(0, static (hash, letter) => ((hash * 31) + letter) & int.MaxValue)
+            : Random.Shared.Next(1, int.MaxValue);
         Console.WriteLine($"{test}: {Variable}={seed}");
         return seed;
     }
