@@ -159,9 +159,12 @@ public sealed class CommandTests
         // It may have led itself, and then it sends its clients away once.
         cluster.WaitUntil(
             () => Harness.Cluster.Ask(tries, "SET", "foo", "last").ToString() == "-ERR leader not known", $"{tries} still knows a leader");
-        var clock = Stopwatch.StartNew();
-        Assert.Equal("-ERR leader not known", Harness.Cluster.Ask(tries, "GET", "foo").ToString());
-        Assert.True(clock.Elapsed < TimeSpan.FromSeconds(2), $"it took {clock.Elapsed}");
+        BusyMachine.Retry(() =>
+        {
+            var clock = Stopwatch.StartNew();
+            Assert.Equal("-ERR leader not known", Harness.Cluster.Ask(tries, "GET", "foo").ToString());
+            BusyMachine.Require(clock.Elapsed < TimeSpan.FromSeconds(2), $"it took {clock.Elapsed}");
+        });
     }
 
     private static void LeadershipMovesWhereItIsTold(Harness.Cluster cluster)

@@ -57,7 +57,7 @@ public sealed class FreshReadTests
 
         Assert.Equal(":0", AfterExpiry("DBSIZE"));
         Assert.Equal(":0", AfterExpiry($"CLUSTER COUNTKEYSINSLOT {slot}"));
-        Assert.Equal("+NOKEY", AfterExpiry($"MIGRATE 127.0.0.1 {cluster.Nodes[0].Port} k 0 1000"));
+        Assert.Equal("+NOKEY", AfterExpiry($"MIGRATE 127.0.0.1 {cluster.Nodes[0].Port} k 0 60000"));
         Assert.DoesNotContain("db0", AfterExpiry("INFO keyspace"), StringComparison.Ordinal);
         Assert.Contains("\"keys.count\", :0", AfterExpiry("MEMORY STATS"), StringComparison.Ordinal);
     }
@@ -66,7 +66,7 @@ public sealed class FreshReadTests
     public void InClusterModeReadOnlyCountsOnlyWhereAnotherNodeLeads()
     {
         using var cluster = Harness.Cluster.Start(
-            3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-mode", ClusterOptions.FollowerFlag, "moved", ClusterOptions.LeaderWaitFlag, "500"] });
+            3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--cluster-mode", ClusterOptions.FollowerFlag, "moved", ClusterOptions.LeaderWaitFlag, "2000"] });
         var first = cluster.WaitForLeader();
         var follower = cluster.SomeFollower(first);
         using var proxy = Harness.Cluster.Connect(first);

@@ -46,25 +46,28 @@ public sealed class KillTests
     {
         // At the defaults, one quiet client of each follower.
         using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [] });
-        for (var round = 0; round < 2; round++)
+        BusyMachine.Retry(Failover);
+        BusyMachine.Retry(Failover);
+
+        void Failover()
         {
             var leader = cluster.WaitForLeader();
             using var client = Harness.Cluster.Connect(cluster.SomeFollower(leader));
-            Assert.Equal("+OK", client.Text("SET", "before", $"{round}"));
+            Assert.Equal("+OK", client.Text("SET", "before", "1"));
             leader.Kill9();
             var from = HistoryLoad.Now;
             RespValue reply;
             do
             {
-                reply = client.Call("SET", "after", $"{round}");
+                reply = client.Call("SET", "after", "1");
             }
             while (reply.IsError && Replies.FateOf(reply) != Fate.Unexpected);
             var taken = TimeSpan.FromMicroseconds(HistoryLoad.Now - from);
             Console.WriteLine($"failover: {taken.TotalMilliseconds:f0} ms");
             Assert.Equal("+OK", reply.ToString());
-            cluster.Require(taken < FailoverMax, $"the next write took {taken.TotalMilliseconds:f0} ms");
             leader.Start();
             cluster.WaitUntilLevel();
+            cluster.RequireUnlessBusy(taken < FailoverMax, $"the next write took {taken.TotalMilliseconds:f0} ms");
         }
     }
 

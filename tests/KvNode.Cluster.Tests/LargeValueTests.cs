@@ -45,7 +45,7 @@ public sealed class LargeValueTests
 
     /// <summary>On loopback, without any limit: many large values at once wait for their turn, and each is acknowledged.</summary>
     [Fact]
-    public void ManyLargeValuesAtOnceAreAllAcknowledged()
+    public void ManyLargeValuesAtOnceAreAllAcknowledged() => BusyMachine.Retry(() =>
     {
         var (clients, bytes) = Soak.IsOn ? (20, 64 * MiB) : (6, 16 * MiB);
         using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [] });
@@ -61,14 +61,14 @@ public sealed class LargeValueTests
         Array.ForEach(threads, static thread => thread.Start());
         Array.ForEach(threads, static thread => thread.Join());
         Console.WriteLine($"{clients} values of {bytes / MiB} MiB: {clock.ElapsedMilliseconds} ms");
+        cluster.RequireUnlessBusy(leader.TryInfo()?.Term == term, $"there was an election after term {term}");
         cluster.Require(Array.TrueForAll(replies, static reply => reply == "+OK"), $"the clients hear {string.Join(", ", replies)}");
-        cluster.Require(leader.TryInfo()?.Term == term, $"there was an election after term {term}");
         cluster.RequireEqualStates();
-    }
+    });
 
-    private static void Run(int megabits, bool throughFollower, TimeSpan smallMax, Func<RespClient, RespValue> large)
+    private static void Run(int megabits, bool throughFollower, TimeSpan smallMax, Func<RespClient, RespValue> large) => BusyMachine.Retry(() =>
     {
-        using var network = NetworkNamespaces.Require(3, new Random(Environment.ProcessId ^ Environment.TickCount));
+        using var network = NetworkNamespaces.Require(3);
         using var cluster = Harness.Cluster.Start(3, new ClusterOptions
         {
             Arguments = [],
@@ -85,13 +85,13 @@ public sealed class LargeValueTests
         Console.WriteLine($"{megabits} Mbit/s: the large command took {clock.ElapsedMilliseconds} ms");
         small.Stop();
 
+        var info = leader.TryInfo();
+        cluster.RequireUnlessBusy(info is { IsLeader: true } && info.Term == term, $"node {leader.Index} does not lead any more, or not in term {term}");
+        cluster.RequireUnlessBusy(small.Slowest < smallMax, $"a small command took {small.Slowest.TotalMilliseconds:f0} ms");
         cluster.Require(reply == "+OK", $"the large command answers {reply}");
         cluster.Require(small.Failure is null, $"a small command answers {small.Failure}");
-        var info = leader.TryInfo();
-        cluster.Require(info is { IsLeader: true } && info.Term == term, $"node {leader.Index} does not lead any more, or not in term {term}");
-        cluster.Require(small.Slowest < smallMax, $"a small command took {small.Slowest.TotalMilliseconds:f0} ms");
         cluster.RequireEqualStates();
-    }
+    });
 
     /// <summary>One client for each node, which writes and reads all the time.</summary>
     private sealed class SmallCommands : IDisposable

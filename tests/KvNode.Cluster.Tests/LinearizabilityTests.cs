@@ -1,11 +1,9 @@
-using System.Diagnostics;
 using KvNode.Testing;
 using KvNode.Testing.Linearizability;
 
 namespace KvNode.Cluster.Tests;
 
 /// <summary>The judge judged.</summary>
-[Collection<Timing>]
 public sealed class LinearizabilityTests
 {
     [Fact]
@@ -122,7 +120,7 @@ public sealed class LinearizabilityTests
     }
 
     [Fact]
-    public void TenThousandOperationsOfSixteenClientsAreCheckedInTwoSeconds()
+    public void TenThousandOperationsOfSixteenClientsAreCheckedWithLittleSearch()
     {
         var random = new Random(7);
         HistoryShape[] shapes =
@@ -131,17 +129,12 @@ public sealed class LinearizabilityTests
             new() { Clients = 16, Operations = 10_000, Groups = 40, KeysPerGroup = 5, MultiKeyPercent = 30, UnknownPercent = 1 },
             new() { Clients = 16, Operations = 10_000, Groups = 1, KeysPerGroup = 1, MultiKeyPercent = 0, UnknownPercent = 0 },
         ];
-        var histories = shapes.Select(shape => RandomHistory.Make(shape, random).Operations).ToArray();
-        _ = LinearizabilityChecker.Check(histories[0]); // compiles the code
-        foreach (var history in histories)
+        foreach (var history in shapes.Select(shape => RandomHistory.Make(shape, random).Operations))
         {
-            // Processor time: the machine may be busy with other things.
-            var before = Process.GetCurrentProcess().TotalProcessorTime;
             var result = LinearizabilityChecker.Check(history);
-            var taken = Process.GetCurrentProcess().TotalProcessorTime - before;
-            Console.WriteLine($"{history.Count} operations: {taken.TotalMilliseconds} ms, {result.Configurations} configurations");
+            Console.WriteLine($"{history.Count} operations: {result.Configurations} configurations");
             Assert.True(result.Verdict == Verdict.Linearizable, result.Explanation);
-            Assert.True(taken < TimeSpan.FromSeconds(2), $"{taken.TotalMilliseconds} ms");
+            Assert.InRange(result.Configurations, 1, 100_000);
         }
     }
 

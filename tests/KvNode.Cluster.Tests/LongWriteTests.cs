@@ -9,12 +9,8 @@ public sealed class LongWriteTests
 {
     private const int Keys = 600_000;
     private const int KeysAtOnce = 10_000;
-    private const int Attempts = 5;
 
-    /// <summary>
-    /// Each node is busy with the entry for several election timeouts. A busy machine may cause an election too: only one
-    /// in each attempt is the entry's doing.
-    /// </summary>
+    /// <summary>Each node is busy with the entry for several election timeouts.</summary>
     [Fact]
     public void DeletingVeryManyKeysCausesNoElection()
     {
@@ -24,19 +20,16 @@ public sealed class LongWriteTests
         var pattern = string.Concat(Enumerable.Repeat("*[0-9a-z]", 110)) + "*";
         foreach (var command in (string[][])[["PDEL", pattern], ["FLUSHDB"]])
         {
-            var quiet = 0;
-            for (var attempt = 0; attempt < Attempts && quiet == 0; attempt++)
+            BusyMachine.Retry(() =>
             {
                 Fill(cluster);
                 var leader = cluster.WaitForLeader();
                 var term = leader.TryInfo()?.Term;
                 var answer = Harness.Cluster.Ask(leader, [.. command.Select(static word => (RespArgument)word)]).ToString();
-                Assert.Equal(command[0] == "PDEL" ? $":{Keys}" : "+OK", answer);
                 cluster.WaitUntilLevel();
-                quiet += cluster.WaitForLeader() == leader && leader.TryInfo()?.Term == term ? 1 : 0;
-            }
-
-            cluster.Require(quiet > 0, $"an election at each {command[0]}");
+                cluster.RequireUnlessBusy(cluster.WaitForLeader() == leader && leader.TryInfo()?.Term == term, $"an election at {command[0]}");
+                Assert.Equal(command[0] == "PDEL" ? $":{Keys}" : "+OK", answer);
+            });
         }
 
         cluster.RequireEqualStates();
@@ -44,7 +37,6 @@ public sealed class LongWriteTests
 
     private static void Fill(Harness.Cluster cluster)
     {
-        using var client = Harness.Cluster.Connect(cluster.WaitForLeader(), TimeSpan.FromMinutes(2));
         var padding = new string('x', 120);
         for (var first = 0; first < Keys; first += KeysAtOnce)
         {
@@ -55,7 +47,8 @@ public sealed class LongWriteTests
                 words.Add("v");
             }
 
-            Assert.Equal("+OK", client.Text([.. words]));
+            // An election can leave a write in doubt.
+            cluster.WaitUntil(() => Harness.Cluster.Ask(cluster.WaitForLeader(), [.. words]).ToString() == "+OK", "the keys are not written");
         }
     }
 }

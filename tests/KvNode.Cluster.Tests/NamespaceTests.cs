@@ -12,7 +12,7 @@ public sealed class NamespaceTests
     {
         Seeds.Run(nameof(ClusterSurvivesPulledCablesAndOneWayLoss), random =>
         {
-            using var network = NetworkNamespaces.Require(3, random);
+            using var network = NetworkNamespaces.Require(3);
             using var cluster = Harness.Cluster.Start(3, new ClusterOptions
             {
                 Network = network,
@@ -47,7 +47,7 @@ public sealed class NamespaceTests
     [Fact]
     public void WithoutAPasswordOtherMachinesAreRefusedInWordsThatHelp()
     {
-        using var network = NetworkNamespaces.Require(1, new Random(Environment.ProcessId));
+        using var network = NetworkNamespaces.Require(1);
         using var directory = new TempDirectory("protected");
         using var node = NodeProcess.Spawn(
             new NodeOptions
@@ -75,18 +75,19 @@ public sealed class NamespaceTests
     [Fact]
     public void NetworkOfTheTestsOwnLosesWhatItIsToldTo()
     {
-        using var network = NetworkNamespaces.Require(1, new Random(Environment.ProcessId));
+        using var network = NetworkNamespaces.Require(1);
         using var directory = new TempDirectory("namespace");
         using var node = NodeProcess.Spawn(
             new NodeOptions { DataDirectory = directory.Path, Address = network.AddressOf(0), Launcher = network.LauncherOf(0) },
             NetworkNamespaces.Port);
         node.WaitUntilReady(TimeSpan.FromSeconds(60));
-        using var client = node.Connect(TimeSpan.FromMilliseconds(300));
+        using var client = node.Connect();
         Assert.Equal("+OK", client.Text("SET", "k", "v"));
         network.Cut(0);
+        client.Timeout = TimeSpan.FromMilliseconds(300);
         _ = Assert.Throws<TimeoutException>(() => client.Text("GET", "k"));
         network.Heal();
-        client.Timeout = TimeSpan.FromSeconds(30);
+        client.Timeout = TimeSpan.FromSeconds(60);
         Assert.Equal("\"v\"", client.Read().ToString());
     }
 }

@@ -7,8 +7,9 @@ namespace KvNode.Cluster.Tests;
 /// <summary>Nodes that cannot hear each other, by the proxies between them.</summary>
 public sealed class PartitionTests
 {
-    /// <summary>The silence of a connection is noticed after 5 s and that of a leader after 2; then a second's wait for one.</summary>
-    private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(15);
+    /// <summary>The silence of a connection is noticed after 5 s and that of a leader after 2; then a second's wait for one.
+    /// A node that notices nothing does not answer at all.</summary>
+    private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(45);
 
     [Fact]
     public void ThreeNodesSurvivePartitionsOfTheLeader()

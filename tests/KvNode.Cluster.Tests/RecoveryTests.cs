@@ -12,7 +12,7 @@ public sealed class RecoveryTests
         Seeds.Run(nameof(OneNodeOfThreeGoesOnAloneWithAllDataAndOldMembersStayOut), random =>
         {
             using var cluster = Harness.Cluster.Start(
-                3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "500"] });
+                3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "1500"] });
             var load = new HistoryLoad(cluster, random, new LoadOptions { HasShortLives = false }).Start();
             load.WaitForProgress(300);
             load.StopAndCheck();

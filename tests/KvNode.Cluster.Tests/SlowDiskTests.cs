@@ -12,7 +12,7 @@ public sealed class SlowDiskTests
     /// <summary>No voter has a faster disk, so the leader stays and writes take as long as the disks do. When the leader dies, the
     /// others elect one all the same.</summary>
     [Fact]
-    public void WhereAllDisksAreSlowWritesSucceedAndTheLeaderStays()
+    public void WhereAllDisksAreSlowWritesSucceedAndTheLeaderStays() => BusyMachine.Retry(() =>
     {
         foreach (var milliseconds in Soak.IsOn ? (int[])[1200, 5000] : [1200])
         {
@@ -23,7 +23,7 @@ public sealed class SlowDiskTests
             SetAll(cluster, $"fsync=delay:{milliseconds}");
             Write(cluster, leader, "first", 6);
             Write(cluster, cluster.SomeFollower(leader), "second", 2);
-            cluster.Require(
+            cluster.RequireUnlessBusy(
                 leader.TryInfo() is { IsLeader: true } info && info.Term == term, $"an election with {milliseconds} ms a sync");
 
             leader.Kill9();
@@ -34,10 +34,10 @@ public sealed class SlowDiskTests
             cluster.RequireEqualStates();
             Assert.Equal(":10", Harness.Cluster.Ask(next, "DBSIZE").ToString());
         }
-    }
+    });
 
     [Fact]
-    public void WhereOnlyTheLeadersDiskIsSlowAFasterVoterTakesOver()
+    public void WhereOnlyTheLeadersDiskIsSlowAFasterVoterTakesOver() => BusyMachine.Retry(() =>
     {
         foreach (var milliseconds in Soak.IsOn ? (int[])[1500, 5000] : [1500])
         {
@@ -54,9 +54,9 @@ public sealed class SlowDiskTests
             var fast = cluster.WaitForLeader(slow);
             var term = fast.TryInfo()!.Term;
             Write(cluster, fast, "fast", 50);
-            cluster.Require(fast.TryInfo() is { IsLeader: true } info && info.Term == term, "the faster voter does not stay leader");
+            cluster.RequireUnlessBusy(fast.TryInfo() is { IsLeader: true } info && info.Term == term, "the faster voter does not stay leader");
         }
-    }
+    });
 
     private static void SetAll(Harness.Cluster cluster, string faults)
     {
@@ -72,7 +72,7 @@ public sealed class SlowDiskTests
         for (var i = 0; i < count; i++)
         {
             var reply = client.Text("SET", $"{name}{i}", "v");
-            cluster.Require(reply == "+OK", $"SET {name}{i} answers {reply}");
+            cluster.RequireUnlessBusy(reply == "+OK", $"SET {name}{i} answers {reply}");
         }
     }
 }

@@ -49,8 +49,14 @@ public sealed class TrackingTests
             Assert.True(cache.Messages > 0);
         }
 
-        Assert.Equal("+OK", writer.Text("SET", "k1", "x", "PX", "100"));
-        _ = caches[0].Read("k1");
+        var milliseconds = 50L;
+        do
+        {
+            // The cache must read the key before it expires.
+            Assert.Equal("+OK", writer.Text("SET", "k1", "x", "PX", milliseconds *= 2));
+        }
+        while (caches[0].Read("k1") == "nil");
+
         cluster.WaitUntil(() => !caches[0].Holds("k1"), "nobody has told of an expired key");
         _ = caches[0].Read("k2");
         Assert.Equal("+OK", writer.Text("FLUSHALL"));

@@ -13,10 +13,11 @@ public sealed class ExpiryTests(NodeFixture fixture) : IClassFixture<NodeFixture
         using var client = fixture.ConnectEmptied();
         var clock = Stopwatch.StartNew();
         Assert.Equal("+OK", client.Text("SET", "k", "v", "PX", "300"));
+        var acknowledged = clock.Elapsed;
         var gone = TimeSpan.Zero;
         while (gone == TimeSpan.Zero)
         {
-            var asked = clock.Elapsed;
+            var asked = clock.Elapsed - acknowledged;
             gone = client.Text("GET", "k") == "nil" ? clock.Elapsed : TimeSpan.Zero;
             Assert.True(gone != TimeSpan.Zero || asked.TotalMilliseconds < 400, $"the key is there after {asked.TotalMilliseconds} ms");
         }

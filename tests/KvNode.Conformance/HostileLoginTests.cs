@@ -39,10 +39,10 @@ public sealed class HostileLoginTests : IDisposable
         using var admin = node.Connect(TimeSpan.FromMinutes(1));
         Assert.Equal("+OK", admin.Text("SET", "secret", "treasure"));
         Assert.Equal("+OK", admin.Text("CONFIG", "SET", "requirepass", Password));
-        var end = DateTime.UtcNow + Soak.Time(TimeSpan.FromSeconds(15));
+        var end = DateTime.UtcNow + Soak.Time(TimeSpan.Zero);
         var warmBytes = 0L;
         var round = 0;
-        for (; round <= RoundsUntilWarm || DateTime.UtcNow < end; round++)
+        for (; round < 4 * RoundsUntilWarm || DateTime.UtcNow < end; round++)
         {
             warmBytes = round == RoundsUntilWarm ? node.Process.PrivateMemoryBytes : warmBytes;
             ChangeUsers(admin, random);

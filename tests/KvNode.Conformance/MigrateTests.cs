@@ -10,8 +10,8 @@ public sealed class MigrateTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     /// <summary>What follows the address of the target.</summary>
     private static readonly string[] Orders =
     [
-        "a 0 1000", "a 0 1000", "b 0 1000 COPY", "b 0 1000", "b 0 1000 REPLACE", "x 0 1000 KEYS a b", "c 0 x", "c 0 1000 FOO",
-        "c 0 1000 AUTH", "brief 3 0", "taken 1 1000", "~ 1 1000 KEYS taken list hash set zset stream missing", "c",
+        "a 0 60000", "a 0 60000", "b 0 60000 COPY", "b 0 60000", "b 0 60000 REPLACE", "x 0 60000 KEYS a b", "c 0 x", "c 0 60000 FOO",
+        "c 0 60000 AUTH", "brief 3 0", "taken 1 60000", "~ 1 60000 KEYS taken list hash set zset stream missing", "c",
     ];
 
     [Fact]
@@ -64,7 +64,7 @@ public sealed class MigrateTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
             return "+OK\r\n";
         }).Start();
-        Assert.Equal("+OK", node.Text("MIGRATE", "127.0.0.1", $"{target.Port}", "k", "0", "1000"));
+        Assert.Equal("+OK", node.Text("MIGRATE", "127.0.0.1", $"{target.Port}", "k", "0", "60000"));
         Assert.Equal(":0", node.Text("EXISTS", "k"));
         var sent = target.Commands.Where(static command => command[0] == "RESTORE").ToArray();
         Assert.Equal(2, sent.Length);
@@ -87,7 +87,7 @@ public sealed class MigrateTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
             return command[0] == "DEL" ? ":1\r\n" : "+OK\r\n";
         }).Start();
-        Assert.Equal("+OK", node.Text("MIGRATE", "127.0.0.1", $"{target.Port}", "k", "0", "1000"));
+        Assert.Equal("+OK", node.Text("MIGRATE", "127.0.0.1", $"{target.Port}", "k", "0", "60000"));
         Assert.Equal(["DEL", "k"], target.Commands[^1]);
     }
 
@@ -113,7 +113,7 @@ public sealed class MigrateTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         using var node = fixture.ConnectEmptied();
         Assert.Equal("+OK", node.Text("SET", "k", "v"));
         Assert.Equal(
-            "-ERR the target is this cluster itself", node.Text("MIGRATE", "127.0.0.1", $"{fixture.Node.Port}", "k", "0", "1000", "REPLACE"));
+            "-ERR the target is this cluster itself", node.Text("MIGRATE", "127.0.0.1", $"{fixture.Node.Port}", "k", "0", "60000", "REPLACE"));
         Assert.Equal("\"v\"", node.Text("GET", "k"));
     }
 

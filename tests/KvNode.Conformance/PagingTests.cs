@@ -39,16 +39,23 @@ public sealed class PagingTests(NodeFixture fixture) : IClassFixture<NodeFixture
     public void PageBySinglePivotAmongManyKeysIsQuick()
     {
         using var client = fixture.ConnectEmptied();
-        _ = FillRandomKeys(client, new Random(5));
-        var clock = System.Diagnostics.Stopwatch.StartNew();
-        const int Pages = 500;
-        for (var i = 0; i < Pages; i++)
+        for (var first = 0; first < 300_000; first += 10_000)
         {
-            Assert.Equal(100, client.Call("KEYS", "p:*", "PIVOT", $"p:{(char)('0' + (i % 8))}", "LIMIT", "100").Count);
+            Assert.Equal("+OK", client.Text(["MSET", .. Enumerable.Range(first, 10_000).SelectMany(static i => (RespArgument[])[$"p:{i:d6}", "v"])]));
         }
 
-        // A page costs what it holds, not what the keyspace holds: far from a scan of all keys each.
-        Assert.True(clock.Elapsed.TotalMilliseconds / Pages < 20, $"{clock.Elapsed.TotalMilliseconds / Pages} ms a page");
+        // A walk from either end to the pivot would take half as long as one over all keys.
+        var walk = Quickest(3, 0, "KEYS", "p:*x");
+        var page = Quickest(500, 10, "KEYS", "p:*", "PIVOT", "p:150000", "LIMIT", "10");
+        Console.WriteLine($"a page takes {page.TotalMilliseconds} ms, a walk {walk.TotalMilliseconds} ms");
+        Assert.True(page < walk / 10);
+
+        TimeSpan Quickest(int tries, int keys, params RespArgument[] command) => Enumerable.Range(0, tries).Min(_ =>
+        {
+            var clock = System.Diagnostics.Stopwatch.StartNew();
+            Assert.Equal(keys, client.Call(command).Count);
+            return clock.Elapsed;
+        });
     }
 
     private static IEnumerable<string> Page(RespClient client, int limit, bool descending)

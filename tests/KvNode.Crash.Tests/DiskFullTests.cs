@@ -132,7 +132,7 @@ public sealed class DiskFullTests : IDisposable
                 return reply == "+OK";
             },
             "writes do not resume when space is back",
-            seconds: 20);
+            seconds: 60);
 
     private static void AssertServesReads(RespClient client, int stored)
     {

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Net.Sockets;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;
@@ -63,31 +64,28 @@ public sealed class FaultTests : IDisposable
         using var node = Start(faults);
         using var reader = node.Connect();
         Assert.Equal("+OK", reader.Text("MSET", "a", "1", "b", "2"));
-        faults.Set("fsync=delay:300");
+        var delay = TimeSpan.FromSeconds(2);
+        faults.Set($"fsync=delay:{delay.TotalMilliseconds}");
         Thread.Sleep(40); // the injector looks at its control file every 20 ms
         using var writer = node.Connect();
-        var clock = Stopwatch.StartNew();
-        var writing = new Thread(() =>
+        BusyMachine.Retry(() =>
         {
-            for (var i = 0; i < 6; i++)
+            var clock = Stopwatch.StartNew();
+            var worst = TimeSpan.Zero;
+            writer.Send("SET", "slow", "1");
+            writer.Flush();
+            while (!writer.Socket.Poll(0, SelectMode.SelectRead))
             {
-                Assert.Equal("+OK", writer.Text("SET", "slow", $"{i}"));
+                var from = clock.Elapsed;
+                Assert.Equal("\"1\"", reader.Text("GET", "a"));
+                Assert.Equal("[\"a\", \"b\"]", reader.Text("KEYS", "[ab]"));
+                worst = clock.Elapsed - from > worst ? clock.Elapsed - from : worst;
             }
-        });
-        writing.Start();
-        var (reads, worst) = (0, TimeSpan.Zero);
-        while (!writing.Join(0))
-        {
-            var from = clock.Elapsed;
-            Assert.Equal("\"1\"", reader.Text("GET", "a"));
-            Assert.Equal("[\"a\", \"b\"]", reader.Text("KEYS", "[ab]"));
-            worst = clock.Elapsed - from > worst ? clock.Elapsed - from : worst;
-            reads++;
-        }
 
-        Assert.True(clock.Elapsed > TimeSpan.FromSeconds(1.8), $"six durable writes took {clock.Elapsed.TotalMilliseconds} ms");
-        Assert.True(worst < TimeSpan.FromMilliseconds(150), $"a read waited {worst.TotalMilliseconds} ms");
-        Assert.True(reads > 200, $"{reads} reads in {clock.Elapsed.TotalMilliseconds} ms");
+            Assert.Equal("+OK", writer.Read().ToString());
+            Assert.True(clock.Elapsed >= delay, $"a durable write took {clock.ElapsedMilliseconds} ms");
+            BusyMachine.Require(worst < delay / 4, $"a read waited {worst.TotalMilliseconds} ms");
+        });
     }
 
     [Fact]

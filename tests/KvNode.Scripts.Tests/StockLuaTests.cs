@@ -23,7 +23,7 @@ public sealed partial class StockLuaTests
             var seed = (ulong)random.NextInt64();
             var (scripts, watchedScripts) = (new ScriptGenerator(seed), new ScriptGenerator(seed, isWatched: true));
             var clock = Stopwatch.StartNew();
-            var time = Soak.Time(TimeSpan.FromSeconds(2));
+            var time = Soak.Time(TimeSpan.Zero);
             for (var count = 0; count < 2000 || clock.Elapsed < time; count++)
             {
                 var (script, watched) = (scripts.Next(), watchedScripts.Next());

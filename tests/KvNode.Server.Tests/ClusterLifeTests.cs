@@ -260,18 +260,19 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task ANodeThatWasAwayWhenItWasRemovedFindsOutAndDisturbsNobody()
+    public Task ANodeThatWasAwayWhenItWasRemovedFindsOutAndDisturbsNobody() => BusyMachine.RetryAsync(async () =>
     {
-        var (a, _, c) = await _rig.StartThreeAsync();
+        await using var rig = new ClusterRig();
+        var (a, _, c) = await rig.StartThreeAsync();
         await c.UntilAsync(() => c.Notes.Any(static note => note.Contains("a voter", StringComparison.Ordinal)), () => "no note");
         await c.DisposeAsync();
         var removed = await a.Engine.ChangeMembershipAsync(new MembershipChange(MembershipChangeKind.Remove, 0, c.Address));
         Assert.True(removed.Ok, removed.Detail);
         var term = a.Status.Term;
-        c = await _rig.StartAsync("c", port: c.Port);
+        c = await rig.StartAsync("c", port: c.Port);
         await c.UntilAsync(() => c.Status.IsRemoved, () => "it does not find out");
-        Assert.Equal((term, RaftRole.Leader), (a.Status.Term, a.Status.Role));
-    }
+        BusyMachine.Require(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
+    });
 
     [Fact]
     public async Task AChangeThatWouldLeaveTooFewIsRefused()
@@ -403,14 +404,14 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     [Theory]
     [InlineData(Durability.Low)]
     [InlineData(Durability.High)]
-    public async Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDateUnlessItsDiskIsTrusted(Durability durability)
+    public Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDateUnlessItsDiskIsTrusted(Durability durability) => BusyMachine.RetryAsync(async () =>
     {
-        _rig.Durability = durability;
-        var (a, b, c) = await _rig.StartThreeAsync();
+        await using var rig = new ClusterRig { Durability = durability };
+        var (a, b, c) = await rig.StartThreeAsync();
         await c.DisposeAsync();
-        var copy = _rig.Path("copy");
+        var copy = rig.Path("copy");
         Copy(c.Directory, copy);
-        c = await _rig.StartAsync("c", port: c.Port);
+        c = await rig.StartAsync("c", port: c.Port);
         Assert.Equal("+OK\r\n", await a.SetAsync("lost"));
         await c.UntilAsync(() => c.Has("lost"), () => "the key does not arrive");
         await a.UntilAsync(
@@ -421,7 +422,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Directory.Delete(c.Directory, recursive: true);
         Copy(copy, c.Directory);
 
-        c = await _rig.StartAsync("c", port: c.Port);
+        c = await rig.StartAsync("c", port: c.Port);
         if (durability == Durability.High)
         {
             var reason = Assert.IsType<LogCorruptException>(await c.Fatal.WaitAsync(RigNode.Patience));
@@ -434,9 +435,9 @@ public sealed class ClusterLifeTests : IAsyncDisposable
             Assert.False(c.Fatal.IsCompleted);
         }
 
-        Assert.Equal((term, RaftRole.Leader), (a.Status.Term, a.Status.Role));
+        BusyMachine.Require(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
         Assert.Equal("+OK\r\n", await b.SetAsync("goes on"));
-    }
+    });
 
     private static void Copy(string from, string to)
     {

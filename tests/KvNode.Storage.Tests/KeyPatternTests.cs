@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using FsCheck;
 using FsCheck.Fluent;
@@ -203,9 +202,9 @@ public sealed class KeyPatternTests
         var best = TimeSpan.MaxValue;
         for (var i = 0; i < 100 && best > most; i++)
         {
-            var watch = Stopwatch.StartNew();
+            var began = Testing.Posix.ThreadTime();
             Assert.False(matcher.Matches(key));
-            best = watch.Elapsed < best ? watch.Elapsed : best;
+            best = TimeSpan.FromTicks(Math.Min(best.Ticks, (Testing.Posix.ThreadTime() - began).Ticks));
         }
 
         Assert.True(best <= most, $"took {best.TotalMilliseconds} ms");

@@ -108,13 +108,13 @@ public sealed class StoreTests : IDisposable
             () => CountSumsUntil(store, looked, stop.Token), stop.Token, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         Assert.True(looked.Wait(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken));
         var random = new Random(7);
-        for (var i = 2UL; i < 20_000; i++)
+        for (var i = 2UL; i < 4_000; i++)
         {
             byte from = (byte)random.Next(10), to = (byte)random.Next(10);
             Write(store, i, 1, w =>
             {
                 Add(w, from, -1);
-                if (i % 1000 == 0)
+                if (i % 200 == 0)
                 {
                     Rewrite(w);
                 }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using Xunit;
 
@@ -37,9 +36,9 @@ public sealed class ValueSearchTests
             var best = TimeSpan.MaxValue;
             for (var i = 0; i < 20 && best > TimeSpan.FromMilliseconds(100); i++)
             {
-                var watch = Stopwatch.StartNew();
+                var began = Testing.Posix.ThreadTime();
                 Assert.False(ValueSearch.Contains(value, needle));
-                best = watch.Elapsed < best ? watch.Elapsed : best;
+                best = TimeSpan.FromTicks(Math.Min(best.Ticks, (Testing.Posix.ThreadTime() - began).Ticks));
             }
 
             Assert.True(best <= TimeSpan.FromMilliseconds(100), $"took {best.TotalMilliseconds} ms");

@@ -29,7 +29,7 @@ public sealed record NodeOptions
 /// <summary>A KvNode running as its own process on loopback. Killed on dispose.</summary>
 public sealed class NodeProcess : IDisposable
 {
-    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(60);
 
     private NodeProcess(ChildProcess process, NodeOptions options, int port)
     {

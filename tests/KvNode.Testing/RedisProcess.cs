@@ -56,7 +56,7 @@ public sealed class RedisProcess : IDisposable
     private bool WaitUntilReady()
     {
         var clock = Stopwatch.StartNew();
-        while (clock.Elapsed < TimeSpan.FromSeconds(20) && !_process.HasExited)
+        while (clock.Elapsed < TimeSpan.FromSeconds(60) && !_process.HasExited)
         {
             try
             {

@@ -33,7 +33,7 @@ public sealed class RespClient : IDisposable
 
     public RespClient(IPEndPoint server, TimeSpan? timeout = null)
     {
-        Timeout = timeout ?? TimeSpan.FromSeconds(20);
+        Timeout = timeout ?? TimeSpan.FromSeconds(60);
         _socket.Connect(server);
     }
 

@@ -53,7 +53,7 @@ def everyday(node):
         assert add.apply_async((3, 4), countdown=0.1).get(timeout=100) == 7
         assert celery.chain(add.s(1, 2), add.s(3))().get(timeout=100) == 6
         assert celery.chord([add.s(i, i) for i in range(5)], total.s())().get(timeout=100) == 20
-        assert app.control.ping(timeout=10, limit=1)
+        assert app.control.ping(timeout=100, limit=1)
 
 
 if __name__ == "__main__":

@@ -12,8 +12,8 @@ NODE, FIRST, SECOND = map(int, sys.argv[1:])
 
 def everyday():
     client = redis.Redis(port=NODE, decode_responses=True)
-    assert client.set("py", "value", ex=100) is True
-    assert client.get("py") == "value" and client.ttl("py") in range(90, 101)
+    assert client.set("py", "value", ex=1000) is True
+    assert client.get("py") == "value" and client.ttl("py") in range(800, 1001)
     assert client.pipeline(transaction=False).incr("py:n").get("py:n").execute() == [1, "1"]
     assert client.hset("py:h", mapping={"name": "ada"}) == 1 and client.hgetall("py:h") == {"name": "ada"}
     subscriber = client.pubsub(ignore_subscribe_messages=True)
@@ -21,7 +21,10 @@ def everyday():
     subscriber.psubscribe("py:*")
     wait_for(lambda: client.pubsub_numsub("py:news") == [("py:news", 1)] and client.pubsub_numpat() >= 1)
     assert client.publish("py:news", "hello") == 2
-    heard = [message for message in (subscriber.get_message(timeout=0.5) for _ in range(6)) if message]
+    heard = []
+    while len(heard) < 2:
+        if message := subscriber.get_message(timeout=1):
+            heard.append(message)
     assert [message["data"] for message in heard] == ["hello", "hello"], heard
     subscriber.close()
 

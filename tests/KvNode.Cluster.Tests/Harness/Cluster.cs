@@ -115,7 +115,7 @@ internal sealed class Cluster : IDisposable
         var clock = Stopwatch.StartNew();
         while (true)
         {
-            using var client = Connect(WaitForLeader(), TimeSpan.FromSeconds(20));
+            using var client = Connect(WaitForLeader(), TimeSpan.FromSeconds(60));
             RespValue reply;
             try
             {
@@ -295,6 +295,9 @@ internal sealed class Cluster : IDisposable
             throw new ClusterFailureException($"{otherwise}\n{Describe()}");
         }
     }
+
+    /// <summary>The same for a condition that a busy machine can break, within <see cref="BusyMachine.Retry"/>.</summary>
+    public void RequireUnlessBusy(bool condition, string otherwise) => BusyMachine.Require(condition, condition ? "" : $"{otherwise}\n{Describe()}");
 
     /// <summary>For a failed test: states and the ends of the logs.</summary>
     public string Describe()

@@ -208,7 +208,8 @@ internal sealed class ClusterNode : IDisposable
 
         try
         {
-            using var client = Process.Connect(TimeSpan.FromSeconds(5));
+            // Only a pulled cable keeps a running node from answering.
+            using var client = Process.Connect(_options.Network is null ? null : TimeSpan.FromSeconds(5));
             return RaftInfo.Parse(client.Call("INFO", "raft").Text);
         }
         catch (Exception failure) when (failure is IOException or TimeoutException or System.Net.Sockets.SocketException)

@@ -29,11 +29,13 @@ internal sealed class NetworkNamespaces : IDisposable
     }
 
     /// <summary>Makes the network, or skips the running test and says why.</summary>
-    public static NetworkNamespaces Require(int nodes, Random random)
+    public static NetworkNamespaces Require(int nodes)
     {
         TestSkip.UnlessRoot("network namespaces cannot be made");
         _ = Tool.Require("ip");
-        var network = new NetworkNamespaces(nodes, random.Next(1, 250));
+
+        // The number is not from the seed: two runs on one machine need different addresses.
+        var network = new NetworkNamespaces(nodes, Random.Shared.Next(1, 250));
         try
         {
             network.Build();

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using KvNode.Testing;
@@ -48,14 +49,18 @@ public sealed partial class CodisTests : IDisposable
         var clients = new Dictionary<string, RespClient>(StringComparer.Ordinal) { ["A"] = _first.Connect(), ["B"] = _second.Connect() };
         var different = new List<int>();
         var line = 0;
+        var sentAt = new List<long>();
         foreach (var step in CodisVectors.Read("codis-replies.jsonl"))
         {
             line++;
+            sentAt.Add(Stopwatch.GetTimestamp());
             var to = step["to"]!.ToString();
             clients[to].Send(WithPatience(CodisVectors.Words(step["send"]!, _second.Port)));
             clients[to].Flush();
             var reply = CodisVectors.Text(clients[to].ReadRaw());
-            if (!Fits(step, reply))
+
+            // A step that reads a TTL comes at most five steps after the one that set it.
+            if (!Fits(step, reply, Stopwatch.GetElapsedTime(sentAt[Math.Max(0, line - 6)])))
             {
                 Assert.True(Differences.ContainsKey(line), $"line {line}: {step["send"]!.ToJsonString()} answers {reply}, not {step["reply"]}");
                 different.Add(line);
@@ -109,7 +114,7 @@ public sealed partial class CodisTests : IDisposable
         return words;
     }
 
-    private static bool Fits(JsonNode step, string reply)
+    private static bool Fits(JsonNode step, string reply, TimeSpan passed)
     {
         var expected = step["reply"]!.ToString();
         if (reply == expected)
@@ -122,8 +127,13 @@ public sealed partial class CodisTests : IDisposable
             return Elements(reply).SequenceEqual(Elements(expected));
         }
 
+        if (step["send"]![0]!.ToString() == "TTL" && long.TryParse(expected[1..], out var seconds) && seconds > 0)
+        {
+            return long.TryParse(reply[1..], out var left) && left < seconds && left >= seconds - passed.TotalSeconds - 0.5;
+        }
+
         return step["near"] is { } near && Number().Matches(expected).Zip(Number().Matches(reply)).All(pair =>
-            Math.Abs(long.Parse(pair.First.ValueSpan) - long.Parse(pair.Second.ValueSpan)) <= near.GetValue<long>());
+            Math.Abs(long.Parse(pair.First.ValueSpan) - long.Parse(pair.Second.ValueSpan)) <= near.GetValue<long>() + passed.TotalMilliseconds);
     }
 
     /// <summary>The strings of a reply without those that each piece repeats.</summary>

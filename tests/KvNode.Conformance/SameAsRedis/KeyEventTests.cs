@@ -12,9 +12,9 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
 
     private static readonly string[] Scripts =
     [
-        "SET a 1; SET a 2 EX 100; SET a 3 KEEPTTL; SET a 4; SETNX a 1; SETNX b 1; SETEX b 10 1; PSETEX b 10000 1; GETSET b 2; GETSET c 3; SET c 1 XX GET; SET d 1 XX; GETDEL c; GETDEL c; SET p 1 PXAT 1; GET p",
+        "SET a 1; SET a 2 EX 100; SET a 3 KEEPTTL; SET a 4; SETNX a 1; SETNX b 1; SETEX b 100 1; PSETEX b 100000 1; GETSET b 2; GETSET c 3; SET c 1 XX GET; SET d 1 XX; GETDEL c; GETDEL c; SET p 1 PXAT 1; GET p",
         "MSET a 1 b 2 a 3; MSET a 1 b 2 c 3 d 4 b 5 c 6 c 7 a 8 e 9 a 1 e 2; DEL c d e; MSETNX a 1 c 2; MSETNX c 1 d 2; APPEND a x; APPEND n x; APPEND n ''; SETRANGE a 1 xx; SETRANGE a 9 ''; SETRANGE z 0 ''; INCR i; DECR i; INCRBY i 5; DECRBY i 5; INCRBYFLOAT i 1.5; INCR a",
-        "GETEX a; SET a 1; GETEX a EX 100; GETEX a; GETEX a PERSIST; GETEX a PERSIST; GETEX a EXAT 1; EXISTS a; GETEX a EX 10; SET a 1 PX 1; SET a 2 PX 100000; SET keepttl 1 EX 9; SET a keepttl EX 9",
+        "GETEX a; SET a 1; GETEX a EX 100; GETEX a; GETEX a PERSIST; GETEX a PERSIST; GETEX a EXAT 1; EXISTS a; GETEX a EX 10; SET a 1 PX 90000; SET a 2 PX 100000; SET keepttl 1 EX 90; SET a keepttl EX 90",
         "SETBIT b 3 1; SETBIT b 3 1; SETBIT b 100 0; BITFIELD b SET u8 0 5; BITFIELD b GET u8 0; BITFIELD b SET u8 0 5; BITFIELD b OVERFLOW FAIL INCRBY u2 0 9; BITOP NOT c b; BITOP NOT c x; BITOP AND c x; BITOP AND c b b; PFADD h a; PFADD h a; PFADD h; PFADD i; PFMERGE j h i; PFMERGE j",
         "SET a 1; DEL a b; MSET a 1 b 2; DEL a b a; SET a 1; UNLINK a; SET a 1; EXPIRE a 100; EXPIRE a 100 NX; PERSIST a; PERSIST a; EXPIRE a -1; SET a 1; EXPIREAT a 1; SET a 1; PEXPIRE a 100000; PEXPIREAT a 99999999999999; EXPIRE x 1",
         "SET a 1; RENAME a b; SET a 2; RENAME a b; RENAME b b; RENAMENX b c; SET b 1; RENAMENX c b; COPY b d; COPY b d REPLACE; COPY b d; COPY b e DB 3; MOVE b 3; MOVE b 3; SET b 1; MOVE b 3; SWAPDB 0 3; FLUSHDB; SET a 1; FLUSHALL; SELECT 3; SET a 1 EX 100; MOVE a 0",
@@ -92,17 +92,20 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         using var subscriber = fixture.Node.Connect();
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "notify-keyspace-events", "Ex"));
         _ = subscriber.Call("SUBSCRIBE", "__keyevent@0__:expired");
-        var first = client.Call("TIME")[0].Integer * 1000;
+
+        // All commands of a transaction have the same time, however long it takes.
+        client.Send("MULTI");
         for (var i = 0; i < Keys; i++)
         {
             // Many expire together, and more than one entry tells of. Some get another time.
-            client.Send("SET", $"k{i}", "v", "PXAT", $"{first + 2000 + (i % 3 * 100)}");
+            client.Send("SET", $"k{i}", "v", "PX", $"{1000 + (i % 3 * 100)}");
             client.Send("SET", $"later{i}", "v", "EX", "1000");
         }
 
         client.Send("PERSIST", "k0");
+        client.Send("EXEC");
         client.Flush();
-        for (var i = 0; i < (2 * Keys) + 1; i++)
+        for (var i = 0; i < (2 * Keys) + 3; i++)
         {
             _ = client.Read();
         }

@@ -29,8 +29,8 @@ public sealed class TrackingTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         "5> CLIENT TRACKING ON REDIRECT {1}; 5> GET a; 2> SET a 1; 1<; 3> CLIENT TRACKING ON REDIRECT {6}; 6> SUBSCRIBE x; 3> GET a; 2> SET a 3; 6<",
         "1> CLIENT TRACKING ON REDIRECT {2}; 1> GET a; 3> CLIENT KILL ID {2}; 3> SET a 1; 1<; 1> CLIENT TRACKINGINFO; 1> CLIENT TRACKING ON; 1> CLIENT TRACKINGINFO; 1> GET a; 3> SET a 2; 1<",
         "1> CLIENT TRACKING ON; 1> GET a; 1> RESET; 1> CLIENT TRACKINGINFO; 2> SET a 1; 1> CLIENT GETREDIR",
-        "1> CLIENT TRACKING ON; 1> GET a; 2> SET a 1 PX 50; 1<; 1> GET a; 1<; 1> GET a",
-        "1> CLIENT TRACKING ON BCAST; 2> SET a 1 PX 50; 1<; 1<; 1> GET a",
+        "1> CLIENT TRACKING ON; 1> GET a; 2> SET a 1; 1<; 1> MULTI; 1> SET b 1 PX 50; 1> GET b; 1> EXEC; 1<; 1> GET b",
+        "1> CLIENT TRACKING ON BCAST; 2> SET a 1 PX 2000; 1<; 1<; 1> GET a",
 
         // The reply is so long that it comes in pieces.
         "1> CLIENT TRACKING ON; 2> EVAL for\\x20i=1,40000\\x20do\\x20redis.call('RPUSH','l',('x'):rep(40))end 0; 1> LRANGE l 0 -1; 2> RPUSH l x; 1<",

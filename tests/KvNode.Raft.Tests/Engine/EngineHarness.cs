@@ -282,7 +282,7 @@ internal sealed class FakeSnapshots : ISnapshotStore
 /// <summary>An engine on some disk, with what it was given.</summary>
 internal sealed class EngineHarness : IAsyncDisposable
 {
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>Later than any clock.</summary>
     private static ulong s_incarnation = 1UL << 60;

@@ -225,7 +225,7 @@ public sealed class PersistStageTests
 
     private static ulong Next(BlockingCollection<ulong> persisted)
     {
-        Assert.True(persisted.TryTake(out var sequence, TimeSpan.FromSeconds(10)), "nothing was written any more");
+        Assert.True(persisted.TryTake(out var sequence, TimeSpan.FromSeconds(60)), "nothing was written any more");
         return sequence;
     }
 

@@ -84,7 +84,7 @@ public sealed class WorkerTests
             start.SignalAndWait();
             var expected = round * Producers;
             Assert.True(
-                SpinWait.SpinUntil(() => Interlocked.Read(ref seen) == expected, TimeSpan.FromSeconds(10)),
+                SpinWait.SpinUntil(() => Interlocked.Read(ref seen) == expected, TimeSpan.FromSeconds(60)),
                 $"round {round}: {Interlocked.Read(ref seen)} of {expected} events were dealt with");
         }
 

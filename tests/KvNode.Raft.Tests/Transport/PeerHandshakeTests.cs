@@ -252,33 +252,29 @@ public sealed class PeerHandshakeTests
     [Fact]
     public async Task HelloHasAShortTimeOfItsOwn()
     {
-        using var called = new TestNode(1, configure: static options => options with
-        {
-            HelloTimeout = TimeSpan.FromMilliseconds(50),
-            HandshakeTimeout = TestNode.Patience,
-        });
+        using var called = new TestNode(1, configure: static options => options with { HelloTimeout = TimeSpan.FromMilliseconds(200) });
         Assert.Empty(await TalkAsync(called, PeerMagic.Value.ToArray(), end: false).WaitAsync(TestNode.Patience / 2));
 
         // What comes after the hello has the rest of the time.
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, called.Port);
-        _ = await socket.SendAsync(Hello(7, 2));
-        var buffer = new byte[200];
-        Assert.Equal(64, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
-        await Task.Delay(200);
-        _ = await socket.SendAsync(new byte[32]);
-        Assert.Equal(40, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
-        Assert.Equal((byte)PeerRefusal.None, buffer[0]);
+        await BusyMachine.RetryAsync(async () =>
+        {
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            await socket.ConnectAsync(IPAddress.Loopback, called.Port);
+            _ = await socket.SendAsync(Hello(7, 2));
+            BusyMachine.Require(await EndAsync(socket) > 0, "the hello came too late");
+            var buffer = new byte[200];
+            Assert.Equal(64 - 1, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
+            await Task.Delay(600);
+            _ = await socket.SendAsync(new byte[32]);
+            Assert.Equal(40, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
+            Assert.Equal((byte)PeerRefusal.None, buffer[0]);
+        });
     }
 
     [Fact]
     public async Task WhoOnlyHoldsConnectionsOpenLocksNobodyOut()
     {
-        using var called = new TestNode(1, security: Secret, configure: static options => options with
-        {
-            HelloTimeout = TestNode.Patience,
-            HandshakeTimeout = TestNode.Patience,
-        });
+        using var called = new TestNode(1, security: Secret);
         var idle = new List<Socket>();
         try
         {

@@ -168,6 +168,10 @@ internal sealed class TestNode : IDisposable
 
             // On a machine that is busy with other tests a node may well be silent for a while.
             SilentIntervalsMax = 1000,
+            ConnectTimeout = Patience,
+            HelloTimeout = Patience,
+            HandshakeTimeout = Patience,
+            UnreachableAfter = Patience,
             Notice = Notices.Enqueue,
         };
         Options = configure?.Invoke(options) ?? options;

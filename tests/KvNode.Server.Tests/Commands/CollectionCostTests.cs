@@ -75,7 +75,7 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
     {
         const int ServedMin = 15;
         var served = 0;
-        for (var tries = 5; served < ServedMin && tries > 0; tries--)
+        for (var tries = 20; served < ServedMin && tries > 0; tries--)
         {
             // A busy machine may leave the other client no time. It does not do so each time.
             served = ServedDuring(command);

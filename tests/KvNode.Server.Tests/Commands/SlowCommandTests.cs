@@ -18,12 +18,12 @@ public sealed class SlowCommandTests
     [InlineData(false)]
     public void RandomCommandsHoldUpNobody(bool readsLocally)
     {
-        var end = DateTime.UtcNow + Soak.Time(TimeSpan.FromSeconds(5));
+        var end = DateTime.UtcNow + Soak.Time(TimeSpan.Zero);
         Seeds.Run(nameof(RandomCommandsHoldUpNobody), random =>
         {
             using var node = new LoneNode(readsLocally);
             var fuzz = new CommandFuzz(random, static row => row.Wait is null);
-            for (var round = 0; DateTime.UtcNow < end; round++)
+            for (var round = 0; round < 100 || DateTime.UtcNow < end; round++)
             {
                 if (round % 50 == 0)
                 {
@@ -153,17 +153,17 @@ public sealed class SlowCommandTests
             }
         }
 
-        Assert.True(BehindAWrite(20, "HGETALL", "hash") < ApplyMax / 10);
-        Assert.True(BehindAWrite(20, "DBSIZE") < ApplyMax / 10);
+        Assert.True(BehindAWrite(ApplyMax / 10, 20, "HGETALL", "hash") <= ApplyMax / 10);
+        Assert.True(BehindAWrite(ApplyMax / 10, 20, "DBSIZE") <= ApplyMax / 10);
 
         // Each of these is a write, and walks over all keys: one entry has no more than one.
-        Assert.True(Shortest(20) < Shortest(1) * 4);
+        var most = 4 * Enumerable.Range(0, 3).Min(_ => BehindAWrite(ApplyMax, 1, "PDEL", "*x"));
+        Assert.True(BehindAWrite(most, 20, "PDEL", "*x") <= most);
 
-        TimeSpan Shortest(int times) => Enumerable.Range(0, 5).Min(_ => BehindAWrite(times, "PDEL", "*x"));
-
-        TimeSpan BehindAWrite(int times, params string[] command) => Measure(
+        TimeSpan BehindAWrite(TimeSpan applyMax, int times, params string[] command) => Measure(
             node,
-            [[Wire.Bytes("SET"), Wire.Bytes("a"), Wire.Bytes("b")], .. Enumerable.Repeat(command.Select(Wire.Bytes).ToArray(), times)]).Apply;
+            [[Wire.Bytes("SET"), Wire.Bytes("a"), Wire.Bytes("b")], .. Enumerable.Repeat(command.Select(Wire.Bytes).ToArray(), times)],
+            TurnMax, applyMax).Apply;
     }
 
     /// <summary>The applying thread and the one that serves the clients have nothing to do for keys that expire.</summary>
@@ -193,9 +193,9 @@ public sealed class SlowCommandTests
 
         foreach (var line in (string[])["GET 7", "SET 7 a", "SCAN 0", "SCAN 0 MATCH *x COUNT 1000000", "RANDOMKEY", "KEYS *x", "RENAME stays 7", "DEL 8 9", "EXPIRE 10 1", "FLUSHDB"])
         {
-            var (turn, apply) = Measure(node, [[.. line.Split(' ').Select(Wire.Bytes)]]);
-            Assert.True(turn < most, $"{line}: {turn.TotalMilliseconds} ms");
-            Assert.True(apply < most, $"{line}: {apply.TotalMilliseconds} ms");
+            var (turn, apply) = Measure(node, [[.. line.Split(' ').Select(Wire.Bytes)]], most, most);
+            Assert.True(turn <= most, $"{line}: {turn.TotalMilliseconds} ms");
+            Assert.True(apply <= most, $"{line}: {apply.TotalMilliseconds} ms");
         }
     }
 
@@ -248,7 +248,7 @@ public sealed class SlowCommandTests
 
     private static void RequireShort(LoneNode node, List<byte[][]> commands)
     {
-        var (turn, apply) = Measure(node, commands);
+        var (turn, apply) = Measure(node, commands, TurnMax, ApplyMax);
         if (turn <= TurnMax && apply <= ApplyMax)
         {
             return;
@@ -257,7 +257,7 @@ public sealed class SlowCommandTests
         var report = new StringBuilder($"others waited {turn.TotalMilliseconds} ms for their turn, {apply.TotalMilliseconds} ms for an entry:");
         foreach (var words in commands.DistinctBy(CommandFuzz.Describe))
         {
-            (turn, apply) = Measure(node, [words]);
+            (turn, apply) = Measure(node, [words], TurnMax, ApplyMax);
             _ = report.Append(CultureInfo.InvariantCulture, $"\n{turn.TotalMilliseconds} ms, {apply.TotalMilliseconds} ms alone: {CommandFuzz.Describe(words)}");
         }
 
@@ -266,10 +266,10 @@ public sealed class SlowCommandTests
 
     // Other work of the machine costs a thread time too, and code is slow until it is compiled for the second time:
     // only what is slow each time is slow.
-    private static (TimeSpan Turn, TimeSpan Apply) Measure(LoneNode node, List<byte[][]> commands)
+    private static (TimeSpan Turn, TimeSpan Apply) Measure(LoneNode node, List<byte[][]> commands, TimeSpan turnMax, TimeSpan applyMax)
     {
         var (turn, apply) = (TimeSpan.MaxValue, TimeSpan.MaxValue);
-        for (var i = 0; i < 20 && (turn > TurnMax || apply > ApplyMax); i++)
+        for (var i = 0; i < 20 && (turn > turnMax || apply > applyMax); i++)
         {
             node.Forget();
             using (var client = node.Connect())

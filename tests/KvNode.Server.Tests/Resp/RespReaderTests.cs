@@ -153,7 +153,7 @@ public sealed class RespReaderTests
         using var reader = new CommandReader(new RespLimits());
         var commands = 0;
         var before = GC.GetAllocatedBytesForCurrentThread();
-        var watch = System.Diagnostics.Stopwatch.StartNew();
+        var began = Testing.Posix.ThreadTime();
         for (var at = 0; at < input.Length; at++)
         {
             commands += reader.TryRead(input.AsSpan(at, 1), out _, out _) == ReadStatus.Command ? 1 : 0;
@@ -161,7 +161,7 @@ public sealed class RespReaderTests
         }
 
         Assert.Equal(1, commands);
-        Assert.True(watch.Elapsed < TimeSpan.FromSeconds(20), $"took {watch.Elapsed}");
+        Assert.InRange(Testing.Posix.ThreadTime() - began, TimeSpan.Zero, TimeSpan.FromSeconds(20));
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 5L * 1024 * 1024);
     }
 
