@@ -1,6 +1,5 @@
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;
-using ExitCodes = KvNode.Testing.ExitCodes;
 
 namespace KvNode.Crash.Tests;
 
