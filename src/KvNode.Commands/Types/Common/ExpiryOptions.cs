@@ -1,7 +1,7 @@
 using System.Text;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Common;
 
 /// <summary>How a command names a moment at which a key expires.</summary>
 internal enum ExpiryUnit : byte

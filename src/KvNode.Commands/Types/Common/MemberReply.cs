@@ -1,4 +1,4 @@
-namespace KvNode.Commands.Types.SortedSets;
+namespace KvNode.Commands.Types.Common;
 
 /// <summary>Gathers members, with their scores or without, and answers them all as one array.</summary>
 /// <remarks>In RESP3 a member and its score are an array of their own.</remarks>

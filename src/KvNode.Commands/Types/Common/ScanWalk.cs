@@ -2,7 +2,7 @@ using System.Buffers.Text;
 using System.Text;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Common;
 
 /// <summary>One call of SCAN or HSCAN: where it begins, how far it goes, and what it has found.</summary>
 /// <remarks>A call looks at COUNT keys or fields, as in Redis, but never at more than <see cref="KeyScan.StretchBytes"/> allow: it runs on the

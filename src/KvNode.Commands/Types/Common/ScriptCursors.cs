@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Keys;
+namespace KvNode.Commands.Types.Common;
 
 /// <summary>The cursors that scripts in the log gave out last. A script may return its cursor, and the next script or client goes on with
 /// it, at any node.</summary>

@@ -1,7 +1,7 @@
 using System.Text;
 using KvNode.Storage;
 
-namespace KvNode.Commands.Types;
+namespace KvNode.Commands.Types.Common;
 
 /// <summary>Draws fields or members of a collection. The same seed draws the same ones from the same collection, on every node.</summary>
 /// <remarks>A collection of up to <see cref="EvenItemsMax"/> items is drawn from evenly. In a larger one nobody knows which item is the n-th, so
