@@ -18,19 +18,10 @@ internal enum ScanStep
 /// <summary>The walk behind KEYS. RESP wants the number of elements first, so it goes over the range twice: once to count, once to answer, over
 /// the same view. The first pass keeps the first <see cref="GatherBytesMax"/> of the answer. So a small answer needs no second pass, and a large
 /// one goes on after the kept part.</summary>
-/// <remarks>One thread at a time, in stretches of <see cref="StretchBytes"/>, so that the caller can hand the thread back in between. Memory:
+/// <remarks>One thread at a time, in stretches of <see cref="ScanWalk.StretchBytes"/>, so that the caller can hand the thread back in between. Memory:
 /// the kept part, one key, and what the caller lets the reply grow to.</remarks>
 internal sealed class KeyScan : IDisposable
 {
-    /// <summary>Bytes of keys visited before the caller is asked to let others run. The longest pattern takes 15 ns a byte.</summary>
-    public const int StretchBytes = 128 * 1024;
-
-    /// <summary>The cost of a visit beside the key's bytes, in bytes.</summary>
-    public const int VisitBytes = 64;
-
-    /// <summary>Reply bytes gathered before the client is asked to take them.</summary>
-    public const int DrainBytes = 64 * 1024;
-
     /// <summary>Reply bytes of the first pass that are kept.</summary>
     public const int GatherBytesMax = 64 * 1024;
 
@@ -115,7 +106,7 @@ internal sealed class KeyScan : IDisposable
     {
         while (_left > 0)
         {
-            if (reply.Length >= DrainBytes)
+            if (reply.Length >= ScanWalk.DrainBytes)
             {
                 return ScanStep.Full;
             }
@@ -173,7 +164,7 @@ internal sealed class KeyScan : IDisposable
     /// <summary>True, and counts anew, when the visit about to be made belongs to the next stretch.</summary>
     private bool IsStretchOver()
     {
-        if (_visitedBytes < StretchBytes)
+        if (_visitedBytes < ScanWalk.StretchBytes)
         {
             return false;
         }
@@ -186,7 +177,7 @@ internal sealed class KeyScan : IDisposable
     private bool Matches()
     {
         var key = _cursor!.Key;
-        _visitedBytes += VisitBytes + key.Length;
+        _visitedBytes += ScanWalk.VisitBytes + key.Length;
         return _cursor.IsLive && (_matcher is null || _matcher.Matches(key));
     }
 

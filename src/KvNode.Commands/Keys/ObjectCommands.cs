@@ -58,7 +58,7 @@ internal static class ObjectCommands
         };
 
     /// <summary>The answer may look at so many items.</summary>
-    private static long WorkOfItems(CommandArgs args, KeyspaceView view) => Math.Min(SamplesMax, view.ItemsOf(args[2]).Count) * RecordBytes;
+    private static long WorkOfItems(CommandArgs args, KeyspaceView view) => Math.Min(SamplesMax, view.CountItems(args[2])) * RecordBytes;
 
     /// <summary>False after the reply for a key that is not there.</summary>
     private static bool TryFind(ref ReadContext cx, out ReadOnlySpan<byte> text, out ValueKind kind)
@@ -133,23 +133,15 @@ internal static class ObjectCommands
 
         if (TryFind(ref cx, out var text, out var kind))
         {
-            var items = kind == ValueKind.String ? text.Length : BytesOfItems(cx.Db.ItemsOf(cx.Args[2]), samples);
+            var items = kind == ValueKind.String ? text.Length : BytesOfItems(cx.Db, cx.Args[2], samples);
             cx.Reply.Integer(RecordBytes + cx.Args[2].Length + items);
         }
     }
 
     /// <summary>The average of the first items, times their number. 0 samples ask for all of them, as far as that is quick.</summary>
-    private static long BytesOfItems(ItemsOfKey collection, long samples)
+    private static long BytesOfItems(KeyspaceView db, ReadOnlySpan<byte> key, long samples)
     {
-        using var items = collection.Scan();
-        var (taken, bytes) = (0L, 0L);
-        var most = samples == 0 ? SamplesMax : Math.Min(samples, SamplesMax);
-        while (taken < most && items.MoveNext())
-        {
-            taken++;
-            bytes += RecordBytes + items.Name.Length + items.Value.Length;
-        }
-
-        return (long)((double)bytes / Math.Max(taken, 1) * collection.Count);
+        var (taken, bytes) = db.SampleItems(key, samples == 0 ? SamplesMax : Math.Min(samples, SamplesMax));
+        return (long)((double)(bytes + (taken * RecordBytes)) / Math.Max(taken, 1) * db.CountItems(key));
     }
 }

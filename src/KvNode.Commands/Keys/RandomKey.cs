@@ -65,20 +65,10 @@ internal static class RandomKey
             // No key may have the byte that is drawn: then it is the next one that a key has.
             last[common] = (byte)Random.Shared.Next(first[common], last[common] + 1);
             _ = TryTakeEnd(db, new KeyRange { Start = last.AsSpan(0, common + 1) }, descending: false, out var drawn);
-            range = drawn[common] == byte.MaxValue
-                ? new KeyRange { Start = drawn.AsSpan(0, common + 1), End = range.End, HasEnd = range.HasEnd }
-                : new KeyRange { Start = drawn.AsSpan(0, common + 1), End = Successor(drawn.AsSpan(0, common + 1)), HasEnd = true };
+            range = RandomItems.Narrow(range, drawn.AsSpan(0, common + 1));
         }
 
         return range;
-    }
-
-    /// <summary>The first name behind all that begin like this. The last byte is not the greatest.</summary>
-    public static byte[] Successor(ReadOnlySpan<byte> prefix)
-    {
-        var next = prefix.ToArray();
-        next[^1]++;
-        return next;
     }
 
     /// <summary>The first or the last key of a range, deleted or not.</summary>

@@ -3,7 +3,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Table;
 
 /// <summary>The arguments, the data and the reply of a read.</summary>
-internal ref partial struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter reply, ScanCursors cursors)
+internal ref struct ReadContext(CommandArgs args, KeyspaceView db, RespWriter reply, ScanCursors cursors)
 {
     /// <summary>Keys looked up and found; the caller adds it to its statistics afterwards.</summary>
     public int Hits;
@@ -54,7 +54,7 @@ internal ref partial struct ReadContext(CommandArgs args, KeyspaceView db, RespW
 
 /// <summary>The arguments, the data and the reply of a write. Time comes from <see cref="NowMs"/> and from nowhere
 /// else.</summary>
-internal ref partial struct WriteContext(CommandArgs args, WriteView db, RespWriter reply)
+internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter reply)
 {
     public CommandArgs Args { get; } = args;
 

@@ -13,6 +13,9 @@ internal static class CommandCost
 
     private const int SampledItems = 64;
 
+    /// <summary>A step of a walk over members costs as much as so many bytes of a value.</summary>
+    public const int StepCost = 64;
+
     /// <summary>So few keys cost no more than the command's way to the log.</summary>
     public const int FewArguments = 16;
 
@@ -81,16 +84,9 @@ internal static class CommandCost
     /// <summary>All items of a collection. In a large one the first stand for all: to look at each would cost as much as the command.</summary>
     private static long OfItems(KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        var collection = view.ItemsOf(key);
-        var cost = collection.Count * ArgumentBytes;
-        var looksAt = cost > Limits.PromptCostMax ? SampledItems : collection.Count;
-        var bytes = 0L;
-        using var items = collection.Scan();
-        for (var i = 0L; i < looksAt && items.MoveNext(); i++)
-        {
-            bytes += items.Name.Length + items.Value.Length;
-        }
-
-        return looksAt == 0 ? cost : cost + (bytes * collection.Count / looksAt);
+        var count = view.CountItems(key);
+        var cost = count * ArgumentBytes;
+        var (sampled, bytes) = view.SampleItems(key, cost > Limits.PromptCostMax ? SampledItems : count);
+        return sampled == 0 ? cost : cost + (bytes * count / sampled);
     }
 }

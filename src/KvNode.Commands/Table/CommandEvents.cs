@@ -16,8 +16,12 @@ internal readonly ref struct CommandEvents(KeyEvents events, CommandArgs args, W
     /// <summary>When the key expires; 0: never.</summary>
     public long ExpiryOf(in ChangedKey key) => TryGetInfo(key, out var info) ? info.ExpireAtMs : 0;
 
-    /// <summary>The length of a stream after the command, and how many groups and consumers it ever had.</summary>
-    public (long Length, long Names) LengthOf(in ChangedKey key) => IsThere(key) ? KeyEvents.LengthOf(view, key.Key) : default;
+    /// <summary>The metadata of the key's collection after the command; empty when there is none.</summary>
+    public ReadOnlySpan<byte> MetadataOf(in ChangedKey key)
+    {
+        using var selected = new SelectedDatabase(view, key.Database);
+        return view.MetadataOf(key.Key);
+    }
 
     /// <summary>Finds a key that the command has written by its argument.</summary>
     public bool TryFind(int argument, out ChangedKey found)

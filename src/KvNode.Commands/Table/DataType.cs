@@ -21,8 +21,11 @@ internal abstract class DataType
     /// <summary>Its values as payloads. Null: DUMP, and all that moves keys as payloads, refuses the type by its name.</summary>
     public abstract IRdbCodec? Rdb { get; }
 
+    /// <summary>The row of its HSCAN or the like, which COMMAND lists behind SCAN; null: it has none.</summary>
+    public virtual CommandSpec? ScanCommand => null;
+
     /// <summary>The type of a value that the store has.</summary>
-    public static DataType Of(ValueKind tag) => s_byTag[(int)tag] ?? throw new InvalidOperationException($"no type of value has the tag {(int)tag}");
+    public static DataType Of(ValueKind tag) => s_byTag[(int)tag] ?? throw ValueLayouts.Unknown(tag);
 
     /// <summary>The codec that reads a payload; null: there is none.</summary>
     /// <param name="bytes">The type byte and the value.</param>

@@ -97,7 +97,7 @@ internal struct TransactionCost
             if (spec.FurtherAccess.HasFlag(KeyAccess.Overwrite))
             {
                 // The target of RENAME and COPY is only written, and gets all items.
-                taken.Items += view.ItemsOf(args[i]).Count * ItemCost;
+                taken.Items += view.CountItems(args[i]) * ItemCost;
                 break;
             }
         }

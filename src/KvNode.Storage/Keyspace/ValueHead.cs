@@ -3,15 +3,11 @@ using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
-/// <summary>The type of a key's value. PERSISTED as the low four bits of a value's first byte.</summary>
+/// <summary>The tag of a value's type. Each type of collection has a number of its own: see <see cref="ValueLayout"/>.
+/// PERSISTED as the low four bits of a value's first byte.</summary>
 public enum ValueKind : byte
 {
     String = 0,
-    Hash = 1,
-    List = 2,
-    Set = 3,
-    SortedSet = 4,
-    Stream = 5,
 }
 
 /// <summary>A key's metadata.</summary>

@@ -91,7 +91,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     }
 
     public bool MoveNextItem() =>
-        (_items ??= Collection.ScanAll(view, ValueHead.CollectionId(_keys!.Records.Stored), _keys.Info.Kind)).MoveNext();
+        (_items ??= Collection.ScanAll(view, ValueHead.CollectionId(_keys!.Records.Stored), Layout)).MoveNext();
 
     public void Dispose()
     {

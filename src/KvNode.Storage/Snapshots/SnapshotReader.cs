@@ -172,7 +172,7 @@ public sealed class SnapshotReader : ISnapshotRecords
         }
 
         Layout = _layouts.Find(kind) ?? throw new SnapshotFormatException(
-            $"value of the unknown type {(int)kind} at byte {at} of the content: written by a newer program?");
+            $"corrupt: a key with impossible numbers at byte {at} of the content: no type of value has the tag {(int)kind}");
         ReadName(at, database, _input.ReadUInt32("a key"));
         Info = new KeyInfo(kind, revision, expireAt);
         ItemCount = 0;

@@ -47,12 +47,12 @@ internal readonly ref struct SlotIndex
     public byte[] NextToTakeIn => Exists ? _state[1..].ToArray() : [];
 
     /// <summary>Keys of a slot. An expired one counts until the state's clock has passed its time.</summary>
-    public long CountOf(int slot) => _view.ItemsOf(s_names[_database].Slots[slot]).Count;
+    public long CountOf(int slot) => _view.Hash(s_names[_database].Slots[slot]).Count;
 
     /// <summary>Walks the keys of a slot.</summary>
     /// <param name="from">A place, and maybe a key, at which the walk begins.</param>
     public SlotKeys Scan(int slot, ReadOnlySpan<byte> from = default) =>
-        new(_view.ItemsOf(s_names[_database].Slots[slot]).Members(new KeyRange { Start = from }));
+        new(_view.Hash(s_names[_database].Slots[slot]).Scan(new KeyRange { Start = from }));
 
     /// <summary>Walks all keys of a tag.</summary>
     public SlotKeys Scan(SlotSortKey tag)
@@ -61,7 +61,7 @@ internal readonly ref struct SlotIndex
         tag.Write(bounds);
         tag.Write(bounds[SlotSortKey.Bytes..]);
         bounds[^1]++;
-        return new SlotKeys(_view.ItemsOf(s_names[_database].Slots[tag.Slot]).Members(
+        return new SlotKeys(_view.Hash(s_names[_database].Slots[tag.Slot]).Scan(
             new KeyRange { Start = bounds[..SlotSortKey.Bytes], End = bounds[SlotSortKey.Bytes..], HasEnd = true }));
     }
 
@@ -129,7 +129,7 @@ internal readonly ref struct SlotIndex
     /// <returns>When the next key expires; long.MaxValue: none does.</returns>
     public long RemoveExpired(int most)
     {
-        using var expiring = _view.ItemsOf(s_names[_database].Expiring).Members();
+        using var expiring = _view.Hash(s_names[_database].Expiring).Scan();
         while (expiring.MoveNext())
         {
             var expireAtMs = ReadExpiry(expiring.Name);
@@ -214,7 +214,7 @@ internal readonly ref struct SlotIndex
     private bool TryFind(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
         var place = SlotSortKey.Of(key);
-        return _view.ItemsOf(s_names[_database].Slots[place.Slot]).TryGetMember(place.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
+        return _view.Hash(s_names[_database].Slots[place.Slot]).TryGet(place.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
     }
 
     /// <summary>Puts a key at another place in the order of expiry; 0: it has none.</summary>

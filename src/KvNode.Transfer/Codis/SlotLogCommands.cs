@@ -90,7 +90,7 @@ internal static class SlotLogCommands
     private static void Scan(ref ReadContext cx)
     {
         _ = CommandNumbers.TryParseInt(cx.Args[1], out var slot);
-        using var walk = new ScanWalk(cx.Cursors, cx.Db, cx.Reply.Protocol);
+        using var walk = new ScanWalk(cx.Cursors, cx.Db);
         if (!ScanWalk.TryParseCursor(cx.Args[2], cx.Reply, out var cursor)
             || !walk.TryBegin(cx.Args, optionsAt: 3, hasTypes: false, cursor, cx.Reply))
         {

@@ -114,7 +114,7 @@ internal sealed class MirrorChanges(byte[] prefix)
     public bool TryFind(KeyspaceView view, ReadOnlySpan<byte> key, out MirrorChange change)
     {
         using var system = new SystemDatabase(view);
-        var isFound = view.ItemsOf(_keys).TryGetMember(key, out var stored);
+        var isFound = view.Hash(_keys).TryGet(key, out var stored);
         change = isFound ? MirrorChange.Read(stored) : default;
         return isFound;
     }
@@ -205,7 +205,7 @@ internal sealed class MirrorChanges(byte[] prefix)
     public long Count(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        return view.ItemsOf(_order).Count;
+        return view.Hash(_order).Count;
     }
 
     /// <summary>Walks the changes after a place, in order.</summary>
@@ -214,7 +214,7 @@ internal sealed class MirrorChanges(byte[] prefix)
         using var system = new SystemDatabase(view);
         Span<byte> start = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(start, after + 1);
-        return new MirrorWalkOfChanges(view.ItemsOf(_order).Members(new KeyRange { Start = start }));
+        return new MirrorWalkOfChanges(view.Hash(_order).Scan(new KeyRange { Start = start }));
     }
 
     private void AddMark(WriteView view, long after)

@@ -13,7 +13,7 @@ internal sealed class RedisStates(byte[] prefix)
     public ReadOnlySpan<byte> Of(KeyspaceView view, ReadOnlySpan<byte> key)
     {
         using var system = new SystemDatabase(view);
-        return view.ItemsOf(_name).TryGetMember(key, out var state) ? state : [];
+        return view.Hash(_name).TryGet(key, out var state) ? state : [];
     }
 
     public void Set(WriteView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> state)
@@ -36,7 +36,7 @@ internal sealed class RedisStates(byte[] prefix)
     {
         var page = new List<(byte[], byte[])>();
         using var system = new SystemDatabase(view);
-        using var states = view.ItemsOf(_name).Members(new KeyRange { Start = after, StartExclusive = after is not null });
+        using var states = view.Hash(_name).Scan(new KeyRange { Start = after, StartExclusive = after is not null });
         while (page.Count < most && states.MoveNext())
         {
             page.Add((states.Name.ToArray(), states.Value.ToArray()));

@@ -196,8 +196,8 @@ public class CommandScanTests
         Assert.Equal(line.Contains("DESC", StringComparison.Ordinal) ? sorted.Reverse() : sorted, names);
         Assert.Equal(keys, names.Distinct().Count());
         Assert.InRange(runner.KeysWalked, keys, visitsMax);
-        Assert.InRange(runner.GatheredMax, 0, KeyScan.DrainBytes + KeyScan.GatherBytesMax);
-        Assert.Equal(keys * (withValues ? 60 : 12) > KeyScan.DrainBytes + KeyScan.GatherBytesMax, runner.Drains > 1);
+        Assert.InRange(runner.GatheredMax, 0, ScanWalk.DrainBytes + KeyScan.GatherBytesMax);
+        Assert.Equal(keys * (withValues ? 60 : 12) > ScanWalk.DrainBytes + KeyScan.GatherBytesMax, runner.Drains > 1);
     }
 
     [Fact]
@@ -239,7 +239,7 @@ public class CommandScanTests
             var count = 0;
             do
             {
-                Assert.InRange(view.KeysWalked - visited, 0, 1 + (KeyScan.StretchBytes / KeyScan.VisitBytes));
+                Assert.InRange(view.KeysWalked - visited, 0, 1 + (ScanWalk.StretchBytes / ScanWalk.VisitBytes));
                 visited = view.KeysWalked;
                 count++;
             }

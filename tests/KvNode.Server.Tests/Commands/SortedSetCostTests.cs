@@ -77,7 +77,7 @@ public sealed class SortedSetCostTests : IDisposable
         var (raw, ranges) = Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
         using var view = _store.Store.OpenView();
         var cost = TransactionCost.Estimate(CommandTable.Default, raw, view);
-        Assert.Equal(CommandCost.OfArguments(ranges.Length) + (members * 256) + (passed * MemberRange.StepCost), cost);
+        Assert.Equal(CommandCost.OfArguments(ranges.Length) + (members * 256) + (passed * CommandCost.StepCost), cost);
     }
 
     /// <summary>A thread that others wait for takes a long range for the whole set, and a transaction of them for too costly.</summary>
@@ -121,7 +121,7 @@ public sealed class SortedSetCostTests : IDisposable
     [InlineData("ZREMRANGEBYLEX same [x [y", 0)]
     [InlineData("ZRANGEBYSCORE many -inf +inf LIMIT 9000 1", 9000)]
     public void ACommandCostsTheMembersThatItPasses(string command, int passed) =>
-        Assert.InRange(Estimate(command), passed * MemberRange.StepCost, (passed * MemberRange.StepCost) + 10_000);
+        Assert.InRange(Estimate(command), passed * CommandCost.StepCost, (passed * CommandCost.StepCost) + 10_000);
 
     /// <summary>Each would walk over all members to find none.</summary>
     [Theory]

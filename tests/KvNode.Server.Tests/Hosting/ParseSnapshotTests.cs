@@ -387,7 +387,7 @@ public sealed class ParseSnapshotTests : IDisposable
 
         public ReadOnlySpan<byte> Value => records[_index].Value;
 
-        public ValueLayout Layout => DataTypes.Layouts[Info.Kind];
+        public ValueLayout Layout => new(Info.Kind);
 
         public long ItemCount => records[_index].Fields.Length;
 

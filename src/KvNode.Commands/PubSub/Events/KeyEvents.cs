@@ -6,9 +6,8 @@ namespace KvNode.Commands.PubSub.Events;
 /// <summary>A key that the present command has written.</summary>
 /// <param name="Existed">Before the command.</param>
 /// <param name="ExpiresAt">Before the command; 0: never.</param>
-/// <param name="Length">The length of a stream before the command.</param>
-/// <param name="Names">How many groups and consumers a stream ever had before it.</param>
-internal readonly record struct ChangedKey(int Database, byte[] Key, bool Existed, long ExpiresAt, long Length, long Names);
+/// <param name="Metadata">Of its collection before the command; see <see cref="Collection.Metadata"/>.</param>
+internal readonly record struct ChangedKey(int Database, byte[] Key, bool Existed, long ExpiresAt, byte[] Metadata);
 
 /// <summary>Keyspace notifications: tells this node's subscribers what each entry does to keys, in the order of the log.</summary>
 /// <remarks>The store says which keys a command writes. The table of commands says what Redis calls it. The apply thread's, but for
@@ -115,8 +114,8 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyInd
             Publish(KeyEventKinds.Expired, "expired"u8, database, key);
         }
 
-        var (length, names) = exists && info.Kind == ValueKind.Stream ? LengthOf(view, key) : default;
-        _changed.Add(new ChangedKey(database, key.ToArray(), exists, info.ExpireAtMs, length, names));
+        var metadata = info.Kind == ValueKind.String ? [] : view.MetadataOf(key).ToArray();
+        _changed.Add(new ChangedKey(database, key.ToArray(), exists, info.ExpireAtMs, metadata));
         view.Database = selected;
     }
 
@@ -152,14 +151,6 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyInd
         {
             channels.Announce([.. EventPrefixes[database], .. "keymiss"u8], key);
         }
-    }
-
-    /// <summary>The length of a stream, and how many groups and consumers it ever had.</summary>
-    public static (long Length, long Names) LengthOf(KeyspaceView view, ReadOnlySpan<byte> key)
-    {
-        // In a view for writing, to dispose it writes nothing that has not changed.
-        using var stream = view.Stream(key);
-        return (stream.Length, stream.NamesGiven);
     }
 
     // A command that writes thousands of keys names each once, or twice in a row.

@@ -10,14 +10,21 @@ internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposabl
     public static void WriteHeader(RespWriter reply, long members, bool hasScores) =>
         reply.ArrayHeader(hasScores && reply.Protocol != 3 ? 2 * members : members);
 
-    public static void Write(RespWriter reply, ReadOnlySpan<byte> member, double score, bool hasScores)
+    /// <summary>Writes a member or a field.</summary>
+    /// <param name="hasValue">The caller writes its score or value next.</param>
+    public static void WriteName(RespWriter reply, ReadOnlySpan<byte> name, bool hasValue)
     {
-        if (hasScores && reply.Protocol == 3)
+        if (hasValue && reply.Protocol == 3)
         {
             reply.ArrayHeader(2);
         }
 
-        reply.Bulk(member);
+        reply.Bulk(name);
+    }
+
+    public static void Write(RespWriter reply, ReadOnlySpan<byte> member, double score, bool hasScores)
+    {
+        WriteName(reply, member, hasScores);
         if (hasScores)
         {
             reply.Double(score);
@@ -42,3 +49,6 @@ internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposabl
 
     public void Dispose() => _found.Dispose();
 }
+
+/// <summary>Writes the value of a field, or the score of a member, as one element of a reply.</summary>
+internal delegate void ValueWriter(RespWriter reply, ReadOnlySpan<byte> stored);

@@ -12,6 +12,19 @@ internal enum ItemParts
     Both = Name | Value,
 }
 
+/// <summary>The order that elements have when SORT is told not to sort them.</summary>
+internal enum OwnOrder
+{
+    /// <summary>DESC changes nothing, unless the elements are stored.</summary>
+    None,
+
+    /// <summary>That of the items.</summary>
+    Items,
+
+    /// <summary>That of <see cref="PlainType.ScoreOf"/>.</summary>
+    Score,
+}
+
 /// <summary>A type whose value is a row of similar items, such as the fields of a hash. It is its own codec.</summary>
 /// <remarks>The items of the layout's first kind say everything. A payload has their number, then the parts of each as strings. Items
 /// without names keep their order.</remarks>
@@ -26,6 +39,15 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
     public override IRdbCodec? Rdb => this;
 
     public IReadOnlyList<RdbEncoding> Encodings { get; } = Array.ConvertAll(encodings, row => new RdbEncoding(row.Type, row.Form, WidthOf(parts)));
+
+    /// <summary>Null: SORT refuses the type. An element of SORT is an item's name, or its value if it has none.</summary>
+    public virtual OwnOrder? SortOrder => null;
+
+    /// <summary>The cluster level that brought the type. Below it a payload is refused, as the older nodes refuse it.</summary>
+    protected virtual int Level => ClusterLevel.First;
+
+    /// <summary>The score in an item's value, for <see cref="OwnOrder.Score"/>.</summary>
+    public virtual double ScoreOf(ReadOnlySpan<byte> value) => 0;
 
     /// <summary>The number of items of the first kind.</summary>
     public virtual long CountOf(KeyspaceView db, ReadOnlySpan<byte> key) => new Collection(db, key, Layout.Tag).Items;
@@ -59,7 +81,7 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
         var items = new RdbItems(this, bytes, rules) { NameBytesMax = StoreLimits.KeyBytesMax };
         try
         {
-            return !items.IsWrong && Store(db, key, ref items) > 0 && items.IsComplete;
+            return rules.Level >= Level && !items.IsWrong && Store(db, key, ref items) > 0 && items.IsComplete;
         }
         finally
         {

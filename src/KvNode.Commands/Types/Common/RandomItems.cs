@@ -73,15 +73,16 @@ internal ref struct RandomItems
     /// <summary>Answers SRANDMEMBER and its like.</summary>
     /// <param name="members">The number of fields or members that the key has.</param>
     /// <param name="count">See <see cref="TryReadCount"/>.</param>
-    /// <param name="write">Writes one of them.</param>
-    public static IEnumerator<Pause>? Answer(ref ReadContext cx, long members, long? count, bool hasValues, ItemWriter write)
+    /// <param name="writeValue">Null: no values are wanted.</param>
+    public static IEnumerator<Pause>? Answer(ref ReadContext cx, long members, long? count, ValueWriter? writeValue)
     {
+        var hasValues = writeValue is not null;
         var (items, seed, reply) = (cx.Db.ItemsOf(cx.Args[1]), cx.Seed, cx.Reply);
         if (count > SingleDrawsMax)
         {
             var most = Math.Min(count.Value, members);
             MemberReply.WriteHeader(reply, most, hasValues);
-            return Write(items, members, most, seed, item => write(reply, item.Name, item.Value, hasValues));
+            return Write(items, members, most, seed, reply, writeValue);
         }
 
         var drawn = Draw(items, members, count ?? 1, seed, reply);
@@ -94,9 +95,11 @@ internal ref struct RandomItems
         MemberReply.WriteHeader(reply, drawn.Count, hasValues);
         for (var i = 0; i < drawn.Count; i++)
         {
-            ReadOnlySpan<byte> value = default;
-            _ = hasValues && items.TryGetMember(drawn[i], out value);
-            write(reply, drawn[i], value, hasValues);
+            MemberReply.WriteName(reply, drawn[i], hasValues);
+            if (writeValue is not null && items.TryGetMember(drawn[i], out var value))
+            {
+                writeValue(reply, value);
+            }
         }
 
         return null;
@@ -107,7 +110,7 @@ internal ref struct RandomItems
     {
         var draws = 1L;
         _ = args.Count > 2 && CommandNumbers.TryParse(args[2], out draws);
-        var count = db.ItemsOf(args[1]).Count;
+        var count = db.CountItems(args[1]);
         var walked = count <= EvenItemsMax ? count : draws is >= 0 and <= SingleDrawsMax ? draws * LeafItems : count;
         return draws < 0 ? PassedItemCost * Math.Clamp(-draws, count, Limits.ReplyBytesMax)
             : (PassedItemCost * walked) + LengthOf(db, args[1], Math.Min(draws, count));
@@ -165,7 +168,7 @@ internal ref struct RandomItems
 
     /// <summary>Writes many different items, one at a step, in the order of their names. Nothing is kept, however many they are.</summary>
     /// <param name="wanted">At most as many as there are.</param>
-    private static IEnumerator<Pause> Write(ItemsOfKey items, long count, long wanted, ulong seed, Action<ItemCursor> write)
+    private static IEnumerator<Pause> Write(ItemsOfKey items, long count, long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue)
     {
         var random = new SeededRandom(seed);
         using var walk = items.Members();
@@ -173,7 +176,8 @@ internal ref struct RandomItems
         {
             if (IsTaken(ref random, count, wanted))
             {
-                write(walk);
+                MemberReply.WriteName(reply, walk.Name, writeValue is not null);
+                writeValue?.Invoke(reply, walk.Value);
                 wanted--;
             }
 
@@ -183,6 +187,11 @@ internal ref struct RandomItems
 
     public static void WriteOne(RespWriter reply, MemberList drawn) =>
         reply.BulkOrNull(drawn.Count > 0, drawn.Count > 0 ? drawn[0] : default);
+
+    /// <summary>The names of a range that begin with a prefix. All names of the range share the prefix, except for its last byte.</summary>
+    public static KeyRange Narrow(KeyRange range, ReadOnlySpan<byte> prefix) => prefix[^1] == byte.MaxValue
+        ? new KeyRange { Start = prefix, End = range.End, HasEnd = range.HasEnd }
+        : new KeyRange { Start = prefix, End = (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)], HasEnd = true };
 
     private byte[] Next()
     {
@@ -266,14 +275,9 @@ internal ref struct RandomItems
             // No name may have the byte that is drawn: then it is the next one that a name has.
             last[common] = (byte)(first[common] + _random.Next(last[common] - first[common] + 1));
             var drawn = Take(_items, new KeyRange { Start = last.AsSpan(0, common + 1) }, 1)[0].AsSpan(0, common + 1);
-            range = drawn[common] == byte.MaxValue
-                ? new KeyRange { Start = drawn, End = range.End, HasEnd = range.HasEnd }
-                : new KeyRange { Start = drawn, End = RandomKey.Successor(drawn), HasEnd = true };
+            range = Narrow(range, drawn);
         }
 
         return range;
     }
 }
-
-/// <summary>Writes a field or a member. The value is that of a field, or the score of a member as it is stored.</summary>
-internal delegate void ItemWriter(RespWriter reply, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool hasValue);

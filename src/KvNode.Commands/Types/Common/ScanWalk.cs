@@ -5,13 +5,23 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Common;
 
 /// <summary>One call of SCAN or HSCAN: where it begins, how far it goes, and what it has found.</summary>
-/// <remarks>A call looks at COUNT keys or fields, as in Redis, but never at more than <see cref="KeyScan.StretchBytes"/> allow: it runs on the
+/// <remarks>A call looks at COUNT keys or fields, as in Redis, but never at more than <see cref="StretchBytes"/> allow: it runs on the
 /// thread that serves all clients. One thread at a time.</remarks>
-internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int protocol) : IDisposable
+internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDisposable
 {
+    /// <summary>Bytes of keys that a walk visits before it lets others run. The longest pattern takes 15 ns a byte.</summary>
+    public const int StretchBytes = 128 * 1024;
+
+    /// <summary>The cost of a visit beside the key's bytes, in bytes.</summary>
+    public const int VisitBytes = 64;
+
+    /// <summary>Reply bytes gathered before the client is asked to take them.</summary>
+    public const int DrainBytes = 64 * 1024;
+
     private const int DefaultCount = 10;
 
-    private readonly RespWriter _found = new(protocol);
+    // RESP2, because a scan answers a score as a bulk string in RESP3 too.
+    private readonly RespWriter _found = new();
     private ulong _cursor;
     private byte[] _start = [];
     private byte[]? _end;
@@ -42,7 +52,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int proto
         return reply.Refuse("ERR invalid cursor"u8);
     }
 
-    /// <summary>Reads the options and finds the walk's place. False after the error has been written.</summary>
+    /// <summary>Reads the options and finds the walk's position. False after the error has been written.</summary>
     /// <param name="optionsAt">Position of the first option among the arguments.</param>
     public bool TryBegin(CommandArgs args, int optionsAt, bool hasTypes, ulong cursor, RespWriter reply)
     {
@@ -75,13 +85,13 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int proto
     /// <summary>True if this call still looks at a key or field. If not, the next call begins with it.</summary>
     public bool TryVisit(ReadOnlySpan<byte> name)
     {
-        if (_visited >= _count || _visitedBytes >= KeyScan.StretchBytes || _found.Length >= KeyScan.DrainBytes)
+        if (_visited >= _count || _visitedBytes >= StretchBytes || _found.Length >= DrainBytes)
         {
             _next = cursors.Remember(_cursor, name.ToArray());
             return false;
         }
 
-        _visitedBytes += KeyScan.VisitBytes + name.Length;
+        _visitedBytes += VisitBytes + name.Length;
         return true;
     }
 
@@ -97,6 +107,12 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view, int proto
     public void Add(ReadOnlySpan<byte> element)
     {
         _found.Bulk(element);
+        _elements++;
+    }
+
+    public void Add(ReadOnlySpan<byte> stored, ValueWriter write)
+    {
+        write(_found, stored);
         _elements++;
     }
 

@@ -280,22 +280,7 @@ internal static class HashCommands
         }
 
         using var hash = cx.Hash(cx.Args[1]);
-        return hash.IsWrongType ? null : RandomItems.Answer(ref cx, hash.Count, count, withValues, WriteDrawn);
-    }
-
-    /// <summary>In RESP3 a field and its value are an array of their own.</summary>
-    private static void WriteDrawn(RespWriter reply, ReadOnlySpan<byte> field, ReadOnlySpan<byte> value, bool withValue)
-    {
-        if (withValue && reply.Protocol == 3)
-        {
-            reply.ArrayHeader(2);
-        }
-
-        reply.Bulk(field);
-        if (withValue)
-        {
-            reply.Bulk(value);
-        }
+        return hash.IsWrongType ? null : RandomItems.Answer(ref cx, hash.Count, count, withValues ? HashType.AnswerValue : null);
     }
 
     private static bool PairsFit(CommandArgs args, RespWriter reply) =>

@@ -153,7 +153,7 @@ internal static class ListCommands
             return;
         }
 
-        if (!SetCommands.TryReadCount(cx.Args, cx.Reply, out var count))
+        if (!MemberArguments.TryReadCount(cx.Args, cx.Reply, out var count))
         {
             return;
         }

@@ -47,7 +47,7 @@ internal static class ListCost
 
     private static long OfKept(long kept, long length) => Math.Min(kept, length - kept) * WriteElement;
 
-    private static long LengthOf(KeyspaceView view, ReadOnlySpan<byte> key)
+    public static long LengthOf(KeyspaceView view, ReadOnlySpan<byte> key)
     {
         using var list = view.List(key);
         return list.Count;

@@ -6,23 +6,16 @@ namespace KvNode.Commands.Types.Lists;
 /// <summary>Elements that go from one list to another, or out of the first list that has any.</summary>
 internal static class ListMoveCommands
 {
+    public const string PopComplexity = "O(N+M) where N is the number of keys and M is the number of elements returned.";
+
+    public static MultiKeyPops Pops { get; } = new(ListType.Tag, "list", new("LEFT", "lpop"), new("RIGHT", "rpop"), TryPop, Length, EstimatePop);
+
     public static CommandSpec[] Table { get; } =
     [
         MoveRow("LMOVE", 5, "source destination <LEFT | RIGHT> <LEFT | RIGHT>", "6.2.0", Move),
         MoveRow("RPOPLPUSH", 3, "source destination", "1.2.0", MoveLast),
-        new WriteCommand("LMPOP", -4, KeySpec.None, CommandFlags.MovableKeys, "list",
-            "Takes elements out of the first list that has any, and returns them with its key.", static (ref cx) => PopFirst(ref cx, 1))
-        {
-            Syntax = "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
-            Complexity = "O(N+M) where N is the number of keys and M is the number of elements returned.",
-            Since = "7.0.0",
-            KeyCountAt = 1,
-            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            LeavesItems = true,
-            PlainArgumentsMax = 4,
-            Work = static (args, view) => EstimatePop(args, view, 1),
-            Event = KeyEvent.Popping(countAt: 1, "RIGHT", "rpop", otherwise: "lpop"),
-        },
+        Pops.CountedRow("LMPOP", "Takes elements out of the first list that has any, and returns them with its key.", PopComplexity,
+            isBlocking: false, plainArgumentsMax: 4),
     ];
 
     private static WriteCommand MoveRow(string name, int arity, string syntax, string since, WriteHandler run) =>
@@ -91,59 +84,31 @@ internal static class ListMoveCommands
         }
     }
 
-    /// <param name="countAt">The argument that says how many keys follow it.</param>
-    public static void PopFirst(ref WriteContext cx, int countAt)
+    private static long Length(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args) => ListCost.LengthOf(view, key);
+
+    private static bool TryPop(ref WriteContext cx, ReadOnlySpan<byte> key, bool isFront, long? count)
     {
-        if (!TryReadPop(cx.Args, countAt, "LEFT"u8, "RIGHT"u8, cx.Reply, out var keys, out var isFront, out var count))
+        using var list = cx.List(key);
+        if (!list.Exists)
         {
-            return;
+            return list.IsWrongType;
         }
 
-        for (var i = countAt + 1; i <= countAt + keys; i++)
+        cx.Reply.ArrayHeader(2);
+        cx.Reply.Bulk(key);
+        if (count is { } many)
         {
-            var key = cx.Args[i];
-            using var list = cx.List(key);
-            if (list.IsWrongType)
-            {
-                return;
-            }
-
-            if (list.Exists)
-            {
-                cx.Reply.ArrayHeader(2);
-                cx.Reply.Bulk(key);
-                ListCommands.PopMany(ref cx, key, isFront, count);
-                return;
-            }
+            ListCommands.PopMany(ref cx, key, isFront, many);
+        }
+        else
+        {
+            cx.Reply.Bulk(list.Pop(isFront));
         }
 
-        cx.Reply.NullArray();
+        return true;
     }
 
-    /// <summary>Reads <c>numkeys key [key ...] LEFT | RIGHT [COUNT count]</c>, or with two other words for the ends. False after the error.</summary>
-    /// <param name="countAt">The argument that says how many keys follow it.</param>
-    public static bool TryReadPop(
-        CommandArgs args, int countAt, ReadOnlySpan<byte> front, ReadOnlySpan<byte> back, RespWriter reply, out int keys, out bool isFront, out long count)
-    {
-        (isFront, count) = (false, 1);
-        if (!CommandNumbers.TryParseInt(args[countAt], out keys) || keys <= 0)
-        {
-            return reply.Refuse("ERR numkeys should be greater than 0"u8);
-        }
-
-        var at = (long)countAt + keys + 1;
-        var isRight = at < args.Count && (at + 1 == args.Count || (at + 3 == args.Count && Ascii.EqualsIgnoreCase(args[^2], "COUNT"u8)));
-        isFront = isRight && Ascii.EqualsIgnoreCase(args[(int)at], front);
-        if (!isRight || (!isFront && !Ascii.EqualsIgnoreCase(args[(int)at], back)))
-        {
-            return reply.Refuse(RespError.Syntax);
-        }
-
-        return at + 1 == args.Count || (CommandNumbers.TryParse(args[^1], out count) && count > 0)
-            || reply.Refuse("ERR count should be greater than 0"u8);
-    }
-
-    public static long EstimatePop(CommandArgs args, KeyspaceView view, int countAt)
+    private static long EstimatePop(CommandArgs args, KeyspaceView view, int countAt)
     {
         var cost = 0L;
         _ = CommandNumbers.TryParseInt(args[countAt], out var keys);

@@ -19,6 +19,8 @@ internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.String
         .. SortCommands.Table,
     ];
 
+    public override OwnOrder? SortOrder => OwnOrder.Items;
+
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "quicklist"u8;
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("RPUSH"u8, key, ref items, sink);

@@ -37,10 +37,10 @@ internal static class SetAlgebraCommands
         var members = 0L;
         for (var i = first; i < args.Count && i < first + count; i++)
         {
-            members += db.ItemsOf(args[i]).Count;
+            members += db.CountItems(args[i]);
         }
 
-        return members * MemberRange.StepCost;
+        return members * CommandCost.StepCost;
     }
 
     private static long EstimateCommon(CommandArgs args, KeyspaceView db) =>
@@ -95,13 +95,7 @@ internal static class SetAlgebraCommands
         }
 
         using var members = new SetWalk(operation, sets);
-        var count = 0L;
-        while (members.MoveNext())
-        {
-            count++;
-        }
-
-        cx.Reply.SetHeader(count);
+        cx.Reply.SetHeader(members.Count());
         return Write(cx.Reply, new SetWalk(operation, sets));
     }
 
@@ -149,13 +143,7 @@ internal static class SetAlgebraCommands
         }
 
         using var members = new SetWalk(SetOperation.Intersection, sets);
-        var count = 0L;
-        while (count < limit && members.MoveNext())
-        {
-            count++;
-        }
-
-        cx.Reply.Integer(count);
+        cx.Reply.Integer(members.Count(limit));
     }
 
     /// <summary>False after the error: one of the keys is no set.</summary>
@@ -165,7 +153,7 @@ internal static class SetAlgebraCommands
         for (var i = 0; i < count; i++)
         {
             sets[i] = db.ItemsOf(args[first + i]);
-            if (sets[i].Exists && sets[i].Kind != ValueKind.Set)
+            if (sets[i].Exists && sets[i].Kind != SetType.Tag)
             {
                 return reply.Refuse(RespError.WrongType);
             }
@@ -176,7 +164,7 @@ internal static class SetAlgebraCommands
 
     private static bool TryReadLimit(CommandArgs args, RespWriter reply, out int keys, out long limit)
     {
-        limit = long.MaxValue;
+        limit = 0;
         if (!CommandNumbers.TryParseInt(args[CountAt], out keys) || keys <= 0)
         {
             return reply.Refuse("ERR numkeys should be greater than 0"u8);
@@ -200,7 +188,6 @@ internal static class SetAlgebraCommands
             }
         }
 
-        limit = limit == 0 ? long.MaxValue : limit;
         return true;
     }
 }

@@ -6,7 +6,7 @@ internal static class SetCommands
     public static CommandSpec[] Table { get; } =
     [
         Write("SADD", -3, "key member [member ...]", "Adds members to a set; returns how many are new.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, KeyEvent.Plain("sadd"), static (args, reply) => MembersFit(args, reply, step: 1)),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, KeyEvent.Plain("sadd"), static (args, reply) => MemberArguments.MembersFit(args, reply, step: 1)),
         Write("SREM", -3, "key member [member ...]", "Takes members out of a set; returns how many there were.",
             CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("srem")),
         new WriteCommand("SPOP", -2, KeySpec.At(1), CommandFlags.Fast, "set", "Takes members out of a set at random, and returns them.", Pop)
@@ -23,7 +23,7 @@ internal static class SetCommands
             Syntax = "source destination member",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            Check = static (args, reply) => IsMember(args[3], reply),
+            Check = static (args, reply) => MemberArguments.MemberFits(args[3], reply),
             Event = NotifyMove,
         },
         Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
@@ -46,20 +46,6 @@ internal static class SetCommands
         },
     ];
 
-    /// <summary>False after the error: it is longer than a member may be.</summary>
-    public static bool IsMember(ReadOnlySpan<byte> text, RespWriter reply) =>
-        text.Length <= Limits.KeyBytesMax
-            || reply.Refuse(RespError.Compose("ERR member is longer than "u8, Limits.KeyBytesMax, " bytes"u8));
-
-    /// <summary>Reads the <c>[count]</c> behind the key of SPOP and its like; without one it is 1. False after the error.</summary>
-    public static bool TryReadCount(CommandArgs args, RespWriter reply, out long count)
-    {
-        count = 1;
-        return args.Count > 3 ? reply.Refuse(RespError.Syntax)
-            : args.Count == 2 || (CommandNumbers.TryParse(args[2], out count) && count >= 0)
-            || reply.Refuse("ERR value is out of range, must be positive"u8);
-    }
-
     private static WriteCommand Write(
         string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
         ArgumentCheck? check = null) =>
@@ -81,21 +67,6 @@ internal static class SetCommands
             Since = since,
             KeyAccess = access,
         };
-
-    /// <summary>False after the error: a member is too long. It looks from the end on, because options stand before the members.</summary>
-    /// <param name="step">Each member is the last of so many words that belong together.</param>
-    public static bool MembersFit(CommandArgs args, RespWriter reply, int step)
-    {
-        for (var i = args.Count - 1; i > step; i -= step)
-        {
-            if (!IsMember(args[i], reply))
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
 
     private static void Add(ref WriteContext cx)
     {
@@ -133,7 +104,7 @@ internal static class SetCommands
 
     private static void Pop(ref WriteContext cx)
     {
-        if (!TryReadCount(cx.Args, cx.Reply, out var wanted))
+        if (!MemberArguments.TryReadCount(cx.Args, cx.Reply, out var wanted))
         {
             return;
         }
@@ -242,7 +213,7 @@ internal static class SetCommands
         }
 
         using var set = cx.Set(cx.Args[1]);
-        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasValues: false, static (reply, member, _, _) => reply.Bulk(member));
+        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, writeValue: null);
     }
 
     private static void NotifyMove(in CommandEvents events)

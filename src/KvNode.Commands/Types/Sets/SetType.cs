@@ -16,6 +16,11 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
 
     public override CommandSpec[] Commands => [.. SetCommands.Table, .. SetAlgebraCommands.Table];
 
+    public override CommandSpec ScanCommand => MemberScan.Row(
+        "SSCAN", "set", "Returns some members of a set, and the cursor with which to ask for more.", Tag, writeValue: null);
+
+    public override OwnOrder? SortOrder => OwnOrder.None;
+
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key)
     {
         var set = db.Set(key);

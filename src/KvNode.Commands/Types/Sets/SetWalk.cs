@@ -64,6 +64,19 @@ internal sealed class SetWalk : IDisposable
         return false;
     }
 
+    /// <summary>Walks on, and counts the members of the result.</summary>
+    /// <param name="most">It stops there; 0: at the end.</param>
+    public long Count(long most = 0)
+    {
+        var count = 0L;
+        while ((most == 0 || count < most) && MoveNext())
+        {
+            count++;
+        }
+
+        return count;
+    }
+
     /// <summary>Goes on by one member, whether it belongs to the result or not. So a long walk to the next one can pause.</summary>
     public bool Step()
     {

@@ -25,9 +25,6 @@ internal readonly record struct RangeForm(RangeKind Kind, int KeyAt = 1, bool? I
 /// <summary>A range of members as the commands of sorted sets ask for it: by rank, by score or by name.</summary>
 internal ref struct MemberRange
 {
-    /// <summary>A step of a walk costs as much as so many bytes of a value.</summary>
-    public const int StepCost = 64;
-
     // A member that is written or removed.
     private const int WriteCost = 256;
 
@@ -109,7 +106,7 @@ internal ref struct MemberRange
     }
 
     /// <summary>A script must be able to ask for one rank in the largest set.</summary>
-    private static long Passing(long members) => Math.Min(members * StepCost, Limits.WriteCostMax / 4);
+    private static long Passing(long members) => Math.Min(members * CommandCost.StepCost, Limits.WriteCostMax / 4);
 
     /// <summary>The work of a read that passes members before it returns the first one.</summary>
     public static long EstimatePassed(CommandArgs args, KeyspaceView db, RangeForm form)
@@ -131,7 +128,7 @@ internal ref struct MemberRange
     }
 
     /// <summary>The work of a read that counts members one by one.</summary>
-    public static long EstimateCount(CommandArgs args, KeyspaceView db) => db.ItemsOf(args[1]).Count / 2 * StepCost;
+    public static long EstimateCount(CommandArgs args, KeyspaceView db) => db.ItemsOf(args[1]).Count / 2 * CommandCost.StepCost;
 
     /// <summary>The work for the members of a range: a write stores or removes them, and a read returns them. The estimate is exact, except
     /// where others wait for it: it decides whether a write or a transaction is refused.</summary>
@@ -166,7 +163,7 @@ internal ref struct MemberRange
         }
 
         // The first members of the set stand for those of the range if the way to these is long.
-        var isFar = passed > CountedMax * StepCost;
+        var isFar = passed > CountedMax * CommandCost.StepCost;
         using var walk = new MemberWalk(set, isFar ? new MemberRange { Kind = RangeKind.Rank, Last = -1, IsReverse = range.IsReverse } : range);
         var most = isCounted || isFar ? SampledMax : Math.Min(Limits.WriteCostMax / WriteCost, db.DeletedItemsMax);
         var (met, bytes) = (0L, 0L);

@@ -7,7 +7,7 @@ namespace KvNode.Commands.Types.SortedSets;
 /// <param name="hasScores">WITHSCORES is allowed.</param>
 internal sealed class MemberSources(SetOperation operation, bool hasScores)
 {
-    private Source[] _sources = [];
+    private WeightedSet[] _sources = [];
     private Func<double, double, double> _aggregate = Add;
     private long _limit;
 
@@ -15,6 +15,9 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
     public bool IsCounted { get; init; }
 
     public bool WithScores { get; private set; }
+
+    /// <summary>The number of members of a set or a sorted set.</summary>
+    public static long CountOf(ItemsOfKey items) => items.Kind == SortedSetType.Tag ? items.Count / 2 : items.Count;
 
     /// <summary>Reads <c>numkeys key ...</c> and the options. False after the error.</summary>
     public bool TryRead(CommandArgs args, int countAt, KeyspaceView db, RespWriter reply)
@@ -34,16 +37,16 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
             return reply.Refuse(RespError.Syntax);
         }
 
-        _sources = new Source[(int)keys];
+        _sources = new WeightedSet[(int)keys];
         for (var i = 0; i < _sources.Length; i++)
         {
             var items = db.ItemsOf(args[countAt + 1 + i]);
-            if (items.Exists && items.Kind is not (ValueKind.Set or ValueKind.SortedSet))
+            if (items.Exists && items.Kind is not (SetType.Tag or SortedSetType.Tag))
             {
                 return reply.Refuse(RespError.WrongType);
             }
 
-            _sources[i] = new Source(items, 1);
+            _sources[i] = new WeightedSet(items, 1);
         }
 
         var error = ReadOptions(args, countAt + 1 + _sources.Length);
@@ -91,13 +94,7 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
     public long CountCommon()
     {
         using var walk = OpenWalk();
-        var count = 0L;
-        while ((_limit == 0 || count < _limit) && walk.MoveNext())
-        {
-            count++;
-        }
-
-        return count;
+        return walk.Count(_limit);
     }
 
     private static double Add(double left, double right) => OrZero(left + right);
@@ -180,13 +177,13 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
         return found is not null;
     }
 
-    private readonly record struct Source(ItemsOfKey Items, double Weight)
+    private readonly record struct WeightedSet(ItemsOfKey Items, double Weight)
     {
-        public long Count => Items.Kind == ValueKind.SortedSet ? Items.Count / 2 : Items.Count;
+        public long Count => CountOf(Items);
 
         /// <param name="value">Of the member's item; a set has none.</param>
         public double ScoreOf(ReadOnlySpan<byte> value) =>
-            OrZero(Weight * (value.IsEmpty ? 1 : SortedSetValue.ReadScore(value)));
+            OrZero(Weight * (value.IsEmpty ? 1 : ScoreBytes.Read(value)));
 
         public bool TryGetScore(ReadOnlySpan<byte> member, out double score)
         {

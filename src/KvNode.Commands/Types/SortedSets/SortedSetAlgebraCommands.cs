@@ -62,9 +62,8 @@ internal static class SortedSetAlgebraCommands
         var cost = 0L;
         for (var i = countAt + 1; CommandNumbers.TryParse(args[countAt], out var keys) && i < args.Count && i <= countAt + keys; i++)
         {
-            var items = db.ItemsOf(args[i]);
-            var members = items.Kind == ValueKind.SortedSet ? items.Count / 2 : items.Count;
-            cost += isStored ? (members * MemberCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * MemberRange.StepCost;
+            var members = MemberSources.CountOf(db.ItemsOf(args[i]));
+            cost += isStored ? (members * MemberCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * CommandCost.StepCost;
         }
 
         return cost;

@@ -57,7 +57,7 @@ internal static class SortedSetCommands
             Work = MemberRange.EstimateRank,
         };
 
-    private static bool MembersFit(CommandArgs args, RespWriter reply) => SetCommands.MembersFit(args, reply, step: 2);
+    private static bool MembersFit(CommandArgs args, RespWriter reply) => MemberArguments.MembersFit(args, reply, step: 2);
 
     private static void Add(ref WriteContext cx)
     {

@@ -22,27 +22,21 @@ internal enum PopForm
 internal static class SortedSetPopCommands
 {
     private const string Group = "sorted-set";
-    private const int CountAt = 1;
+    private const string PopComplexity = "O(K)+O(M*log(N)) where K is the number of keys, N that of members and M that of members taken out.";
 
     // A member that is taken out costs as much as so many bytes of a value.
     private const int PopCost = 256;
+
+    private static readonly MultiKeyPops Pops = new(
+        SortedSetType.Tag, Group, new("MIN", "zpopmin"), new("MAX", "zpopmax"),
+        static (ref cx, key, isFront, count) => TryPop(ref cx, key, !isFront, count ?? 1, count is null ? PopForm.KeyAndFlat : PopForm.KeyAndPairs),
+        static (view, key, _) => view.SortedSet(key).Count, EstimatePopOfMany);
 
     public static CommandSpec[] Table { get; } =
     [
         Pop("ZPOPMIN", "Takes out the members with the least scores, and returns them.", isLast: false),
         Pop("ZPOPMAX", "Takes out the members with the greatest scores, and returns them.", isLast: true),
-        new WriteCommand("ZMPOP", -4, KeySpec.None, CommandFlags.MovableKeys, Group,
-            "Takes members out of the first sorted set that has some.", static (ref cx) => PopOfMany(ref cx, CountAt))
-        {
-            Syntax = "numkeys key [key ...] <MIN | MAX> [COUNT count]",
-            Complexity = "O(K)+O(M*log(N)) where K is the number of keys, N that of members and M that of members taken out.",
-            Since = "7.0.0",
-            KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            KeyCountAt = CountAt,
-            LeavesItems = true,
-            Work = static (args, db) => EstimatePopOfMany(args, db, CountAt),
-            Event = KeyEvent.Popping(CountAt, "MAX", "zpopmax", otherwise: "zpopmin"),
-        },
+        Pops.CountedRow("ZMPOP", "Takes members out of the first sorted set that has some.", PopComplexity, isBlocking: false, CommandCost.FewArguments),
         new ReadCommand("ZRANDMEMBER", -2, KeySpec.At(1), CommandFlags.None, Group, "Returns members of a sorted set, drawn at random.", Draw)
         {
             Syntax = "key [count [WITHSCORES]]",
@@ -52,11 +46,15 @@ internal static class SortedSetPopCommands
             LeavesItems = true,
             Work = RandomItems.EstimateWork,
         },
+        BlockingPop("BZPOPMIN", "Takes the member with the least score out of the first sorted set that has any, or waits for one.", isFront: true),
+        BlockingPop("BZPOPMAX", "Takes the member with the greatest score out of the first sorted set that has any, or waits for one.", isFront: false),
+        Pops.CountedRow("BZMPOP", "Takes members out of the first sorted set that has any, or waits for one.", PopComplexity,
+            isBlocking: true, plainArgumentsMax: 0),
     ];
 
     /// <summary>Takes out the first members of a sorted set, or the last ones, and answers with them.</summary>
     /// <returns>False when there are none: nothing was answered. A key of another type is answered.</returns>
-    public static bool TryPop(ref WriteContext cx, ReadOnlySpan<byte> key, bool isLast, long count, PopForm form)
+    private static bool TryPop(ref WriteContext cx, ReadOnlySpan<byte> key, bool isLast, long count, PopForm form)
     {
         using var set = cx.SortedSet(key);
         if (set.IsWrongType || !set.Exists)
@@ -94,9 +92,8 @@ internal static class SortedSetPopCommands
         return true;
     }
 
-    /// <inheritdoc cref="ListMoveCommands.TryReadPop"/>
-    public static bool TryReadPop(CommandArgs args, int countAt, RespWriter reply, out int keys, out bool isLast, out long count) =>
-        ListMoveCommands.TryReadPop(args, countAt, "MAX"u8, "MIN"u8, reply, out keys, out isLast, out count);
+    private static WriteCommand BlockingPop(string name, string summary, bool isFront) =>
+        Pops.BlockingRow(name, summary, "O(log(N)) where N is the number of members.", "5.0.0", CommandFlags.Fast, isFront);
 
     private static WriteCommand Pop(string name, string summary, bool isLast) =>
         new(name, -2, KeySpec.At(1), CommandFlags.Fast, Group, summary, (ref cx) => PopOfOne(ref cx, isLast))
@@ -108,14 +105,14 @@ internal static class SortedSetPopCommands
             PassesRemovedOnly = static _ => true,
             PlainArgumentsMax = 2,
             Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
-                ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.ItemsOf(args[1]).Count / 2))
+                ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.CountItems(args[1]) / 2))
                 : PopCost,
             Event = KeyEvent.Emptying(name),
         };
 
     private static void PopOfOne(ref WriteContext cx, bool isLast)
     {
-        if (!SetCommands.TryReadCount(cx.Args, cx.Reply, out var count))
+        if (!MemberArguments.TryReadCount(cx.Args, cx.Reply, out var count))
         {
             return;
         }
@@ -127,36 +124,17 @@ internal static class SortedSetPopCommands
         }
     }
 
-    /// <summary>Takes members out of the first sorted set that has any. The argument at <paramref name="countAt"/> counts the keys.</summary>
-    public static void PopOfMany(ref WriteContext cx, int countAt)
-    {
-        if (!TryReadPop(cx.Args, countAt, cx.Reply, out var keys, out var isLast, out var count))
-        {
-            return;
-        }
-
-        for (var i = countAt + 1; i <= countAt + keys; i++)
-        {
-            if (TryPop(ref cx, cx.Args[i], isLast, count, PopForm.KeyAndPairs))
-            {
-                return;
-            }
-        }
-
-        cx.Reply.NullArray();
-    }
-
-    public static long EstimatePopOfMany(CommandArgs args, KeyspaceView db, int countAt)
+    private static long EstimatePopOfMany(CommandArgs args, KeyspaceView db, int countAt)
     {
         using var error = new RespWriter();
-        if (!TryReadPop(args, countAt, error, out var keys, out _, out var count))
+        if (!Pops.TryRead(args, countAt, error, out var keys, out _, out var count))
         {
             return 0;
         }
 
         for (var i = countAt + 1; i <= countAt + keys; i++)
         {
-            if (db.ItemsOf(args[i]).Count / 2 is > 0 and var members)
+            if (db.CountItems(args[i]) / 2 is > 0 and var members)
             {
                 return EstimatePop(db, args[i], Math.Min(count, members));
             }
@@ -176,7 +154,6 @@ internal static class SortedSetPopCommands
         }
 
         using var set = cx.SortedSet(cx.Args[1]);
-        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasScores, static (reply, member, score, hasScore) =>
-            MemberReply.Write(reply, member, hasScore ? SortedSetValue.ReadScore(score) : 0, hasScore));
+        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasScores ? SortedSetType.AnswerScore : null);
     }
 }

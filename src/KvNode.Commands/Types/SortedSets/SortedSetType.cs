@@ -25,11 +25,19 @@ internal sealed class SortedSetType() : PlainType(
         .. SortedSetCommands.Table,
         .. SortedSetRangeCommands.Table,
         .. SortedSetPopCommands.Table,
-        .. BlockingSortedSetCommands.Table,
         .. SortedSetAlgebraCommands.Table,
         .. GeoCommands.Table,
         .. GeoSearchCommands.Table,
     ];
+
+    public override CommandSpec ScanCommand => MemberScan.Row(
+        "ZSCAN", "sorted-set", "Returns some members of a sorted set with their scores, and the cursor with which to ask for more.", Tag, AnswerScore);
+
+    public override OwnOrder? SortOrder => OwnOrder.Score;
+
+    public static void AnswerScore(RespWriter reply, ReadOnlySpan<byte> stored) => reply.Double(ScoreBytes.Read(stored));
+
+    public override double ScoreOf(ReadOnlySpan<byte> value) => ScoreBytes.Read(value);
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key)
     {

@@ -73,9 +73,6 @@ internal ref struct SortedSetValue : ICollectionValue
         _items.Changes?.Add("ZREM"u8, _items.Key, member);
     }
 
-    /// <summary>The score that stands in the item of a member.</summary>
-    public static double ReadScore(ReadOnlySpan<byte> value) => ScoreBytes.Read(value);
-
     /// <summary>Walks the members of a range by their scores, as they are now.</summary>
     /// <param name="descending">From the greatest score to the least.</param>
     public readonly ScoreCursor Scan(in ScoreRange range, bool descending = false)

@@ -402,7 +402,7 @@ internal static class StreamCommands
         foreach (var key in events.Changed)
         {
             events.Plain("xadd"u8, key);
-            if (events.LengthOf(key).Length <= key.Length)
+            if (StreamValue.LengthIn(events.MetadataOf(key)) <= StreamValue.LengthIn(key.Metadata))
             {
                 events.Publish(KeyEventKinds.Stream, "xtrim"u8, key);
             }

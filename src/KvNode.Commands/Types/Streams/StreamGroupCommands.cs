@@ -250,7 +250,7 @@ internal static class StreamGroupCommands
     {
         foreach (var key in events.Changed)
         {
-            if (events.LengthOf(key).Names > key.Names)
+            if (StreamValue.NamesGivenIn(events.MetadataOf(key)) > StreamValue.NamesGivenIn(key.Metadata))
             {
                 events.Publish(KeyEventKinds.Stream, "xgroup-createconsumer"u8, key);
             }

@@ -73,8 +73,11 @@ internal ref partial struct StreamValue : ICollectionValue
         private set => WriteNumber(EntriesAddedAt, value);
     }
 
-    /// <summary>Groups and consumers that it ever had.</summary>
-    public long NamesGiven => ReadNumber(NextNumberAt);
+    /// <summary>The number of entries, from a stream's metadata; 0 when that is empty.</summary>
+    public static long LengthIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[LengthAt..]);
+
+    /// <summary>The same for the groups and consumers that it ever had.</summary>
+    public static long NamesGivenIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[NextNumberAt..]);
 
     /// <summary>Makes the stream go on after another id. The key exists from then on, with or without entries.</summary>
     /// <param name="lastId">No entry is behind it.</param>

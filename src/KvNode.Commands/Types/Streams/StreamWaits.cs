@@ -10,14 +10,14 @@ internal static class StreamWaits
     private const int EntriesMax = 100;
 
     /// <summary>Each client gets the entries behind its own id.</summary>
-    public static WaitRule Reads { get; } = new(ValueKind.Stream, static (args, out time) => TryReadTime(args, isGroup: false, out time), CountEntries)
+    public static WaitRule Reads { get; } = new(StreamType.Tag, static (args, out time) => TryReadTime(args, isGroup: false, out time), CountEntries)
     {
         IsForAll = true,
         Fix = FixIds,
     };
 
     /// <summary>Each entry goes to one client of a group.</summary>
-    public static WaitRule Deliveries { get; } = new(ValueKind.Stream, static (args, out time) => TryReadTime(args, isGroup: true, out time), CountDeliveries)
+    public static WaitRule Deliveries { get; } = new(StreamType.Tag, static (args, out time) => TryReadTime(args, isGroup: true, out time), CountDeliveries)
     {
         TriesFirst = true,
         Queue = static args => Convert.ToHexString(args[Find(args).Group]),

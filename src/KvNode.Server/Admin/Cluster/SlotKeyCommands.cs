@@ -89,9 +89,9 @@ internal static class SlotKeyCommands
     {
         using var view = node.OpenPresentView();
         using var cursor = view.Scan(new KeyRange { Start = first });
-        for (var visited = 0; keys < most && cursor.Step(); visited += KeyScan.VisitBytes + cursor.Key.Length)
+        for (var visited = 0; keys < most && cursor.Step(); visited += ScanWalk.VisitBytes + cursor.Key.Length)
         {
-            if (visited >= KeyScan.StretchBytes)
+            if (visited >= ScanWalk.StretchBytes)
             {
                 return cursor.Key.ToArray();
             }

@@ -87,8 +87,8 @@ public ref struct Collection
         layout.HasOneItemKind ? NameItem(target, id, (byte)layout.ItemKinds[0], name) : NameItem(target, id, name[0], name[1..]);
 
     /// <summary>Walks all items of a collection, as a snapshot names them.</summary>
-    internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueKind kind) =>
-        new(ScanId(view, id), view.Layouts[kind].HasOneItemKind ? PrefixBytes : sizeof(ulong));
+    internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout) =>
+        new(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong));
 
     /// <summary>Walks the items of a kind in the collection of this id.</summary>
     internal static ItemCursor Scan(KeyspaceView view, ulong id, byte kind, in KeyRange members)

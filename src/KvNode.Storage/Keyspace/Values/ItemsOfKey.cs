@@ -24,17 +24,17 @@ public readonly struct ItemsOfKey
     /// <summary>The type of the key's value, if it exists.</summary>
     public ValueKind Kind { get; }
 
-    /// <summary>Number of items; a member of a sorted set has two.</summary>
+    /// <summary>Number of items of all kinds.</summary>
     public long Count { get; }
 
-    /// <summary>Walks all items. In a sorted set and a stream the kind of an item stands before its name.</summary>
-    public ItemCursor Scan() => _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, Kind);
+    /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
+    public ItemCursor Scan() => _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);
 
-    /// <summary>Walks the fields or members of a hash, set or sorted set, by default in ascending byte order.</summary>
+    /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>
         _id == 0 ? ItemCursor.Empty : Collection.Scan(_view, _id, Collection.Member, names);
 
-    /// <summary>Reads the value of a field, the score of a member, or nothing for the member of a set.</summary>
+    /// <summary>Reads one of these.</summary>
     public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value)
     {
         value = default;

@@ -239,7 +239,28 @@ public abstract class KeyspaceView
 
     public bool Exists(ReadOnlySpan<byte> key) => TryGetStored(key, out _);
 
-    /// <summary>The items of a collection of any type.</summary>
+    /// <summary>The <see cref="Collection.Metadata"/> of a key; empty for a string, and when there is no such key.</summary>
+    public ReadOnlySpan<byte> MetadataOf(ReadOnlySpan<byte> key) =>
+        TryGetStored(key, out var stored) && ValueHead.Kind(stored) != ValueKind.String ? ValueHead.Metadata(stored) : default;
+
+    /// <summary>The number of items that the store keeps for a key, of all kinds. A string has none.</summary>
+    public long CountItems(ReadOnlySpan<byte> key) => ItemsOf(key).Count;
+
+    /// <summary>The length of the names and values of a key's first items, and how many these were.</summary>
+    /// <param name="most">So many items at most.</param>
+    public (long Items, long Bytes) SampleItems(ReadOnlySpan<byte> key, long most)
+    {
+        var (taken, bytes) = (0L, 0L);
+        using var items = ItemsOf(key).Scan();
+        for (; taken < most && items.MoveNext(); taken++)
+        {
+            bytes += items.Name.Length + items.Value.Length;
+        }
+
+        return (taken, bytes);
+    }
+
+    /// <summary>The items of a collection. Only the code of its type knows what they mean.</summary>
     public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, key);
 
     /// <summary>Opens a walk. The bounds are copied.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace KvNode.Storage;
 
 /// <summary>What the store knows of a type of value. Immutable; any thread.</summary>
@@ -62,12 +60,11 @@ public sealed class ValueLayouts
     public static ValueLayouts OnlyStrings { get; } = new();
 
     /// <exception cref="DiskFormatException">No layout has this tag.</exception>
-    public ValueLayout this[ValueKind tag] => Find(tag) ?? ThrowUnknown(tag);
+    public ValueLayout this[ValueKind tag] => Find(tag) ?? throw Unknown(tag);
 
     /// <summary>Null when no layout has this tag.</summary>
     internal ValueLayout? Find(ValueKind tag) => (int)tag < _byTag.Length ? _byTag[(int)tag] : null;
 
-    [DoesNotReturn]
-    private static ValueLayout ThrowUnknown(ValueKind tag) =>
-        throw new DiskFormatException($"the store has a value with the tag 0x{(int)tag:x2} that this program does not know");
+    /// <summary>The error for a stored value whose tag no layout has.</summary>
+    public static DiskFormatException Unknown(ValueKind tag) => new($"the store has a value with the tag 0x{(int)tag:x2} that this program does not know");
 }

@@ -52,7 +52,7 @@ internal static class SortCommands
         const int LookupCost = 256;
         using var nobody = new RespWriter();
         return SortOptions.TryRead(args, nobody, mayStore: true, out var options)
-            ? db.ItemsOf(args[1]).Count * (ElementCost + (LookupCost * (options.Gets.Count + (options.ByAt > 0 && !options.KeepsOrder ? 1L : 0))))
+            ? db.CountItems(args[1]) * (ElementCost + (LookupCost * (options.Gets.Count + (options.ByAt > 0 && !options.KeepsOrder ? 1L : 0))))
             : 0;
     }
 

@@ -10,43 +10,47 @@ internal sealed class SortedElements
     // With ALPHA and a pattern: the texts to compare. They have the order of the elements.
     private readonly MemberList? _texts;
 
-    // The places of the reply's elements among all.
-    private readonly int[] _places;
+    // The indexes of the reply's elements among all.
+    private readonly int[] _indexes;
 
-    private SortedElements(MemberList elements, MemberList? texts, ValueKind kind, in SortOptions options)
+    private SortedElements(MemberList elements, MemberList? texts, OwnOrder ownOrder, in SortOptions options)
     {
         (_elements, _texts) = (elements, texts);
-        var places = new int[elements.Count];
-        for (var i = 0; i < places.Length; i++)
+        var indexes = new int[elements.Count];
+        for (var i = 0; i < indexes.Length; i++)
         {
-            places[i] = i;
+            indexes[i] = i;
         }
 
-        if (!options.KeepsOrder || kind == ValueKind.SortedSet)
+        if (!options.KeepsOrder || ownOrder == OwnOrder.Score)
         {
             var (isAlpha, sign) = (options.IsAlpha && !options.KeepsOrder, options.IsDescending ? -1 : 1);
-            places.AsSpan().Sort((left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0
+            indexes.AsSpan().Sort((left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0
                 ? order : left - right);
         }
-        else if (options.IsDescending && (kind == ValueKind.List || options.StoreAt > 0))
+        else if (options.IsDescending && (ownOrder == OwnOrder.Items || options.StoreAt > 0))
         {
             // A set has no order, unless it becomes a list.
-            places.AsSpan().Reverse();
+            indexes.AsSpan().Reverse();
         }
 
-        var (first, count) = options.Within(places.Length);
-        _places = places[first..(first + count)];
+        var (first, count) = options.Within(indexes.Length);
+        _indexes = indexes[first..(first + count)];
     }
 
-    public int Count => _places.Length;
+    public int Count => _indexes.Length;
 
-    public ReadOnlySpan<byte> this[int index] => _elements[_places[index]];
+    public ReadOnlySpan<byte> this[int index] => _elements[_indexes[index]];
 
     /// <returns>Null after the error.</returns>
     public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, RespWriter reply)
     {
-        var isThere = db.TryGetInfo(args[1], out var info);
-        if (isThere && info.Kind is not (ValueKind.List or ValueKind.Set or ValueKind.SortedSet))
+        if (!db.TryGetInfo(args[1], out var info))
+        {
+            return new SortedElements(new MemberList(reply.BytesMax), texts: null, OwnOrder.None, options);
+        }
+
+        if (DataType.Of(info.Kind) is not PlainType { SortOrder: { } ownOrder } type)
         {
             reply.Error(RespError.WrongType);
             return null;
@@ -55,14 +59,14 @@ internal sealed class SortedElements
         var by = options.ByAt > 0 && !options.KeepsOrder ? args[options.ByAt] : default;
         var elements = new MemberList(reply.BytesMax);
         var texts = options.IsAlpha && !by.IsEmpty ? new MemberList(reply.BytesMax) : null;
-        using var items = info.Kind == ValueKind.List ? OpenList(db, args[1]) : db.ItemsOf(args[1]).Members();
+        using var items = type.Scan(db, args[1]);
         while (items.MoveNext())
         {
-            var element = info.Kind == ValueKind.List ? items.Value : items.Name;
+            var element = type.Parts == ItemParts.Value ? items.Value : items.Name;
             var text = element;
             var hasText = by.IsEmpty || SortPattern.TryFind(db, by, element, out text);
             texts?.Add(text, hasText ? 1 : 0);
-            var score = options.KeepsOrder && info.Kind == ValueKind.SortedSet ? SortedSetValue.ReadScore(items.Value) : 0;
+            var score = options.KeepsOrder ? type.ScoreOf(items.Value) : 0;
             if (!options.IsAlpha && !options.KeepsOrder && hasText && !TryReadScore(text, out score))
             {
                 reply.Error("ERR One or more scores can't be converted into double"u8);
@@ -72,13 +76,7 @@ internal sealed class SortedElements
             elements.Add(element, score);
         }
 
-        return new SortedElements(elements, texts, info.Kind, options);
-    }
-
-    private static ItemCursor OpenList(KeyspaceView db, ReadOnlySpan<byte> key)
-    {
-        using var list = db.List(key);
-        return list.Scan(0, list.Count);
+        return new SortedElements(elements, texts, ownOrder, options);
     }
 
     /// <summary>As C reads a number: blanks may stand before it, and no text is 0.</summary>

@@ -1,0 +1,60 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Types.Common;
+
+/// <summary>HSCAN and its like: a walk over fields or members in many short calls.</summary>
+internal static class MemberScan
+{
+    // So many fields or members Redis returns at once, whatever COUNT says.
+    private const int SmallCollectionItems = 512;
+
+    /// <param name="writeValue">Null: members have no values.</param>
+    public static ReadCommand Row(string name, CommandGroup group, string summary, ValueKind tag, ValueWriter? writeValue) =>
+        new(name, -3, KeySpec.At(1), CommandFlags.None, group, summary, (ref cx) => Scan(ref cx, tag, writeValue))
+        {
+            Syntax = "key cursor [MATCH pattern] [COUNT count]",
+            Complexity = "O(1) for every call. O(N) for a whole walk, where N is the number of items.",
+            Since = "2.8.0",
+            Tips = ["nondeterministic_output"],
+            LeavesItems = true,
+            CursorAt = 2,
+        };
+
+    private static void Scan(ref ReadContext cx, ValueKind tag, ValueWriter? writeValue)
+    {
+        using var walk = new ScanWalk(cx.Cursors, cx.Db);
+        if (!ScanWalk.TryParseCursor(cx.Args[2], cx.Reply, out var cursor))
+        {
+            return;
+        }
+
+        var items = cx.Db.ItemsOf(cx.Args[1]);
+        cx.CountLookup(items.Exists);
+        if (items.Exists && items.Kind != tag)
+        {
+            cx.Reply.Error(RespError.WrongType);
+            return;
+        }
+
+        if (items.Exists && !walk.TryBegin(cx.Args, optionsAt: 3, hasTypes: false, cursor, cx.Reply))
+        {
+            return;
+        }
+
+        walk.CountAtLeast(items.Count <= SmallCollectionItems ? items.Count : 0);
+        using var names = items.Members(walk.Range);
+        while (names.Step() && walk.TryVisit(names.Name))
+        {
+            if (names.IsLive && walk.Matches(names.Name))
+            {
+                walk.Add(names.Name);
+                if (writeValue is not null)
+                {
+                    walk.Add(names.Value, writeValue);
+                }
+            }
+        }
+
+        walk.Answer(cx.Reply);
+    }
+}
