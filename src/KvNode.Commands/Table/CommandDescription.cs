@@ -82,6 +82,10 @@ internal static class CommandDescription
         return null;
     }
 
+    /// <summary>The names of some commands and subcommands.</summary>
+    public static void WriteNames(RespWriter reply, Func<CommandSpec, bool> isWanted) =>
+        reply.Bulks(CommandTable.Default.All.Where(isWanted).Select(static row => row.DisplayName), Encoding.ASCII);
+
     /// <summary>Ten elements: name, arity, flags, first key, last key, step, ACL categories, tips, key specifications, subcommands.</summary>
     public static void WriteInfo(RespWriter reply, CommandSpec row)
     {
@@ -93,12 +97,7 @@ internal static class CommandDescription
         reply.Integer(row.Keys.Last);
         reply.Integer(row.Keys.Step);
         WriteStatuses(reply, Categories.Where(pair => row.AllCategories.HasFlag(pair.Category)).Select(static pair => $"@{pair.Name}"));
-        reply.SetHeader(row.Tips.Length);
-        foreach (var tip in row.Tips)
-        {
-            Bulk(reply, tip);
-        }
-
+        reply.Bulks(row.Tips, Encoding.ASCII, isSet: true);
         WriteKeySpecs(reply, row);
 
         if (row.Subcommands.Length == 0)

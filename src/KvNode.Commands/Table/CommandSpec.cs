@@ -153,6 +153,9 @@ internal abstract class CommandSpec(
         ? KeyAccess.ReadOnly | KeyAccess.Access
         : KeyAccess.None;
 
+    /// <summary>With <see cref="KeyAccess.Variable"/>: the access that a user needs for these arguments; null: <see cref="KeyAccess"/>.</summary>
+    public Func<CommandArgs, KeyAccess?>? AccessWith { get; init; }
+
     /// <summary>A write that stores a string's old bytes again, or bytes that its arguments only stand for: however short it is, it
     /// costs them in memory and time.</summary>
     public bool CopiesValue { get; init; }

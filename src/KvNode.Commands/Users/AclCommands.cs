@@ -93,15 +93,8 @@ internal static class AclCommands
         CommandHelp.Row("ACL", "server", "6.0.0"),
     ];
 
-    private static void List(ref ReadContext cx, bool isNames)
-    {
-        var users = cx.State.Users.All.ToArray();
-        cx.Reply.ArrayHeader(users.Length);
-        foreach (var user in users)
-        {
-            Bulk(cx.Reply, isNames ? user.Name : $"user {user.Name} {user.Rights.Description}");
-        }
-    }
+    private static void List(ref ReadContext cx, bool isNames) =>
+        cx.Reply.Bulks(cx.State.Users.All.Select(user => isNames ? user.Name : $"user {user.Name} {user.Rights.Description}"), Encoding.Latin1);
 
     private static void GetUser(ref ReadContext cx)
     {
@@ -111,21 +104,12 @@ internal static class AclCommands
             return;
         }
 
-        var flags = rights.Flags.ToArray();
         cx.Reply.MapHeader(6);
         Bulk(cx.Reply, "flags");
-        cx.Reply.SetHeader(flags.Length);
-        foreach (var flag in flags)
-        {
-            Bulk(cx.Reply, flag);
-        }
+        cx.Reply.Bulks(rights.Flags, Encoding.Latin1, isSet: true);
 
         Bulk(cx.Reply, "passwords");
-        cx.Reply.ArrayHeader(rights.Passwords.Count);
-        foreach (var hash in rights.Passwords)
-        {
-            Bulk(cx.Reply, hash);
-        }
+        cx.Reply.Bulks(rights.Passwords, Encoding.Latin1);
 
         Describe(cx.Reply, rights.Selectors[0]);
         Bulk(cx.Reply, "selectors");
@@ -151,8 +135,7 @@ internal static class AclCommands
         {
             RespError.Because(cx.Reply, $"User '{Text(cx.Args[2])}' not found");
         }
-        else if (!CommandTable.Default.TryFind(command[0], out var row)
-            || (row.SubcommandNames is { } names && command.Count > 1 && !names.TryFind(command[1], out row)))
+        else if (!CommandTable.Default.TryFindForClients(command, out var row))
         {
             RespError.Because(cx.Reply, $"Command '{Text(command[0])}' not found");
         }
@@ -230,18 +213,8 @@ internal static class AclCommands
     }
 
     /// <summary>The log is no place for passwords: it has their hashes.</summary>
-    private static byte[]? WithoutPasswords(CommandArgs args)
-    {
-        using var writer = new RespWriter();
-        writer.ArrayHeader(args.Count);
-        for (var i = 0; i < args.Count; i++)
-        {
-            var sign = i > 2 && args[i] is [(byte)'>' or (byte)'<', ..] ? args[i][0] : 0;
-            writer.Bulk(sign == 0 ? args[i] : Encoding.ASCII.GetBytes((sign == '>' ? "#" : "!") + PasswordHash.Of(args[i][1..])));
-        }
-
-        return writer.Written.ToArray();
-    }
+    private static byte[] WithoutPasswords(CommandArgs args) => CommandArgs.Encode([.. args.CopyFrom(0).Select(static (word, at) =>
+        at > 2 && word is [(byte)'>' or (byte)'<', .. var password] ? Encoding.ASCII.GetBytes((word[0] == '>' ? "#" : "!") + PasswordHash.Of(password)) : word)]);
 
     private static void SetUser(ref WriteContext cx)
     {
@@ -285,31 +258,18 @@ internal static class AclCommands
         if (cx.Args.Count > 3)
         {
             RespError.WrongSubcommandArity(cx.Reply, "ACL"u8, cx.Args[1]);
-            return;
         }
-
-        if (cx.Args.Count == 2)
+        else if (cx.Args.Count == 2)
         {
-            cx.Reply.ArrayHeader(CommandDescription.Categories.Count);
-            foreach (var (_, name) in CommandDescription.Categories)
-            {
-                Bulk(cx.Reply, name);
-            }
-
-            return;
+            cx.Reply.Bulks(CommandDescription.Categories.Select(static category => category.Name), Encoding.ASCII);
         }
-
-        if (CommandDescription.CategoryOf(cx.Args[2]) is not { } category)
+        else if (CommandDescription.CategoryOf(cx.Args[2]) is { } category)
+        {
+            CommandDescription.WriteNames(cx.Reply, row => row.AllCategories.HasFlag(category));
+        }
+        else
         {
             RespError.Because(cx.Reply, $"Unknown category '{Text(cx.Args[2])}'");
-            return;
-        }
-
-        var names = CommandTable.Default.All.Where(row => row.AllCategories.HasFlag(category)).Select(static row => row.DisplayName).ToArray();
-        cx.Reply.ArrayHeader(names.Length);
-        foreach (var name in names)
-        {
-            Bulk(cx.Reply, name);
         }
     }
 
@@ -374,16 +334,7 @@ internal static class AclCommands
         Pair(reply, "object"u8, entry.Subject);
         Pair(reply, "username"u8, entry.User);
         Bulk(reply, "age-seconds");
-        var age = ((Environment.TickCount64 - entry.AtMs) / 1000.0).ToString(CultureInfo.InvariantCulture);
-        if (reply.Protocol == 3)
-        {
-            reply.Raw(Encoding.ASCII.GetBytes($",{age}\r\n"));
-        }
-        else
-        {
-            Bulk(reply, age);
-        }
-
+        reply.Double(Encoding.ASCII.GetBytes(((Environment.TickCount64 - entry.AtMs) / 1000.0).ToString(CultureInfo.InvariantCulture)));
         Pair(reply, "client-info"u8, entry.Client);
     }
 

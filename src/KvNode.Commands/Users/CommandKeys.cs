@@ -15,7 +15,7 @@ internal static class CommandKeys
         {
             var access = spec.KeyCountAt > 0 && at > spec.KeyCountAt ? spec.CountedAccess
                 : at > spec.Keys.First && spec.FurtherAccess != KeyAccess.None ? spec.FurtherAccess
-                : AccessOf(spec, args);
+                : spec.AccessWith?.Invoke(args) ?? spec.KeyAccess;
             if (!access.HasFlag(KeyAccess.NotKey))
             {
                 places.Add(new Place(at, access.HasFlag(KeyAccess.Access), (access & Writing) != KeyAccess.None));
@@ -29,24 +29,4 @@ internal static class CommandKeys
 
         return places;
     }
-
-    /// <summary>SET and BITFIELD read only with some options.</summary>
-    private static KeyAccess AccessOf(CommandSpec spec, CommandArgs args)
-    {
-        if (!spec.KeyAccess.HasFlag(KeyAccess.Variable))
-        {
-            return spec.KeyAccess;
-        }
-
-        return spec.Name switch
-        {
-            "SET" when !args.HasWord(3, "GET"u8) && !Compares(args, 3) => KeyAccess.Overwrite | KeyAccess.Update,
-            "BITFIELD" when !args.HasWord(2, "SET"u8) && !args.HasWord(2, "INCRBY"u8) => KeyAccess.ReadOnly | KeyAccess.Access,
-            "DELEX" when Compares(args, 2) => KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            _ => spec.KeyAccess,
-        };
-    }
-
-    /// <summary>The reply tells whether the key has a certain value.</summary>
-    private static bool Compares(CommandArgs args, int from) => args.HasWord(from, "IFEQ"u8) || args.HasWord(from, "IFNE"u8);
 }

@@ -179,6 +179,19 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary><c>*count\r\n</c>; that many replies follow.</summary>
     public void ArrayHeader(long count) => Number((byte)'*', count);
 
+    /// <summary>An array, or a set, of bulk strings.</summary>
+    public void Bulks(ReadOnlySpan<byte[]> items, bool isSet = false)
+    {
+        Number((byte)(isSet && Protocol == 3 ? '~' : '*'), items.Length);
+        foreach (var item in items)
+        {
+            Bulk(item);
+        }
+    }
+
+    /// <inheritdoc cref="Bulks(ReadOnlySpan{byte[]}, bool)"/>
+    public void Bulks(IEnumerable<string> texts, Encoding encoding, bool isSet = false) => Bulks([.. texts.Select(encoding.GetBytes)], isSet);
+
     /// <summary>Writes the header of an array whose replies are there already, because nobody knew their number.</summary>
     /// <param name="start">The length before the first of them.</param>
     public void InsertArrayHeader(int start, long count)
@@ -229,14 +242,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     }
 
     /// <summary>A command: an array of strings.</summary>
-    public void Command(params ReadOnlySpan<byte[]> words)
-    {
-        ArrayHeader(words.Length);
-        foreach (var word in words)
-        {
-            Bulk(word);
-        }
-    }
+    public void Command(params ReadOnlySpan<byte[]> words) => Bulks(words);
 
     /// <inheritdoc cref="Command(ReadOnlySpan{byte[]})"/>
     public void Command(ReadOnlySpan<byte> name, ReadOnlySpan<byte> argument)

@@ -16,6 +16,7 @@ internal static class CompareCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
             Check = ConditionFits,
             Event = KeyEvent.Deleted,
+            AccessWith = static args => KeyCondition.Compares(args, 2) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
         },
         new ReadCommand("GETREV", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key and the key's revision, or null and 0.", GetWithRevision)

@@ -73,4 +73,7 @@ internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandA
         : Ascii.EqualsIgnoreCase(word, "IFNE"u8) ? KeyConditionKind.HasOtherValue
         : Ascii.EqualsIgnoreCase(word, "IFREV"u8) ? KeyConditionKind.HasRevision
         : KeyConditionKind.None;
+
+    /// <summary>The options compare the key's value, so the reply reveals it.</summary>
+    public static bool Compares(CommandArgs args, int from) => args.HasWord(from, "IFEQ"u8) || args.HasWord(from, "IFNE"u8);
 }

@@ -5,7 +5,7 @@ namespace KvNode.Server.Admin;
 /// <summary>CLIENT: connections as seen by people.</summary>
 internal static class ClientCommands
 {
-    private const CommandFlags Anytime = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
+    public const string OfAllConnections = "O(N) where N is the number of connections.";
 
     public static CommandSpec[] Table { get; } =
     [
@@ -19,46 +19,31 @@ internal static class ClientCommands
     /// <summary>Whether CLIENT LIST can show it: printable ASCII without blanks. Empty means "no name".</summary>
     public static bool IsName(ReadOnlySpan<byte> text) => !text.ContainsAnyExceptInRange((byte)'!', (byte)'~');
 
+    /// <summary>The row of a subcommand.</summary>
+    /// <param name="flags">Beyond those of all.</param>
+    public static LocalCommand Row(
+        string name, int arity, string syntax, string since, string summary, LocalHandler run,
+        CommandFlags flags = CommandFlags.None, string complexity = "O(1)", string[]? tips = null) =>
+        new($"CLIENT|{name}", arity, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | flags, "connection", summary, run)
+        {
+            Syntax = syntax,
+            Since = since,
+            Complexity = complexity,
+            HiddenFlags = flags & CommandFlags.NoMulti,
+            Tips = tips ?? [],
+        };
+
     private static CommandSpec[] Subcommands() =>
     [
-        new LocalCommand("CLIENT|ID", 2, Anytime, "connection", "Returns this connection's number.",
-            (ref LocalContext cx) => cx.Reply.Integer(cx.Client.Info.Id))
-        {
-            Since = "5.0.0",
-        },
-        new LocalCommand("CLIENT|GETNAME", 2, Anytime, "connection", "Returns this connection's name.", GetName)
-        {
-            Since = "2.6.9",
-        },
-        new LocalCommand("CLIENT|SETNAME", 3, Anytime, "connection", "Names this connection.", SetName)
-        {
-            Syntax = "connection-name",
-            Since = "2.6.9",
-        },
-        new LocalCommand("CLIENT|SETINFO", 4, Anytime, "connection",
-            "Notes the name or the version of this connection's client library.", SetInfo)
-        {
-            Syntax = "<LIB-NAME libname | LIB-VER libver>",
-            Since = "7.2.0",
-        },
-        new LocalCommand("CLIENT|LIST", -2, Anytime | CommandFlags.Admin, "connection", "Lists the connections.", List)
-        {
-            Syntax = "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
-            Complexity = "O(N) where N is the number of connections.",
-            Tips = ["nondeterministic_output"],
-        },
-        new LocalCommand("CLIENT|INFO", 2, Anytime, "connection", "Describes this connection.", Info)
-        {
-            Since = "6.2.0",
-            Tips = ["nondeterministic_output"],
-        },
-        new LocalCommand("CLIENT|NO-EVICT", 3, Anytime | CommandFlags.Admin, "connection",
-            "Notes that this connection should not be closed to save memory.",
-            static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoEvict = isOn))
-        {
-            Syntax = "<ON | OFF>",
-            Since = "7.0.0",
-        },
+        Row("ID", 2, "", "5.0.0", "Returns this connection's number.", static (ref cx) => cx.Reply.Integer(cx.Client.Info.Id)),
+        Row("GETNAME", 2, "", "2.6.9", "Returns this connection's name.", GetName),
+        Row("SETNAME", 3, "connection-name", "2.6.9", "Names this connection.", SetName),
+        Row("SETINFO", 4, "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Notes the name or the version of this connection's client library.", SetInfo),
+        Row("LIST", -2, "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0", "Lists the connections.", List,
+            CommandFlags.Admin, OfAllConnections, ["nondeterministic_output"]),
+        Row("INFO", 2, "", "6.2.0", "Describes this connection.", Info, tips: ["nondeterministic_output"]),
+        Row("NO-EVICT", 3, "<ON | OFF>", "7.0.0", "Notes that this connection should not be closed to save memory.",
+            static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoEvict = isOn), CommandFlags.Admin),
         .. ClientControlCommands.Subcommands,
         .. TrackingCommands.Subcommands,
         CommandHelp.Row("CLIENT", "connection", "5.0.0"),

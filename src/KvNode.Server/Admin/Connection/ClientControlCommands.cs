@@ -1,33 +1,22 @@
 using System.Text;
+using static KvNode.Server.Admin.ClientCommands;
 
 namespace KvNode.Server.Admin;
 
 /// <summary>The subcommands of CLIENT that change how connections are served.</summary>
 internal static class ClientControlCommands
 {
-    private const CommandFlags Anytime = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
-
     public static CommandSpec[] Subcommands { get; } =
     [
-        Row("KILL", -3, Anytime | CommandFlags.Admin, "address-or-filter [value [value ...]]", "2.4.0", "Closes connections.", Kill),
-        Row("NO-TOUCH", 3, Anytime, "<ON | OFF>", "7.2.0", "Notes that this connection's reads should leave no trace; they never do.",
-            static (ref cx) => ClientCommands.Switch(ref cx, static (client, isOn) => client.NoTouch = isOn)),
-        Row("PAUSE", -3, Anytime | CommandFlags.Admin, "timeout [WRITE | ALL]", "3.0.0",
-            "Lets this node's clients wait with their writes, or with all commands, for some milliseconds.", Pause),
-        Row("REPLY", 3, Anytime | CommandFlags.NoMulti, "<ON | OFF | SKIP>", "3.2.0", "Says whether this connection wants replies.", Reply),
-        Row("UNBLOCK", -3, Anytime | CommandFlags.Admin, "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends the wait of a blocking command.", Unblock),
-        Row("UNPAUSE", 2, Anytime | CommandFlags.Admin, "", "6.2.0", "Ends CLIENT PAUSE.", Unpause),
+        Row("KILL", -3, "address-or-filter [value [value ...]]", "2.4.0", "Closes connections.", Kill, CommandFlags.Admin, OfAllConnections),
+        Row("NO-TOUCH", 3, "<ON | OFF>", "7.2.0", "Notes that this connection's reads should leave no trace; they never do.",
+            static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoTouch = isOn)),
+        Row("PAUSE", -3, "timeout [WRITE | ALL]", "3.0.0", "Lets this node's clients wait with their writes, or with all commands, for some milliseconds.",
+            Pause, CommandFlags.Admin, OfAllConnections),
+        Row("REPLY", 3, "<ON | OFF | SKIP>", "3.2.0", "Says whether this connection wants replies.", Reply, CommandFlags.NoMulti),
+        Row("UNBLOCK", -3, "client-id [TIMEOUT | ERROR]", "5.0.0", "Ends the wait of a blocking command.", Unblock, CommandFlags.Admin),
+        Row("UNPAUSE", 2, "", "6.2.0", "Ends CLIENT PAUSE.", Unpause, CommandFlags.Admin, OfAllConnections),
     ];
-
-    private static LocalCommand Row(
-        string name, int arity, CommandFlags flags, string syntax, string since, string summary, LocalHandler run) =>
-        new($"CLIENT|{name}", arity, flags, "connection", summary, run)
-        {
-            Syntax = syntax,
-            Since = since,
-            Complexity = name is "KILL" or "PAUSE" or "UNPAUSE" ? "O(N) where N is the number of connections." : "O(1)",
-            HiddenFlags = flags & CommandFlags.NoMulti,
-        };
 
     private static void Kill(ref LocalContext cx)
     {

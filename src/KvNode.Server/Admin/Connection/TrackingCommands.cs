@@ -1,29 +1,20 @@
 using System.Text;
+using static KvNode.Server.Admin.ClientCommands;
 
 namespace KvNode.Server.Admin;
 
 /// <summary>The subcommands of CLIENT for clients that cache what they read.</summary>
 internal static class TrackingCommands
 {
-    private const CommandFlags Anytime = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
-
     public static CommandSpec[] Subcommands { get; } =
     [
         Row("CACHING", 3, "<YES | NO>", "6.0.0", "Says whether this connection caches what its next command reads.", Caching),
         Row("GETREDIR", 2, "", "6.0.0", "Returns the number of the connection that hears of changed keys; 0: this one, -1: none.",
             (ref LocalContext cx) => cx.Reply.Integer(cx.Client.Info.Redirect)),
         Row("TRACKING", -3, "<ON | OFF> [REDIRECT client-id] [<PREFIX prefix> [<PREFIX prefix> ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]", "6.0.0",
-            "Tells this connection when keys that it has cached change, at any node.", Tracking),
+            "Tells this connection when keys that it has cached change, at any node.", Tracking, complexity: "O(1), and O(N) with N prefixes."),
         Row("TRACKINGINFO", 2, "", "6.2.0", "Returns what this connection has asked for with CLIENT TRACKING.", TrackingInfo),
     ];
-
-    private static LocalCommand Row(string name, int arity, string syntax, string since, string summary, LocalHandler run) =>
-        new($"CLIENT|{name}", arity, Anytime, "connection", summary, run)
-        {
-            Syntax = syntax,
-            Since = since,
-            Complexity = name == "TRACKING" ? "O(1), and O(N) with N prefixes." : "O(1)",
-        };
 
     private static void Caching(ref LocalContext cx)
     {
@@ -199,18 +190,9 @@ internal static class TrackingCommands
             .. options.Has(TrackingModes.NoLoop) ? ["noloop"] : (string[])[],
             .. client!.IsRedirectBroken ? ["broken_redirect"] : (string[])[],
         ];
-        cx.Reply.SetHeader(flags.Length);
-        foreach (var flag in flags)
-        {
-            cx.Reply.Bulk(Encoding.ASCII.GetBytes(flag));
-        }
-
+        cx.Reply.Bulks(flags, Encoding.ASCII, isSet: true);
         cx.Reply.Pair("redirect"u8, cx.Client.Info.Redirect);
         cx.Reply.Bulk("prefixes"u8);
-        cx.Reply.ArrayHeader(options?.Prefixes.Length ?? 0);
-        foreach (var prefix in options?.Prefixes ?? [])
-        {
-            cx.Reply.Bulk(prefix);
-        }
+        cx.Reply.Bulks(options?.Prefixes ?? []);
     }
 }

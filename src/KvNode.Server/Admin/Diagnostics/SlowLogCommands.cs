@@ -59,12 +59,7 @@ internal static class SlowLogCommands
             cx.Reply.Integer(entry.Id);
             cx.Reply.Integer(entry.Time);
             cx.Reply.Integer(entry.Microseconds);
-            cx.Reply.ArrayHeader(entry.Words.Length);
-            foreach (var word in entry.Words)
-            {
-                cx.Reply.Bulk(word);
-            }
-
+            cx.Reply.Bulks(entry.Words);
             cx.Reply.Bulk(Encoding.UTF8.GetBytes(entry.Address));
             cx.Reply.Bulk(Encoding.UTF8.GetBytes(entry.Name));
         }

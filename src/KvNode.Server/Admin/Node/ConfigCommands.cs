@@ -145,14 +145,9 @@ internal static class ConfigCommands
             return null;
         }
 
-        using var writer = new RespWriter();
-        writer.ArrayHeader(args.Count);
-        for (var i = 0; i < args.Count; i++)
-        {
-            writer.Bulk(i == at ? Encoding.Latin1.GetBytes(PasswordHash.Rule(args[i])) : args[i]);
-        }
-
-        return writer.Written.ToArray();
+        var words = args.CopyFrom(0);
+        words[at] = Encoding.Latin1.GetBytes(PasswordHash.Rule(args[at]));
+        return CommandArgs.Encode(words);
     }
 
     /// <summary>All changes, or null after the error has been written.</summary>

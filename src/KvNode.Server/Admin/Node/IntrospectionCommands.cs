@@ -112,174 +112,67 @@ internal static class IntrospectionCommands
 
     private static void List(ref LocalContext cx)
     {
-        var names = new List<string>();
-        var filtered = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[2], "FILTERBY"u8);
-        var filter = filtered ? FilterOf(cx.Args[3]) : cx.Args.Count == 2 ? NameFilter.All : NameFilter.Unknown;
-        if (filter == NameFilter.Unknown)
+        var filter = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[2], "FILTERBY"u8) ? cx.Args[3] : default;
+        if (cx.Args.Count == 2)
+        {
+            CommandDescription.WriteNames(cx.Reply, static _ => true);
+        }
+        else if (Ascii.EqualsIgnoreCase(filter, "MODULE"u8))
+        {
+            // There are no modules.
+            cx.Reply.ArrayHeader(0);
+        }
+        else if (Ascii.EqualsIgnoreCase(filter, "ACLCAT"u8))
+        {
+            var wanted = CommandDescription.CategoryOf(cx.Args[4]);
+            CommandDescription.WriteNames(cx.Reply, row => wanted is { } category && row.AllCategories.HasFlag(category));
+        }
+        else if (!Ascii.EqualsIgnoreCase(filter, "PATTERN"u8))
         {
             cx.Reply.Error(RespError.Syntax);
-            return;
         }
-
-        var operand = filtered ? cx.Args[4] : default;
-        if (filter == NameFilter.Pattern && !CommandGlob.Fits(operand, cx.Reply))
+        else if (CommandGlob.Fits(cx.Args[4], cx.Reply))
         {
-            return;
-        }
-
-        var glob = filter == NameFilter.Pattern ? new CommandGlob(operand) : null;
-        foreach (var row in CommandTable.Default.All)
-        {
-            var isWanted = filter switch
-            {
-                NameFilter.All => true,
-                NameFilter.Category => CommandDescription.CategoryOf(operand) is { } category && row.AllCategories.HasFlag(category),
-                NameFilter.Pattern => glob!.Matches(row.DisplayName),
-                _ => false,
-            };
-            if (isWanted)
-            {
-                names.Add(row.DisplayName);
-            }
-        }
-
-        cx.Reply.ArrayHeader(names.Count);
-        foreach (var name in names)
-        {
-            cx.Reply.Bulk(Encoding.ASCII.GetBytes(name));
+            var glob = new CommandGlob(cx.Args[4]);
+            CommandDescription.WriteNames(cx.Reply, row => glob.Matches(row.DisplayName));
         }
     }
-
-    private static NameFilter FilterOf(ReadOnlySpan<byte> word) =>
-        Ascii.EqualsIgnoreCase(word, "MODULE"u8) ? NameFilter.Module
-        : Ascii.EqualsIgnoreCase(word, "ACLCAT"u8) ? NameFilter.Category
-        : Ascii.EqualsIgnoreCase(word, "PATTERN"u8) ? NameFilter.Pattern
-        : NameFilter.Unknown;
 
     private static void GetKeys(ref LocalContext cx)
     {
-        const int Offset = 2;
-        var count = cx.Args.Count - Offset;
-        if (!CommandTable.Default.TryFind(cx.Args[Offset], out var row)
-            || (row.SubcommandNames is { } names && !names.TryFind(cx.Args[Offset + 1], out row)))
+        var command = cx.Args.From(2);
+        if (!CommandTable.Default.TryFindForClients(command, out var row))
         {
             cx.Reply.Error(RespError.GetKeysInvalidCommand);
-            return;
         }
-
-        if (row.TargetWordFrom > 0 || (row.KeyCountAt > 0 && row.Keys.First > 0))
+        else if (KeysFit(row, command, cx.Reply))
         {
-            GetKeysAndTarget(ref cx, row);
-            return;
-        }
-
-        if (row.KeyCountAt > 0)
-        {
-            GetCountedKeys(ref cx, Offset + row.KeyCountAt);
-            return;
-        }
-
-        if (row.KeyWordFrom > 0)
-        {
-            GetAnnouncedKeys(ref cx, row, cx.Args.From(Offset));
-            return;
-        }
-
-        if (row.Keys.First == 0 || row.KeyAccess == KeyAccess.NotKey)
-        {
-            cx.Reply.Error(RespError.GetKeysNoKeys);
-            return;
-        }
-
-        if (!row.ArityFits(count))
-        {
-            cx.Reply.Error(RespError.GetKeysArity);
-            return;
-        }
-
-        var keys = row.Keys;
-        var last = keys.Last < 0 ? count + keys.Last : keys.Last;
-        cx.Reply.ArrayHeader(((last - keys.First) / keys.Step) + 1);
-        for (var i = keys.First; i <= last; i += keys.Step)
-        {
-            cx.Reply.Bulk(cx.Args[Offset + i]);
+            var keys = CommandKeys.Of(row, command);
+            cx.Reply.ArrayHeader(keys.Count);
+            foreach (var key in keys)
+            {
+                cx.Reply.Bulk(command[key.At]);
+            }
         }
     }
 
-    /// <summary>Some commands write to a key that stands apart from those that they read.</summary>
-    private static void GetKeysAndTarget(ref LocalContext cx, CommandSpec row)
+    /// <summary>Whether the arguments say where the keys are; false after the error has been written.</summary>
+    private static bool KeysFit(CommandSpec row, CommandArgs command, RespWriter reply)
     {
-        const int Offset = 2;
-        var command = cx.Args.From(Offset);
-        if (!row.ArityFits(command.Count))
+        if (!row.HasKeys || row.KeyAccess == KeyAccess.NotKey)
         {
-            cx.Reply.Error(RespError.GetKeysArity);
-            return;
+            return reply.Refuse(RespError.GetKeysNoKeys);
         }
 
-        var keys = CommandKeys.Of(row, command);
-        if (row.KeyCountAt > 0 && !TryReadCount(cx.Args, Offset + row.KeyCountAt, out _))
+        var hasFixedKey = row.Keys.First > 0;
+        if ((hasFixedKey && !row.ArityFits(command.Count)) || (row.KeyWordFrom > 0 && !new KeyPositions(row, command).MoveNext()))
         {
-            cx.Reply.Error("ERR Invalid arguments specified for command"u8);
-            return;
+            return reply.Refuse(RespError.GetKeysArity);
         }
 
-        cx.Reply.ArrayHeader(keys.Count);
-        foreach (var key in keys)
-        {
-            cx.Reply.Bulk(command[key.At]);
-        }
-    }
-
-    private static void GetAnnouncedKeys(ref LocalContext cx, CommandSpec row, CommandArgs command)
-    {
-        var start = cx.Reply.Length;
-        var found = 0;
-        foreach (var at in new KeyPositions(row, command))
-        {
-            cx.Reply.Bulk(command[at]);
-            found++;
-        }
-
-        if (found == 0)
-        {
-            cx.Reply.Error(RespError.GetKeysArity);
-            return;
-        }
-
-        cx.Reply.InsertArrayHeader(start, found);
-    }
-
-    /// <param name="countAt">The argument that says how many keys follow it.</param>
-    private static void GetCountedKeys(ref LocalContext cx, int countAt)
-    {
-        if (!TryReadCount(cx.Args, countAt, out var count))
-        {
-            cx.Reply.Error(RespError.GetKeysArity);
-            return;
-        }
-
-        cx.Reply.ArrayHeader(count);
-        for (var i = countAt + 1; i <= countAt + count; i++)
-        {
-            cx.Reply.Bulk(cx.Args[i]);
-        }
-    }
-
-    private static bool TryReadCount(CommandArgs args, int countAt, out long count)
-    {
-        count = 0;
-        return args.Count > countAt && CommandNumbers.TryParse(args[countAt], out count) && count >= 0 && count <= args.Count - countAt - 1;
-    }
-
-    private enum NameFilter
-    {
-        All,
-
-        /// <summary>There are no modules, so no command is of one.</summary>
-        Module,
-        Category,
-        Pattern,
-        Unknown,
+        var countAt = row.KeyCountAt;
+        return countAt == 0
+            || (command.Count > countAt && CommandNumbers.TryParse(command[countAt], out var count) && count >= 0 && count < command.Count - countAt)
+            || reply.Refuse(hasFixedKey ? "ERR Invalid arguments specified for command"u8 : RespError.GetKeysArity);
     }
 }
