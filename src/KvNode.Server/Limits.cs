@@ -311,7 +311,7 @@ internal static class Limits
     public const int PromptItemsMax = 8 * KiB;
 
     /// <summary>Such threads at one time; further commands wait.</summary>
-    public const int LongCommandsMax = 8;
+    public const int SlowCommandsMax = 8;
 
     /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>
     public const int PageFetchersMax = 64;
@@ -319,8 +319,8 @@ internal static class Limits
     /// <summary>Commands behind a cold one in a pipeline, whose pages are read with its own.</summary>
     public const int ColdCommandsAhead = 128;
 
-    /// <summary>A session keeps a buffer of this size for the next command that waits for its pages.</summary>
-    public const int ColdCommandBytesKept = 4 * KiB;
+    /// <summary>A session keeps a buffer of this size for the next command that it holds.</summary>
+    public const int HeldCommandBytesKept = 4 * KiB;
 
     /// <summary>How long the command of a client that sends nothing more waits or works before it answers, in milliseconds.</summary>
     public const int EndedClientMilliseconds = 10_000;

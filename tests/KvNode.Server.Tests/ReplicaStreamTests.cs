@@ -201,7 +201,7 @@ public sealed class ReplicaStreamTests : IDisposable
         var feeds = new ReplicaFeeds(services.Store, services.Engine, new ReplicaHeartbeat(services.Engine, services.Proposer, stream), stream, services.Stats);
         var info = new ClientInfo { Id = 1, RemoteAddress = "replica", LocalAddress = "", FileDescriptor = -1, ConnectedAtMs = 0 };
         using var parser = new CommandReader(services.RespLimits);
-        var feed = new ReplicaFeed(feeds, new HandedConnection(info, new Pipe().Reader, parser, output, services.Answers), replica, gone.Token);
+        var feed = new ReplicaFeed(feeds, new HandedConnection(info, new Pipe().Reader, parser, output, services.ChunkedReplies), replica, gone.Token);
         var feeding = feed.RunAsync(new ReplicaRequest("?", -1));
         Assert.True(SpinWait.SpinUntil(() => replica.IsOnline || feeding.IsCompleted, TimeSpan.FromMinutes(2)));
         Assert.True(replica.IsOnline);

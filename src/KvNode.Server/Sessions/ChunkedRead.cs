@@ -24,7 +24,8 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             return;
         }
 
-        var chunked = await connection.WithPatienceAsync(gone => services.Answers.BeginAsync(connection.Info.RemoteAddress, connection.CutOff, gone));
+        var chunked = await connection.WithPatienceAsync(
+            gone => services.ChunkedReplies.BeginAsync(connection.Info.RemoteAddress, connection.CutOff, gone));
         try
         {
             using var view = reader.OpenView();
@@ -51,7 +52,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         }
         finally
         {
-            services.Answers.End(chunked);
+            services.ChunkedReplies.End(chunked);
         }
     }
 

@@ -3,8 +3,8 @@ using KvNode.Storage;
 namespace KvNode.Server.Sessions;
 
 /// <summary>
-/// The streamed replies of all clients. Each holds a view of the store, and a view keeps memory and disk that newer writes have
-/// replaced. So a client that takes its answer too slowly is cut off.
+/// The chunked replies of all clients. Each holds a view of the store, and a view keeps memory and disk that newer writes have
+/// replaced. So a client that takes its reply too slowly is cut off.
 /// </summary>
 /// <remarks>
 /// <para>Time: a client may fall behind <see cref="Limits.StreamBytesPerSecondMin"/> by
@@ -19,61 +19,61 @@ namespace KvNode.Server.Sessions;
 internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerStats stats, ILogger log, TimeProvider time)
 #pragma warning restore CA1001
 {
-    private readonly SemaphoreSlim _places = new(Limits.StreamsMax);
-    private readonly HashSet<ChunkedReply> _answers = [];
+    private readonly SemaphoreSlim _slots = new(Limits.StreamsMax);
+    private readonly HashSet<ChunkedReply> _replies = [];
 
     // Clients can cause these lines as often as they like.
     private readonly LogRateLimiter _lines = new(TimeSpan.FromSeconds(1), time);
     private int _waiting;
 
-    /// <summary>Waits for a place. The caller opens its view afterwards, and calls <see cref="End"/> once.</summary>
+    /// <summary>Waits for a slot. The caller opens its view afterwards, and calls <see cref="End"/> once.</summary>
     public async ValueTask<ChunkedReply> BeginAsync(string address, Action<string> cutOff, CancellationToken gone)
     {
-        if (!_places.Wait(0, gone))
+        if (!_slots.Wait(0, gone))
         {
-            await WaitForPlaceAsync(gone);
+            await WaitForSlotAsync(gone);
         }
 
-        var answer = new ChunkedReply(address, cutOff, store.ReplacedBytes, time);
-        lock (_answers)
+        var reply = new ChunkedReply(address, cutOff, store.ReplacedBytes, time);
+        lock (_replies)
         {
-            _ = _answers.Add(answer);
+            _ = _replies.Add(reply);
         }
 
-        return answer;
+        return reply;
     }
 
     /// <summary>The view is closed.</summary>
-    public void End(ChunkedReply answer)
+    public void End(ChunkedReply reply)
     {
-        lock (_answers)
+        lock (_replies)
         {
-            _ = _answers.Remove(answer);
+            _ = _replies.Remove(reply);
         }
 
-        _ = _places.Release();
+        _ = _slots.Release();
     }
 
     /// <summary>Cuts off the clients that are past a limit. Once a second.</summary>
     public void Sweep()
     {
-        var answers = Snapshot();
-        if (answers.Length == 0)
+        var replies = Snapshot();
+        if (replies.Length == 0)
         {
             return;
         }
 
         var keptMax = store.KeptBufferBytes > keptBytesFloor ? keptBytesFloor : Math.Max(keptBytesFloor, store.LiveBytes);
-        foreach (var answer in answers)
+        foreach (var reply in replies)
         {
-            var kept = store.ReplacedBytes - answer.BeganAt;
-            if (answer.Lag.TotalMilliseconds > Limits.StreamLagMillisecondsMax)
+            var kept = store.ReplacedBytes - reply.BeganAt;
+            if (reply.Lag.TotalMilliseconds > Limits.StreamLagMillisecondsMax)
             {
-                CutOff(answer, $"it took less than {Limits.StreamBytesPerSecondMin} bytes a second");
+                CutOff(reply, $"it took less than {Limits.StreamBytesPerSecondMin} bytes a second");
             }
-            else if (kept > keptMax && answer.Waited.TotalMilliseconds > Limits.StreamWaitMilliseconds)
+            else if (kept > keptMax && reply.Waited.TotalMilliseconds > Limits.StreamWaitMilliseconds)
             {
-                CutOff(answer, $"too slow, for writes have replaced {kept} bytes since it began, and {keptMax} may be kept for it");
+                CutOff(reply, $"too slow, for writes have replaced {kept} bytes since it began, and {keptMax} may be kept for it");
             }
         }
 
@@ -83,13 +83,13 @@ internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerSta
         }
     }
 
-    private async ValueTask WaitForPlaceAsync(CancellationToken gone)
+    private async ValueTask WaitForSlotAsync(CancellationToken gone)
     {
         _ = Interlocked.Increment(ref _waiting);
         try
         {
             CutOffSlowest();
-            await _places.WaitAsync(gone);
+            await _slots.WaitAsync(gone);
         }
         finally
         {
@@ -97,16 +97,16 @@ internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerSta
         }
     }
 
-    /// <summary>Makes room for another answer, unless every client keeps up.</summary>
+    /// <summary>Makes room for another reply, unless every client keeps up.</summary>
     private void CutOffSlowest()
     {
         ChunkedReply? slowest = null;
         var lag = TimeSpan.Zero;
-        foreach (var answer in Snapshot())
+        foreach (var reply in Snapshot())
         {
-            if (!answer.IsCutOff && answer.Lag > lag)
+            if (!reply.IsCutOff && reply.Lag > lag)
             {
-                (slowest, lag) = (answer, answer.Lag);
+                (slowest, lag) = (reply, reply.Lag);
             }
         }
 
@@ -118,24 +118,24 @@ internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerSta
 
     private ChunkedReply[] Snapshot()
     {
-        lock (_answers)
+        lock (_replies)
         {
-            return [.. _answers];
+            return [.. _replies];
         }
     }
 
-    private void CutOff(ChunkedReply answer, string reason)
+    private void CutOff(ChunkedReply reply, string reason)
     {
-        if (answer.IsCutOff)
+        if (reply.IsCutOff)
         {
             return;
         }
 
         _ = Interlocked.Increment(ref stats.ClientsClosedByLimit);
-        answer.CutOff($"cut off in the middle of a long answer: {reason}");
+        reply.CutOff($"cut off in the middle of a long answer: {reason}");
         if (_lines.TryLog(out var suppressed))
         {
-            Log.LongAnswerCutOff(log, answer.Address, reason, suppressed);
+            Log.LongAnswerCutOff(log, reply.Address, reason, suppressed);
         }
     }
 }

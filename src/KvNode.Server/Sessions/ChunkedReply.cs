@@ -1,9 +1,9 @@
 namespace KvNode.Server.Sessions;
 
-/// <summary>One streamed reply, and how far its client is behind. The session reports; any thread may ask.</summary>
+/// <summary>One chunked reply, and how far its client is behind. The session reports; any thread may ask.</summary>
 /// <param name="address">The client's, for the log.</param>
 /// <param name="cutOff">Ends the connection.</param>
-/// <param name="beganAt">Bytes that the store had replaced when the answer began.</param>
+/// <param name="beganAt">Bytes that the store had replaced when the reply began.</param>
 internal sealed class ChunkedReply(string address, Action<string> cutOff, long beganAt, TimeProvider time)
 {
     private readonly Lock _lock = new();

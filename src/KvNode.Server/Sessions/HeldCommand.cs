@@ -38,7 +38,7 @@ internal sealed class HeldCommand
     {
         _ = CommandReader.TryParse(_bytes.AsSpan(0, _length), ref _ranges, out var args, out _);
         Reason = HoldReason.None;
-        _bytes = _bytes.Length > Limits.ColdCommandBytesKept ? [] : _bytes;
+        _bytes = _bytes.Length > Limits.HeldCommandBytesKept ? [] : _bytes;
         return args;
     }
 }

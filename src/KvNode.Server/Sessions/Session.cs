@@ -79,7 +79,7 @@ internal sealed class Session : IDisposable
             await Connection.WhenDrainedAsync();
             if (Client.NextOwner is { } serve && !Connection.IsEnding)
             {
-                await serve(new HandedConnection(Info, Connection.Input, Connection.Parser, Connection.Output, Services.Answers));
+                await serve(new HandedConnection(Info, Connection.Input, Connection.Parser, Connection.Output, Services.ChunkedReplies));
             }
         }
         finally

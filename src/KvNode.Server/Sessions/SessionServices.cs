@@ -14,7 +14,7 @@ internal sealed record SessionServices(
     ServerStats Stats,
     RespLimits RespLimits,
     SessionSettings Options,
-    ChunkedReplies Answers)
+    ChunkedReplies ChunkedReplies)
 {
     /// <summary>Lives as long as the node.</summary>
     public SlowCommandPool SlowCommandPool { get; } = new();

@@ -6,7 +6,7 @@ namespace KvNode.Server.Sessions;
 /// </summary>
 internal sealed class SlowCommandPool : IDisposable
 {
-    private readonly SemaphoreSlim _room = new(Limits.LongCommandsMax);
+    private readonly SemaphoreSlim _room = new(Limits.SlowCommandsMax);
 
     /// <summary>Waits for its turn, and runs the command on a thread that does nothing else meanwhile.</summary>
     /// <exception cref="OperationCanceledException">The client went away before it was its turn.</exception>

@@ -175,7 +175,7 @@ public sealed class SessionPassTests : IDisposable
         // It needs none of the threads for long commands.
         using (var isOver = new ManualResetEventSlim())
         {
-            var running = Enumerable.Range(0, Limits.LongCommandsMax).Select(_ => node.Services.SlowCommandPool.RunAsync(
+            var running = Enumerable.Range(0, Limits.SlowCommandsMax).Select(_ => node.Services.SlowCommandPool.RunAsync(
                 () => isOver.Wait(Patience), CancellationToken.None).AsTask()).ToArray();
             Assert.Equal("$-1\r\n$1\r\n2\r\n", client.Ask(Ask("GET a\r\n"), Ask("GET b\r\n")));
             Assert.DoesNotContain(running, static command => command.IsCompleted);
@@ -292,7 +292,7 @@ public sealed class SessionPassTests : IDisposable
             _stats,
             new RespLimits(),
             new SessionSettings(OutputBytesMax, ReadLevel.Local, ClientsMax: 1, TimeSpan.Zero),
-            Answers: null!);
+            ChunkedReplies: null!);
         var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Errors = _stats.Errors };
         return new Session(
             services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, reason => _aborted = reason, CancellationToken.None));
