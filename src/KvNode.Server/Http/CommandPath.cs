@@ -25,13 +25,8 @@ internal readonly struct CommandPath
         var format = HttpFormat.Json;
         text = isLiteral ? text : HttpFormat.Cut(text, out format);
         slash = text.Span.IndexOf((byte)'/');
-        Word = slash < 0 ? text : text[..slash];
-        if (isLiteral && Word.Span.Contains((byte)'%'))
-        {
-            var decoded = new byte[Word.Length];
-            Word = decoded.AsMemory(0, Decode(Word.Span, decoded, isPlusSpace: false));
-        }
-
+        var word = slash < 0 ? text : text[..slash];
+        Word = isLiteral ? Decode(word, isPlusSpace: false) : word;
         Count = 1 + text.Span.Count((byte)'/');
         Format = format;
         _arguments = slash < 0 ? default : text[(slash + 1)..];
@@ -48,21 +43,8 @@ internal readonly struct CommandPath
     public ReadOnlyMemory<byte> Word { get; }
 
     /// <summary>The first argument.</summary>
-    public ReadOnlySpan<byte> First
-    {
-        get
-        {
-            var arguments = _arguments.Span;
-            var first = arguments.IndexOf((byte)'/') is >= 0 and var slash ? arguments[..slash] : arguments;
-            if (!first.ContainsAny((byte)'%', (byte)'+'))
-            {
-                return first;
-            }
-
-            var decoded = new byte[first.Length];
-            return decoded.AsSpan(0, Decode(first, decoded, _isPlusSpace));
-        }
-    }
+    public ReadOnlySpan<byte> First =>
+        Decode(_arguments.Span.IndexOf((byte)'/') is >= 0 and var slash ? _arguments[..slash] : _arguments, _isPlusSpace).Span;
 
     public HttpFormat Format { get; }
 
@@ -100,6 +82,17 @@ internal readonly struct CommandPath
         var buffer = BufferPool.Rent<byte>(text.Length);
         command.Bulk(buffer.AsSpan(0, Decode(text, buffer, isPlusSpace)));
         BufferPool.Return(buffer);
+    }
+
+    private static ReadOnlyMemory<byte> Decode(ReadOnlyMemory<byte> text, bool isPlusSpace)
+    {
+        if (!text.Span.ContainsAny((byte)'%', (byte)'+'))
+        {
+            return text;
+        }
+
+        var decoded = new byte[text.Length];
+        return decoded.AsMemory(0, Decode(text.Span, decoded, isPlusSpace));
     }
 
     /// <summary>A percent sign without two digits stays as it is.</summary>
