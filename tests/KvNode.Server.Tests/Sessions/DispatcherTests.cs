@@ -1,0 +1,60 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+public sealed class DispatcherTests
+{
+    private const int Commands = 1000;
+
+    // A pass may allocate for its view or its batch. The smallest object has 24 bytes.
+    private const int BytesMax = 12 * Commands;
+    private const int RoundsMax = 5000;
+
+    /// <summary>Code that the JIT compiler has not optimized yet boxes enums, so the first rounds allocate.</summary>
+    [Theory]
+    [InlineData("GET k", true)]
+    [InlineData("GET k", false)]
+    [InlineData("SET k v", true)]
+    [InlineData("HSET h f v", true)]
+    public async Task APlainCommandAllocatesNothing(string command, bool readsLocally)
+    {
+        using var node = new LoneNode(readsLocally);
+        var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Errors = node.Services.Stats.Errors };
+        using var session = new Session(node.Services, new ClientConnection(node.Services, new Nowhere(), info, Assert.Fail, CancellationToken.None));
+        var raw = CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
+        byte[] pipeline = [.. Enumerable.Repeat(raw, Commands).SelectMany(static bytes => bytes)];
+        for (var round = 0; BytesAllocatedBy(session, new ReadOnlySequence<byte>(pipeline)) is > BytesMax and var bytes; round++)
+        {
+            Assert.True(round < RoundsMax, $"{bytes} bytes for {Commands} commands");
+            await session.Connection.WhenDrainedAsync();
+            await Task.Delay(50, TestContext.Current.CancellationToken);
+        }
+
+        await session.Connection.WhenDrainedAsync();
+        Assert.Equal(0, node.Services.Stats.Errors.Total);
+    }
+
+    private static long BytesAllocatedBy(Session session, ReadOnlySequence<byte> received)
+    {
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        for (var turn = Turn.Pause; turn != Turn.NeedMore;)
+        {
+            Assert.True(turn == Turn.Pause);
+            session.Connection.BeginTurn();
+            var dispatcher = new Dispatcher(session, ref received);
+            turn = dispatcher.Run();
+            dispatcher.End();
+        }
+
+        return GC.GetAllocatedBytesForCurrentThread() - before;
+    }
+
+    private sealed class Nowhere : IDuplexPipe
+    {
+        public PipeReader Input { get; } = PipeReader.Create(Stream.Null);
+
+        public PipeWriter Output { get; } = PipeWriter.Create(Stream.Null);
+    }
+}
