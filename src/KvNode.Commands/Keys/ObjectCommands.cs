@@ -2,7 +2,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
-/// <summary>OBJECT and MEMORY. The answers follow from a value's size, not from its history.</summary>
+/// <summary>OBJECT and MEMORY USAGE. The answers follow from a value's size, not from its history.</summary>
 internal static class ObjectCommands
 {
     private const int SharedNumbers = 10_000;
@@ -26,25 +26,19 @@ internal static class ObjectCommands
                 CommandHelp.Row("OBJECT", "generic", "6.2.0"),
             ],
         },
-        new ContainerCommand("MEMORY", "server", "Tells how much space a key takes.")
-        {
-            Since = "4.0.0",
-            Subcommands =
-            [
-                new ReadCommand("MEMORY|USAGE", -3, KeySpec.At(2), CommandFlags.None, "server",
-                    "Estimates the bytes that a key and its value take on disk.", Usage)
-                {
-                    Syntax = "key [SAMPLES count]",
-                    Complexity = "O(N) where N is the number of samples.",
-                    KeyAccess = KeyAccess.ReadOnly,
-                    PlainArgumentsMax = 0,
-                    Work = WorkOfItems,
-                },
-                .. MemoryCommands.Subcommands,
-                CommandHelp.Row("MEMORY", "server", "4.0.0"),
-            ],
-        },
     ];
+
+    /// <summary>The subcommand of MEMORY that is about a key.</summary>
+    public static ReadCommand UsageRow { get; } =
+        new("MEMORY|USAGE", -3, KeySpec.At(2), CommandFlags.None, "server",
+            "Estimates the bytes that a key and its value take on disk.", Usage)
+        {
+            Syntax = "key [SAMPLES count]",
+            Complexity = "O(N) where N is the number of samples.",
+            KeyAccess = KeyAccess.ReadOnly,
+            PlainArgumentsMax = 0,
+            Work = WorkOfItems,
+        };
 
     private static ReadCommand About(string name, string summary, ReadHandler run) =>
         new($"OBJECT|{name}", 3, KeySpec.At(2), CommandFlags.None, "generic", summary, run)

@@ -15,8 +15,8 @@ internal static class Features
         Feature.Of(NextLevelCommands.Table),
 #endif
         Feature.Of(DataTypes.Commands),
-        Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table, ObjectCommands.Table, DumpCommands.Table)
-            with { NodeCommands = EvictionCommands.OfNodes },
+        Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
+        Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         Feature.Of<SlotIndexer>(),
         Feature.Of(TransactionCommands.Table, PubSubCommands.Table),
         Feature.Of<ScriptRunner>(),

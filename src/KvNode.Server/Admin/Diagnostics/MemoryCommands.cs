@@ -7,16 +7,24 @@ namespace KvNode.Server.Admin;
 /// <summary>MEMORY's reports of the whole node.</summary>
 internal static class MemoryCommands
 {
-    /// <summary>Subcommands for the container MEMORY.</summary>
-    public static CommandSpec[] Subcommands { get; } =
+    public static CommandSpec[] Table { get; } =
     [
-        Report("DOCTOR", "Says in words whether the memory is used well.", Explain),
-        Report("MALLOC-STATS", "Returns the figures of the memory allocator.", AllocatorStatistics),
-        new LocalCommand("MEMORY|PURGE", 2, CommandFlags.None, "server", "Gives unused memory back to the system.", Purge)
+        new ContainerCommand("MEMORY", "server", "Tells how much space a key takes.")
         {
-            Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
+            Since = "4.0.0",
+            Subcommands =
+            [
+                ObjectCommands.UsageRow,
+                Report("DOCTOR", "Says in words whether the memory is used well.", Explain),
+                Report("MALLOC-STATS", "Returns the figures of the memory allocator.", AllocatorStatistics),
+                new LocalCommand("MEMORY|PURGE", 2, CommandFlags.None, "server", "Gives unused memory back to the system.", Purge)
+                {
+                    Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
+                },
+                Report("STATS", "Returns names and figures of the node's memory.", Statistics),
+                CommandHelp.Row("MEMORY", "server", "4.0.0"),
+            ],
         },
-        Report("STATS", "Returns names and figures of the node's memory.", Statistics),
     ];
 
     private static LocalCommand Report(string name, string summary, LocalHandler run) =>
