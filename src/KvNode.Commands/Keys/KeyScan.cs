@@ -20,7 +20,7 @@ internal enum ScanStep
 /// one goes on after the kept part.</summary>
 /// <remarks>One thread at a time, in stretches of <see cref="ScanWalk.StretchBytes"/>, so that the caller can hand the thread back in between. Memory:
 /// the kept part, one key, and what the caller lets the reply grow to.</remarks>
-internal sealed class KeyScan : IDisposable
+internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protocol) : IDisposable
 {
     /// <summary>Reply bytes of the first pass that are kept.</summary>
     public const int GatherBytesMax = 64 * 1024;
@@ -28,27 +28,13 @@ internal sealed class KeyScan : IDisposable
     // More than the headers of a key and a value can take.
     private const int HeaderBytesMax = 80;
 
-    private readonly KeyspaceView _view;
-    private readonly byte[] _pattern;
-    private readonly byte[]? _pivot;
-    private readonly KeysRequest _request;
-    private readonly RespWriter _kept;
-    private readonly KeyMatcher? _matcher;
+    private readonly RespWriter _kept = new(protocol);
+    private readonly KeyMatcher? _matcher = KeyPattern.MatchesAll(request.Pattern) ? null : new KeyMatcher(request.Pattern);
     private KeyCursor? _cursor;
     private byte[]? _resumeAt;
     private long _keptKeys;
     private long _left;
     private int _visitedBytes;
-
-    public KeyScan(KeyspaceView view, byte[] pattern, byte[]? pivot, KeysRequest request, int protocol)
-    {
-        _view = view;
-        _pattern = pattern;
-        _pivot = pivot;
-        _request = request;
-        _kept = new RespWriter(protocol);
-        _matcher = KeyPattern.MatchesAll(pattern) ? null : new KeyMatcher(pattern);
-    }
 
     /// <summary>Keys of the answer: grows while <see cref="Count"/> runs.</summary>
     public long Matched { get; private set; }
@@ -56,19 +42,19 @@ internal sealed class KeyScan : IDisposable
     /// <summary>Knows the number of keys without looking at them: every key is wanted, up to the limit.</summary>
     public bool TryCountAtOnce()
     {
-        if (_pivot is not null || _matcher is not null)
+        if (request.Pivot is not null || _matcher is not null)
         {
             return false;
         }
 
-        Matched = Math.Min(_view.Count, _request.Limit);
+        Matched = Math.Min(view.Count, request.Limit);
         return true;
     }
 
     /// <summary>The first pass, one stretch: counts, and keeps what is small enough.</summary>
     public ScanStep Count()
     {
-        while (Matched < _request.Limit && TryOpen())
+        while (Matched < request.Limit && TryOpen())
         {
             if (IsStretchOver())
             {
@@ -93,7 +79,7 @@ internal sealed class KeyScan : IDisposable
     /// <summary>Writes the head and what the first pass kept. The first pass is over.</summary>
     public void BeginAnswer(RespWriter reply)
     {
-        WriteHeader(reply, _request.WithValues, Matched);
+        WriteHeader(reply, request.WithValues, Matched);
         reply.Raw(_kept.Written);
         _left = Matched - _keptKeys;
         _cursor?.Dispose();
@@ -123,7 +109,7 @@ internal sealed class KeyScan : IDisposable
 
             if (Matches())
             {
-                Write(reply, _request.WithValues, _cursor.Key, _cursor.Value, _cursor.Info.Kind);
+                Write(reply, request.WithValues, _cursor.Key, _cursor.Value, _cursor.Info.Kind);
                 _left--;
             }
         }
@@ -189,14 +175,14 @@ internal sealed class KeyScan : IDisposable
         }
 
         var key = _cursor!.Key;
-        var value = _request.WithValues ? _cursor.Value : default;
+        var value = request.WithValues ? _cursor.Value : default;
         if (_kept.Length + (long)key.Length + value.Length + HeaderBytesMax > GatherBytesMax)
         {
             _resumeAt = key.ToArray();
             return;
         }
 
-        Write(_kept, _request.WithValues, key, value, _request.WithValues ? _cursor.Info.Kind : ValueKind.String);
+        Write(_kept, request.WithValues, key, value, request.WithValues ? _cursor.Info.Kind : ValueKind.String);
         _keptKeys++;
     }
 
@@ -208,13 +194,12 @@ internal sealed class KeyScan : IDisposable
             return true;
         }
 
-        var whole = KeyPattern.RangeOf(_pattern, new byte[KeyPattern.RangeBytes(_pattern)]);
-        if (!KeysRequest.TryNarrow(whole, _pivot, _pivot is not null, _request.Descending, out var range))
+        if (!request.TryGetRange(out var range))
         {
             return false;
         }
 
-        _cursor = _view.Scan(_resumeAt is null ? range : ResumeIn(range, _resumeAt));
+        _cursor = view.Scan(_resumeAt is null ? range : ResumeIn(range, _resumeAt));
         return true;
     }
 

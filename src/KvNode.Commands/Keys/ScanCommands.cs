@@ -33,40 +33,19 @@ internal static class ScanCommands
         },
     ];
 
-    private static bool KeysOptionsFit(CommandArgs args, RespWriter reply)
-    {
-        if (!CommandGlob.Fits(args[1], reply))
-        {
-            return false;
-        }
-
-        var request = new KeysRequest();
-        var fits = true;
-        for (var i = 2; i < args.Count && fits; i++)
-        {
-            fits = request.Accept(args[i], i);
-        }
-
-        return (fits && request.IsComplete) || reply.Refuse(RespError.Syntax);
-    }
+    private static bool KeysOptionsFit(CommandArgs args, RespWriter reply) =>
+        CommandGlob.Fits(args[1], reply) && (KeysRequest.Read(args) is not null || reply.Refuse(RespError.Syntax));
 
     private static async ValueTask KeysAsync(ChunkedContext cx)
     {
-        var request = new KeysRequest();
-        for (var i = 2; i < cx.Args.Length; i++)
+        var request = KeysRequest.Read(CommandReader.Parse(CommandArgs.Encode(cx.Args)))!;
+        if (KeyPattern.IsLiteral(request.Pattern))
         {
-            request.Accept(cx.Args[i], i);
-        }
-
-        var pattern = cx.Args[1];
-        var pivot = request.PivotAt > 0 ? cx.Args[request.PivotAt] : null;
-        if (KeyPattern.IsLiteral(pattern))
-        {
-            AnswerOne(cx, pattern, pivot, request);
+            AnswerOne(cx, request);
             return;
         }
 
-        using var scan = new KeyScan(cx.Db, pattern, pivot, request, cx.Reply.Protocol);
+        using var scan = new KeyScan(cx.Db, request, cx.Reply.Protocol);
         if (!scan.TryCountAtOnce())
         {
             while (scan.Count() == ScanStep.Pause)
@@ -90,8 +69,9 @@ internal static class ScanCommands
     }
 
     /// <summary>A pattern without a wildcard names one key.</summary>
-    private static void AnswerOne(ChunkedContext cx, byte[] pattern, byte[]? pivot, KeysRequest request)
+    private static void AnswerOne(ChunkedContext cx, KeysRequest request)
     {
+        var (pattern, pivot) = (request.Pattern, request.Pivot);
         var buffer = new byte[pattern.Length];
         var key = buffer.AsSpan(0, KeyPattern.LiteralPrefix(pattern, buffer));
         var fromPivot = pivot is null ? 0 : key.SequenceCompareTo(pivot);
