@@ -83,9 +83,6 @@ internal static class RespError
     public static ReadOnlySpan<byte> AuthWithoutPassword =>
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"u8;
 
-    public static ReadOnlySpan<byte> RightsChanged =>
-        "EXECABORT Transaction discarded because the rights of its user have changed"u8;
-
     public static ReadOnlySpan<byte> ProtectedMode =>
         "DENIED KvNode is in protected mode, because the user 'default' has no password: only clients on the same machine are served. "u8
         + "To let others in, set a password: run CONFIG SET requirepass PASSWORD on this machine, or begin the cluster with --requirepass. "u8
@@ -113,26 +110,10 @@ internal static class RespError
 
     // Transactions.
 
-    public static ReadOnlySpan<byte> MultiNested => "ERR MULTI calls can not be nested"u8;
-
-    public static ReadOnlySpan<byte> WatchInsideMulti => "ERR WATCH inside MULTI is not allowed"u8;
-
-    public static ReadOnlySpan<byte> ExecWithoutMulti => "ERR EXEC without MULTI"u8;
-
-    public static ReadOnlySpan<byte> DiscardWithoutMulti => "ERR DISCARD without MULTI"u8;
-
-    public static ReadOnlySpan<byte> NotInsideMulti => "ERR Command not allowed inside a transaction"u8;
-
-    public static ReadOnlySpan<byte> ExecAborted => "EXECABORT Transaction discarded because of previous errors."u8;
-
     /// <summary>EXEC itself was refused.</summary>
     /// <param name="error">The reason, as it would be sent: from <c>-</c> on.</param>
     public static byte[] ExecRefused(ReadOnlySpan<byte> error) =>
         [.. "EXECABORT Transaction discarded because of: "u8, .. error.StartsWith("-ERR "u8) ? error[5..] : error[1..]];
-
-    public static ReadOnlySpan<byte> TransactionTooLong => "ERR the transaction is longer than the allowed maximum"u8;
-
-    public static ReadOnlySpan<byte> WatchedTooLong => "ERR the watched keys are longer together than the allowed maximum"u8;
 
     // COMMAND GETKEYS.
 

@@ -34,10 +34,10 @@ internal sealed class Transaction(
             default:
                 reply.Error(command.Step switch
                 {
-                    TransactionStep.Begin => RespError.MultiNested,
-                    TransactionStep.Watch => RespError.WatchInsideMulti,
-                    TransactionStep.Execute => RespError.ExecWithoutMulti,
-                    _ => RespError.DiscardWithoutMulti,
+                    TransactionStep.Begin => "ERR MULTI calls can not be nested"u8,
+                    TransactionStep.Watch => "ERR WATCH inside MULTI is not allowed"u8,
+                    TransactionStep.Execute => "ERR EXEC without MULTI"u8,
+                    _ => "ERR DISCARD without MULTI"u8,
                 });
                 break;
         }
@@ -50,7 +50,7 @@ internal sealed class Transaction(
     {
         if (gate.AdmitsAfterMulti(spec, args, reply)
             && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode)
-                || reply.Refuse(RespError.TransactionTooLong)))
+                || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
             reply.Raw("+QUEUED\r\n"u8);
             _queued.ShowIn(client.Info);
@@ -94,7 +94,7 @@ internal sealed class Transaction(
         {
             if (!_queued.TryWatch(view.Database, args[i], view.TryGetInfo(args[i], out var info) ? info.Revision : 0))
             {
-                reply.Error(RespError.WatchedTooLong);
+                reply.Error("ERR the watched keys are longer together than the allowed maximum"u8);
                 return;
             }
         }
@@ -152,11 +152,11 @@ internal sealed class Transaction(
     {
         if (_queued.IsRefused)
         {
-            reply.Error(RespError.ExecAborted);
+            reply.Error("EXECABORT Transaction discarded because of previous errors."u8);
         }
         else if (_rightsAtMulti?.HasReachOf(client.Login.Rights) != true)
         {
-            reply.Error(RespError.RightsChanged);
+            reply.Error("EXECABORT Transaction discarded because the rights of its user have changed"u8);
         }
         else if (_queued is { Count: 0, IsLocal: true })
         {
