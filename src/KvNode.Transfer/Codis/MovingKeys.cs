@@ -65,16 +65,16 @@ internal ref struct MovingKeys
     /// <returns>False when the batch has them already.</returns>
     public bool Add(ReadOnlySpan<byte> key, bool withTag)
     {
-        var place = SlotSortKey.Of(key);
-        return _items.Set(NameOf(place, withTag && place.HasTag ? default : key), [0]);
+        var sortKey = SlotSortKey.Of(key);
+        return _items.Set(NameOf(sortKey, withTag && sortKey.HasTag ? default : key), [0]);
     }
 
     /// <summary>The key moves in this batch.</summary>
     /// <param name="hasChanged">It, or a key with its tag, was written since the batch began.</param>
     public readonly bool Covers(ReadOnlySpan<byte> key, out bool hasChanged)
     {
-        var place = SlotSortKey.Of(key);
-        var isCovered = (place.HasTag && _items.TryGet(NameOf(place, default), out var changed)) || _items.TryGet(NameOf(place, key), out changed);
+        var sortKey = SlotSortKey.Of(key);
+        var isCovered = (sortKey.HasTag && _items.TryGet(NameOf(sortKey, default), out var changed)) || _items.TryGet(NameOf(sortKey, key), out changed);
         hasChanged = isCovered && changed[0] != 0;
         return isCovered;
     }
@@ -82,15 +82,15 @@ internal ref struct MovingKeys
     /// <summary>The key has been written: it stays here.</summary>
     public void NoteChange(ReadOnlySpan<byte> key)
     {
-        var place = SlotSortKey.Of(key);
-        if (place.HasTag && _items.TryGet(NameOf(place, default), out _))
+        var sortKey = SlotSortKey.Of(key);
+        if (sortKey.HasTag && _items.TryGet(NameOf(sortKey, default), out _))
         {
-            _ = _items.Set(NameOf(place, default), [1]);
+            _ = _items.Set(NameOf(sortKey, default), [1]);
         }
 
-        if (_items.TryGet(NameOf(place, key), out _))
+        if (_items.TryGet(NameOf(sortKey, key), out _))
         {
-            _ = _items.Set(NameOf(place, key), [1]);
+            _ = _items.Set(NameOf(sortKey, key), [1]);
         }
     }
 
@@ -144,7 +144,7 @@ internal ref struct MovingKeys
 
     private static KeyRange Groups => new() { Start = [GroupKind], End = [GroupKind + 1], HasEnd = true };
 
-    /// <param name="name">The place, and the key if it is a single one.</param>
+    /// <param name="name">The sort key, and the key if it is a single one.</param>
     private readonly void FindGroup(ReadOnlySpan<byte> name, List<byte[]> keys)
     {
         _view.Database = Database;
@@ -168,11 +168,11 @@ internal ref struct MovingKeys
         _view.Database = KeyspaceView.SystemDatabase;
     }
 
-    private static byte[] NameOf(SlotSortKey place, ReadOnlySpan<byte> key)
+    private static byte[] NameOf(SlotSortKey sortKey, ReadOnlySpan<byte> key)
     {
         var name = new byte[1 + SlotSortKey.Bytes + key.Length];
         name[0] = GroupKind;
-        place.Write(name.AsSpan(1));
+        sortKey.Write(name.AsSpan(1));
         key.CopyTo(name.AsSpan(1 + SlotSortKey.Bytes));
         return name;
     }

@@ -124,9 +124,9 @@ internal static class SlotBatchCommands
         }
     }
 
-    private static bool HasLive(SlotIndex index, SlotSortKey place)
+    private static bool HasLive(SlotIndex index, SlotSortKey sortKey)
     {
-        using var keys = index.Scan(place);
+        using var keys = index.Scan(sortKey);
         while (keys.MoveNext())
         {
             if (index.IsLive(keys.Key))

@@ -6,7 +6,7 @@ namespace KvNode.Transfer.Codis;
 /// <summary>The keys of a database by slot and tag. It is a part of the replicated state, so all nodes have the same one, and snapshots
 /// bring it.</summary>
 /// <remarks><para>While it lives, the view speaks of <see cref="KeyspaceView.SystemDatabase"/>; dispose it.</para>
-/// <para>Each slot is a hash of its own. So a key finds its place among few others, and the hash itself counts them.</para>
+/// <para>Each slot is a hash of its own. So a key is found among few others, and the hash itself counts them.</para>
 /// <para>PERSISTED, big-endian. The key of each record begins with <c>i</c> and the database 1:</para>
 /// <code>
 /// 'b'                  -> 0: the index has all keys; 1 and a key: those before it, and those written since
@@ -50,7 +50,7 @@ internal readonly ref struct SlotIndex
     public long CountOf(int slot) => _view.Hash(s_names[_database].Slots[slot]).Count;
 
     /// <summary>Walks the keys of a slot.</summary>
-    /// <param name="from">A place, and maybe a key, at which the walk begins.</param>
+    /// <param name="from">A sort key, and maybe a key, at which the walk begins.</param>
     public SlotKeys Scan(int slot, ReadOnlySpan<byte> from = default) =>
         new(_view.Hash(s_names[_database].Slots[slot]).Scan(new KeyRange { Start = from }));
 
@@ -86,9 +86,9 @@ internal readonly ref struct SlotIndex
     public void Put(ReadOnlySpan<byte> key, long expireAtMs)
     {
         expireAtMs = Math.Min(expireAtMs, LastMs);
-        var place = SlotSortKey.Of(key);
-        var name = place.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
-        using var keys = _view.Hash(s_names[_database].Slots[place.Slot]);
+        var sortKey = SlotSortKey.Of(key);
+        var name = sortKey.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
+        using var keys = _view.Hash(s_names[_database].Slots[sortKey.Slot]);
         var isKnown = keys.TryGet(name, out var stored);
         var before = isKnown ? ReadExpiry(stored) : 0;
         if (isKnown && before == expireAtMs)
@@ -108,9 +108,9 @@ internal readonly ref struct SlotIndex
     /// <summary>Says that there is no such key.</summary>
     public void Remove(ReadOnlySpan<byte> key)
     {
-        var place = SlotSortKey.Of(key);
-        var name = place.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
-        using var keys = _view.Hash(s_names[_database].Slots[place.Slot]);
+        var sortKey = SlotSortKey.Of(key);
+        var name = sortKey.Name(key, key.Length <= ShortNameBytes ? stackalloc byte[SlotSortKey.Bytes + ShortNameBytes] : new byte[SlotSortKey.Bytes + key.Length]);
+        using var keys = _view.Hash(s_names[_database].Slots[sortKey.Slot]);
         if (!keys.TryGet(name, out var stored))
         {
             return;
@@ -213,11 +213,11 @@ internal readonly ref struct SlotIndex
 
     private bool TryFind(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
-        var place = SlotSortKey.Of(key);
-        return _view.Hash(s_names[_database].Slots[place.Slot]).TryGet(place.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
+        var sortKey = SlotSortKey.Of(key);
+        return _view.Hash(s_names[_database].Slots[sortKey.Slot]).TryGet(sortKey.Name(key, new byte[SlotSortKey.Bytes + key.Length]), out stored);
     }
 
-    /// <summary>Puts a key at another place in the order of expiry; 0: it has none.</summary>
+    /// <summary>Puts a key at another position in the order of expiry; 0: it has none.</summary>
     private void MoveExpiry(ReadOnlySpan<byte> key, long before, long after)
     {
         var name = new byte[ExpiryBytes + key.Length];
@@ -253,7 +253,7 @@ internal readonly ref struct SlotIndex
 /// <summary>A walk over keys of the index. Dispose it before the index.</summary>
 internal readonly ref struct SlotKeys(ItemCursor items)
 {
-    /// <summary>The place and the key.</summary>
+    /// <summary>The sort key and the key.</summary>
     public ReadOnlySpan<byte> Entry => items.Name;
 
     public ReadOnlySpan<byte> Key => items.Name[SlotSortKey.Bytes..];

@@ -5,7 +5,7 @@ namespace KvNode.Transfer.Codis;
 
 /// <summary>Keeps the slot indexes true, and notes which moving keys are written. While there are none of both, the store's writer does not
 /// know it.</summary>
-/// <remarks>The store names each key that a command is about to write. When the command has run, the keeper looks at what has become of it. So
+/// <remarks>The store names each key that a command is about to write. When the command has run, the indexer looks at what has become of it. So
 /// the index follows from the state, whatever the command was. The apply thread's.</remarks>
 internal sealed class SlotIndexer : IFeature, IKeyIndex
 {

@@ -4,7 +4,7 @@ using System.Numerics;
 
 namespace KvNode.Transfer.Codis;
 
-/// <summary>The place of a key among those of all slots: keys of one slot stand together, and in it those of one tag.</summary>
+/// <summary>The position of a key among those of all slots: keys of one slot stand together, and in it those of one tag.</summary>
 /// <remarks>A slot is the low 10 bits of a CRC-32. Here they are the high ones, so that the order of bytes is that of slots. PERSISTED, with
 /// the tag's mark, in front of each key of the <see cref="SlotIndex"/>.</remarks>
 /// <param name="Value">The CRC-32 of the tag, or of the whole key, turned by 10 bits.</param>
@@ -28,9 +28,9 @@ internal readonly record struct SlotSortKey(uint Value, bool HasTag)
         return new SlotSortKey(BitOperations.RotateRight(Crc32.HashToUInt32(part), SlotBits), HasTag: length >= 0);
     }
 
-    public static SlotSortKey Read(ReadOnlySpan<byte> place) => new(BinaryPrimitives.ReadUInt32BigEndian(place), place[sizeof(uint)] != 0);
+    public static SlotSortKey Read(ReadOnlySpan<byte> sortKey) => new(BinaryPrimitives.ReadUInt32BigEndian(sortKey), sortKey[sizeof(uint)] != 0);
 
-    /// <summary>The place and the key, as the index names it.</summary>
+    /// <summary>The sort key and the key, as the index names it.</summary>
     /// <param name="target">Has room for both.</param>
     public ReadOnlySpan<byte> Name(ReadOnlySpan<byte> key, Span<byte> target)
     {

@@ -53,7 +53,7 @@ internal static class WrapperCommands
         Answer(cx.Reply, IsDone);
         if (spec is not WriteCommand command || !spec.HasKeys)
         {
-            // The proxy asks for the sake of a key. Commands about the node or its users have no place here.
+            // The proxy asks for the sake of a key. Commands about the node or its users do not belong here.
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
         else if (CommandTable.Fits(command, args, cx.Reply, (int)Limits.ValueBytes.Default))

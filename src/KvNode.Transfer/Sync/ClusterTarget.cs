@@ -2,13 +2,13 @@ using System.Text;
 
 namespace KvNode.Transfer.Sync;
 
-/// <summary>A Redis Cluster as a target. A transaction can write one slot only, so each slot has a place of its own.</summary>
-/// <remarks>The place of the whole is written when all slots have a batch. After a break the stream begins there again, and what a slot has
+/// <summary>A Redis Cluster as a target. A transaction can write one slot only, so each slot has a checkpoint of its own.</summary>
+/// <remarks>The global checkpoint is written when all slots have a batch. After a break the stream begins there again, and what a slot has
 /// already is passed over.</remarks>
 internal sealed class ClusterTarget : ISyncTarget
 {
     private readonly ClusterNodes _nodes;
-    private readonly ClusterCheckpoints _places;
+    private readonly ClusterCheckpoints _checkpoints;
     private readonly SyncRefusals _refusals;
     private readonly SyncProgress _progress;
 
@@ -27,11 +27,11 @@ internal sealed class ClusterTarget : ISyncTarget
     private int _openedAt;
     private int _bytes;
 
-    /// <param name="key">Holds the place of the whole.</param>
+    /// <param name="key">Holds the global checkpoint.</param>
     public ClusterTarget(TargetAddresses addresses, string key, SyncRefusals refusals, SyncProgress progress)
     {
         _nodes = new ClusterNodes(addresses, key);
-        _places = new ClusterCheckpoints(_nodes, key);
+        _checkpoints = new ClusterCheckpoints(_nodes, key);
         (_ownerKey, _refusals, _progress) = (key + ":owner", refusals, progress);
     }
 
@@ -59,13 +59,13 @@ internal sealed class ClusterTarget : ISyncTarget
         _nodes.Refresh();
         _ = _nodes.Ask("SET", _ownerKey, _owner);
         _nodes.CloseEarlierConnections();
-        _places.Load();
-        return _places.Whole?.ToString() ?? "";
+        _checkpoints.Load();
+        return _checkpoints.Global?.ToString() ?? "";
     }
 
     public RespWriter Begin(int database, int slot, long offset)
     {
-        if (_places.OfSlots[slot] is { Id.Length: > 0 } place && offset < place.Offset)
+        if (_checkpoints.OfSlots[slot] is { Id.Length: > 0 } checkpoint && offset < checkpoint.Offset)
         {
             _known.Reset();
             return _known;
@@ -95,22 +95,22 @@ internal sealed class ClusterTarget : ISyncTarget
             }
         }
 
-        if (name.StartsWith("FLUSH", StringComparison.Ordinal) && _places.Whole is { } whole)
+        if (name.StartsWith("FLUSH", StringComparison.Ordinal) && _checkpoints.Global is { } whole)
         {
-            _places.Reset(floor: whole.Id.Length == 0 ? 0 : whole.Offset);
-            _places.Save(whole);
+            _checkpoints.Reset(floor: whole.Id.Length == 0 ? 0 : whole.Offset);
+            _checkpoints.Save(whole);
         }
     }
 
-    public void Commit(SyncCheckpoint place)
+    public void Commit(SyncCheckpoint checkpoint)
     {
-        if (place.Copy != _places.Whole?.Copy)
+        if (checkpoint.FullSyncId != _checkpoints.Global?.FullSyncId)
         {
-            _places.Reset(floor: 0);
+            _checkpoints.Reset(floor: 0);
         }
 
         var asked = new Dictionary<int, ServerAddress>();
-        Repeat(() => TryCommit(place, asked));
+        Repeat(() => TryCommit(checkpoint, asked));
         (Count, _bytes, _open) = (0, 0, null);
     }
 
@@ -121,8 +121,8 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public void Check() => Repeat(() =>
     {
-        _isInDoubt = _isInDoubt || !_places.AreAsSaved();
-        return !_isInDoubt || TryCommit(_places.Whole!, []);
+        _isInDoubt = _isInDoubt || !_checkpoints.AreAsSaved();
+        return !_isInDoubt || TryCommit(_checkpoints.Global!, []);
     });
 
     public ServerReply Ask(params string[] words) =>
@@ -139,7 +139,7 @@ internal sealed class ClusterTarget : ISyncTarget
     public void Close(bool forgets)
     {
         _ = _nodes.Ask("DEL", _ownerKey);
-        _places.Close(forgets);
+        _checkpoints.Close(forgets);
     }
 
     /// <summary>Goes on until an attempt succeeds, also while nodes are away.</summary>
@@ -155,7 +155,7 @@ internal sealed class ClusterTarget : ISyncTarget
                     return;
                 }
             }
-            catch (IOException e) when (e is not PlaceLostException)
+            catch (IOException e) when (e is not CheckpointLostException)
             {
                 _progress.Note(e.Message);
                 _nodes.Disconnect();
@@ -167,19 +167,19 @@ internal sealed class ClusterTarget : ISyncTarget
     }
 
     /// <returns>False: something has to be sent again.</returns>
-    private bool TryCommit(SyncCheckpoint place, Dictionary<int, ServerAddress> asked)
+    private bool TryCommit(SyncCheckpoint checkpoint, Dictionary<int, ServerAddress> asked)
     {
         if (_isInDoubt)
         {
             asked.Clear();
-            Recover(place);
+            Recover(checkpoint);
             _isInDoubt = false;
         }
 
         var byNode = _batches.Keys.ToLookup(slot => asked.GetValueOrDefault(slot) ?? _nodes.OwnerOf(slot));
         foreach (var node in byNode)
         {
-            Send(_nodes.ConnectionTo(node.Key), node, place, asked);
+            Send(_nodes.ConnectionTo(node.Key), node, checkpoint, asked);
         }
 
         var isDone = true;
@@ -187,19 +187,19 @@ internal sealed class ClusterTarget : ISyncTarget
         {
             foreach (var slot in node)
             {
-                isDone &= TryFinish(node.Key, slot, place, asked);
+                isDone &= TryFinish(node.Key, slot, checkpoint, asked);
             }
         }
 
         if (isDone)
         {
-            _places.Save(place);
+            _checkpoints.Save(checkpoint);
         }
 
         return isDone;
     }
 
-    private void Send(RespClient connection, IEnumerable<int> slots, SyncCheckpoint place, Dictionary<int, ServerAddress> asked)
+    private void Send(RespClient connection, IEnumerable<int> slots, SyncCheckpoint checkpoint, Dictionary<int, ServerAddress> asked)
     {
         foreach (var slot in slots)
         {
@@ -210,7 +210,7 @@ internal sealed class ClusterTarget : ISyncTarget
 
             connection.Send("MULTI");
             connection.Send(_batches[slot].Commands);
-            connection.Send("SET", _places.KeyOf(slot), place.ToString());
+            connection.Send("SET", _checkpoints.KeyOf(slot), checkpoint.ToString());
             connection.Send("EXEC");
         }
 
@@ -218,7 +218,7 @@ internal sealed class ClusterTarget : ISyncTarget
     }
 
     /// <summary>Reads the replies to the batch of one slot.</summary>
-    private bool TryFinish(ServerAddress node, int slot, SyncCheckpoint place, Dictionary<int, ServerAddress> asked)
+    private bool TryFinish(ServerAddress node, int slot, SyncCheckpoint checkpoint, Dictionary<int, ServerAddress> asked)
     {
         var (connection, batch) = (_nodes.ConnectionTo(node), _batches[slot]);
         var error = asked.Remove(slot) && connection.Read() is { IsError: true } asking ? asking : null;
@@ -239,23 +239,23 @@ internal sealed class ClusterTarget : ISyncTarget
             return false;
         }
 
-        batch.Judge(result.Items, place, _refusals, ForgetPlace);
-        Finish(slot, place);
+        batch.Judge(result.Items, checkpoint, _refusals, ForgetCheckpoint);
+        Finish(slot, checkpoint);
         return true;
     }
 
-    private void ForgetPlace() => Repeat(() =>
+    private void ForgetCheckpoint() => Repeat(() =>
     {
         // Replies to other batches are on their way.
         _nodes.Disconnect();
         _nodes.Refresh();
-        _places.Forget();
+        _checkpoints.Forget();
         return true;
     });
 
-    private void Finish(int slot, SyncCheckpoint place)
+    private void Finish(int slot, SyncCheckpoint checkpoint)
     {
-        _places.OfSlots[slot] = place;
+        _checkpoints.OfSlots[slot] = checkpoint;
         _ = _batches.Remove(slot, out var batch);
         batch!.Clear();
         _spares.Push(batch);
@@ -289,7 +289,7 @@ internal sealed class ClusterTarget : ISyncTarget
     }
 
     /// <summary>Finds out which batches have arrived, and whether a new master lacks what its slots had.</summary>
-    private void Recover(SyncCheckpoint place)
+    private void Recover(SyncCheckpoint checkpoint)
     {
         _nodes.Refresh();
         if (_nodes.Ask("GET", _ownerKey).ToString() is { Length: > 0 } owner && owner != _owner)
@@ -298,22 +298,22 @@ internal sealed class ClusterTarget : ISyncTarget
         }
 
         _nodes.CloseEarlierConnections();
-        var found = _places.ReadSlots(place.Copy);
-        foreach (var slot in _batches.Keys.Where(slot => found[slot] == place).ToArray())
+        var found = _checkpoints.ReadSlots(checkpoint.FullSyncId);
+        foreach (var slot in _batches.Keys.Where(slot => found[slot] == checkpoint).ToArray())
         {
-            Finish(slot, place);
+            Finish(slot, checkpoint);
         }
 
-        var lost = _places.OfSlots.Where((had, slot) => found[slot] != had).ToArray();
+        var lost = _checkpoints.OfSlots.Where((had, slot) => found[slot] != had).ToArray();
         if (lost.Length > 0)
         {
             // The next attempt begins at the oldest witness. That has to be before all that was lost.
-            if (_places.ReadStart() is not { } start || Array.Exists(lost, had => had is not { Id.Length: > 0 } || had.Offset <= start.Offset))
+            if (_checkpoints.ReadStart() is not { } start || Array.Exists(lost, had => had is not { Id.Length: > 0 } || had.Offset <= start.Offset))
             {
-                _places.Forget();
+                _checkpoints.Forget();
             }
 
-            throw new PlaceLostException();
+            throw new CheckpointLostException();
         }
     }
 }

@@ -1,6 +1,6 @@
 namespace KvNode.Transfer.Sync;
 
-/// <summary>A server, or a Redis Cluster, that gets data. It keeps the place up to which it has everything, in one step with the data, so that
+/// <summary>A server, or a Redis Cluster, that gets data. It keeps the checkpoint up to which it has everything, in one step with the data, so that
 /// nothing reaches it twice.</summary>
 /// <remarks>One thread. All methods wait while the target is away for a moment, and throw <see cref="SyncException"/> if it refuses
 /// for good.</remarks>
@@ -18,24 +18,24 @@ internal interface ISyncTarget : IDisposable
     int Bytes { get; }
 
     /// <summary>Connects. Commands that an earlier process has still on their way have no effect from now on.</summary>
-    /// <returns>The place that the target has; empty: none.</returns>
+    /// <returns>The checkpoint that the target has; empty: none.</returns>
     string Open();
 
     /// <summary>The caller writes one command.</summary>
-    /// <param name="offset">The command stands behind this place. The target may have it already.</param>
+    /// <param name="offset">The command stands behind this offset. The target may have it already.</param>
     RespWriter Begin(int database, int slot, long offset);
 
     /// <summary>The target gets a command that concerns all of it.</summary>
     void AddForAll(int database, ReadOnlySpan<byte> command);
 
-    /// <summary>Sends what was added, and the place behind it. The place was never used before.</summary>
-    void Commit(SyncCheckpoint place);
+    /// <summary>Sends what was added, and the checkpoint behind it. The checkpoint was never used before.</summary>
+    void Commit(SyncCheckpoint checkpoint);
 
     /// <summary>Returns when the target has everything.</summary>
     void Wait();
 
-    /// <summary>Makes sure that the target still takes writes and has the last place. A failover shows in nothing else while the source is idle.</summary>
-    /// <exception cref="PlaceLostException">It has an earlier one.</exception>
+    /// <summary>Makes sure that the target still takes writes and has the last checkpoint. A failover shows in nothing else while the source is idle.</summary>
+    /// <exception cref="CheckpointLostException">It has an earlier one.</exception>
     void Check();
 
     /// <summary>Runs a command on one key of database 0, outside the batches. The caller has waited for them.</summary>
@@ -49,12 +49,12 @@ internal interface ISyncTarget : IDisposable
     void ReleaseTimes(bool isFinal);
 
     /// <summary>Takes away what is of use only while data is on its way.</summary>
-    /// <param name="forgets">The place of the whole too: nothing will follow.</param>
+    /// <param name="forgets">The global checkpoint too: nothing will follow.</param>
     void Close(bool forgets);
 }
 
-/// <summary>A copy from one server to another cannot go on before somebody has done something.</summary>
-/// <param name="isTaken">Another process writes the same copy.</param>
+/// <summary>A sync from one server to another cannot go on before somebody has done something.</summary>
+/// <param name="isTaken">Another process runs the same sync.</param>
 internal sealed class SyncException(string message, bool isTaken = false) : Exception(message)
 {
     public bool IsTaken { get; } = isTaken;

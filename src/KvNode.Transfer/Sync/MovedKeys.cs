@@ -4,10 +4,10 @@ namespace KvNode.Transfer.Sync;
 
 /// <summary>The stream of one master of a Redis Cluster, without the writes to keys that another master has by now.</summary>
 /// <remarks>
-/// <para>When a key moves, the old master's stream deletes it and the new master's stream restores it. Two copies carry these, in no fixed
-/// order. So the cluster is asked about the keys of each batch, and only the copy of a key's present master writes it.</para>
-/// <para>A key may move after this question. Its deletion is still to come then. So each write that is left out makes the other copy read the key
-/// anew, and that undoes whatever the two copies have mixed.</para>
+/// <para>When a key moves, the old master's stream deletes it and the new master's stream restores it. Two syncs carry these, in no fixed
+/// order. So the cluster is asked about the keys of each batch, and only the sync of a key's present master writes it.</para>
+/// <para>A key may move after this question. Its deletion is still to come then. So each write that is left out makes the other sync read the key
+/// anew, and that undoes whatever the two syncs have mixed.</para>
 /// </remarks>
 internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepairs repairs, SyncKeys wanted) : IStreamTarget, IDisposable
 {
@@ -24,11 +24,11 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
         var numbers = new List<int>();
-        foreach (var place in spec is null ? [] : CommandKeys.Of(spec, args))
+        foreach (var named in spec is null ? [] : CommandKeys.Of(spec, args))
         {
-            if (wanted.Has(args[place.At]))
+            if (wanted.Has(args[named.At]))
             {
-                var key = new SourceKey(database, Encoding.Latin1.GetString(args[place.At]));
+                var key = new SourceKey(database, Encoding.Latin1.GetString(args[named.At]));
                 _ = _keys.TryAdd(key, _keys.Count);
                 numbers.Add(_keys[key]);
             }
@@ -66,7 +66,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     {
         if (home is { Stranger: not null, HasKey: false })
         {
-            // No master has it, and the other copy may have ended.
+            // No master has it, and the other sync may have ended.
             var deletion = CommandReader.Parse(CommandArgs.Encode("DEL"u8.ToArray(), Encoding.Latin1.GetBytes(key.Name)));
             _ = CommandTable.Default.TryFindForClients(deletion, out var spec);
             writes.Add(spec, deletion, key.Database, offset);

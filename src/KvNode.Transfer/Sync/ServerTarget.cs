@@ -1,12 +1,12 @@
 namespace KvNode.Transfer.Sync;
 
-/// <summary>One server as a target. Each batch is a transaction that also sets the place.</summary>
+/// <summary>One server as a target. Each batch is a transaction that also sets the checkpoint.</summary>
 /// <remarks>
-/// <para>The place is watched while a batch is on its way. So a batch has no effect if another process has taken the copy over, or if this one
+/// <para>The checkpoint is watched while a batch is on its way. So a batch has no effect if another process has taken the sync over, or if this one
 /// has connected again because it did not know whether the batch had arrived.</para>
 /// <para>One batch is on its way while the next one is gathered.</para>
 /// </remarks>
-/// <param name="key">Holds the place, in database 0.</param>
+/// <param name="key">Holds the checkpoint, in database 0.</param>
 internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRefusals refusals, SyncProgress progress) : ISyncTarget
 {
     private SyncBatch _gathering = new();
@@ -16,11 +16,11 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
     private ServerAddress? _server;
     private RespClient? _connection;
     private readonly HashSet<int> _databases = [];
-    private string _place = "";
+    private string _checkpoint = "";
     private Backoff _backoff = new(minMs: 10, maxMs: 5000);
 
     // Null: the target has all that was sent.
-    private string? _nextPlace;
+    private string? _nextCheckpoint;
 
     public bool IsCluster => false;
 
@@ -39,18 +39,18 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         _sent.Dispose();
     }
 
-    public string Open() => _place = TakeOver();
+    public string Open() => _checkpoint = TakeOver();
 
     public RespWriter Begin(int database, int slot, long offset) => _gathering.Begin(database);
 
     public void AddForAll(int database, ReadOnlySpan<byte> command) => _gathering.Begin(database).Raw(command);
 
-    public void Commit(SyncCheckpoint place)
+    public void Commit(SyncCheckpoint checkpoint)
     {
         Wait();
         (_gathering, _sent) = (_sent, _gathering);
         _gathering.Clear();
-        _nextPlace = place.ToString();
+        _nextCheckpoint = checkpoint.ToString();
         try
         {
             Send();
@@ -64,20 +64,20 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public void Wait()
     {
-        while (_nextPlace is { } next)
+        while (_nextCheckpoint is { } next)
         {
             try
             {
                 if (TryFinish())
                 {
-                    (_place, _nextPlace) = (next, null);
+                    (_checkpoint, _nextCheckpoint) = (next, null);
                     _backoff.Reset();
                     return;
                 }
 
                 Send();
             }
-            catch (IOException e) when (e is not PlaceLostException)
+            catch (IOException e) when (e is not CheckpointLostException)
             {
                 Recover(e);
             }
@@ -90,12 +90,12 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         {
             // This write changes nothing, and a replica refuses it all the same.
             _ = Ask("SET", key, "", "NX");
-            if (Ask("GET", key).ToString() is var place && place != _place)
+            if (Ask("GET", key).ToString() is var checkpoint && checkpoint != _checkpoint)
             {
-                throw Surprise(place);
+                throw Surprise(checkpoint);
             }
         }
-        catch (IOException e) when (e is not PlaceLostException)
+        catch (IOException e) when (e is not CheckpointLostException)
         {
             Recover(e);
         }
@@ -131,36 +131,36 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             progress.Pause(_backoff.Next());
             try
             {
-                var place = TakeOver();
-                if (place == _nextPlace)
+                var checkpoint = TakeOver();
+                if (checkpoint == _nextCheckpoint)
                 {
-                    (_place, _nextPlace) = (place, null);
+                    (_checkpoint, _nextCheckpoint) = (checkpoint, null);
                 }
-                else if (place != _place)
+                else if (checkpoint != _checkpoint)
                 {
-                    throw new PlaceLostException();
+                    throw new CheckpointLostException();
                 }
-                else if (_nextPlace is not null)
+                else if (_nextCheckpoint is not null)
                 {
                     Send();
                 }
 
                 return;
             }
-            catch (IOException e) when (e is not PlaceLostException)
+            catch (IOException e) when (e is not CheckpointLostException)
             {
                 reason = e;
             }
         }
     }
 
-    /// <summary>The place has changed under a connection that still works. A proxy hides a failover in this way.</summary>
-    private Exception Surprise(string place) =>
-        SyncCheckpoint.Read(place) is not { } found || (SyncCheckpoint.Read(_place) is { } own && found.Copy == own.Copy && found.Offset < own.Offset)
-            ? new PlaceLostException()
+    /// <summary>The checkpoint has changed under a connection that still works. A proxy hides a failover in this way.</summary>
+    private Exception Surprise(string checkpoint) =>
+        SyncCheckpoint.Read(checkpoint) is not { } found || (SyncCheckpoint.Read(_checkpoint) is { } own && found.FullSyncId == own.FullSyncId && found.Offset < own.Offset)
+            ? new CheckpointLostException()
             : new SyncException("another process writes the same copy to the target", isTaken: true);
 
-    /// <summary>Connects to the server that takes writes, and sets the place to what it is: so transactions that another process, or this one,
+    /// <summary>Connects to the server that takes writes, and sets the checkpoint to what it is: so transactions that another process, or this one,
     /// still has on its way fail.</summary>
     private string TakeOver()
     {
@@ -169,17 +169,17 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         while (true)
         {
             _ = Require(connection.Ask("WATCH", key));
-            var place = Require(connection.Ask("GET", key)).ToString();
+            var checkpoint = Require(connection.Ask("GET", key)).ToString();
             connection.Send("MULTI");
-            connection.Send("SET", key, place);
+            connection.Send("SET", key, checkpoint);
             connection.Send("EXEC");
             _ = Require(connection.Read());
             _ = Require(connection.Read());
             var isSet = Require(connection.Read()).Items.Length > 0;
             _ = Require(connection.Ask("WATCH", key));
-            if (isSet && Require(connection.Ask("GET", key)).ToString() == place)
+            if (isSet && Require(connection.Ask("GET", key)).ToString() == checkpoint)
             {
-                return place;
+                return checkpoint;
             }
         }
     }
@@ -206,7 +206,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
         connection.Send("MULTI");
         connection.Send(_sent.Commands);
         connection.Send("SELECT", "0");
-        connection.Send("SET", key, _nextPlace!);
+        connection.Send("SET", key, _nextCheckpoint!);
         connection.Send("EXEC");
         connection.Send("WATCH", key);
         connection.Send("GET", key);
@@ -232,7 +232,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
         var result = connection.Read();
         _ = Require(connection.Read());
-        var place = Require(connection.Read()).ToString();
+        var checkpoint = Require(connection.Read()).ToString();
         if (result.IsError)
         {
             var isKnown = refused >= 0 && refused < _sent.Count;
@@ -244,10 +244,10 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
         if (result.Items.Length == 0)
         {
-            throw Surprise(place);
+            throw Surprise(checkpoint);
         }
 
-        _sent.Judge(result.Items, SyncCheckpoint.Read(_nextPlace!)!, refusals, forgetPlace: () => Ask("SET", key, ""));
+        _sent.Judge(result.Items, SyncCheckpoint.Read(_nextCheckpoint!)!, refusals, forgetCheckpoint: () => Ask("SET", key, ""));
         return true;
     }
 
@@ -289,18 +289,18 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
             : null;
     }
 
-    /// <summary>A replica may follow any server, even the source. Only one that has taken the target's place in a failover gets the writes.</summary>
+    /// <summary>A replica may follow any server, even the source. Only one that has replaced the target in a failover gets the writes.</summary>
     private ServerAddress RequireHeir(ServerAddress master)
     {
         using var connection = new TargetAddresses(master).Connect(out _);
-        var place = connection.Ask("GET", key);
-        if (connection.Ask("INFO", "replication").Field("master_replid") is { } id && (id == progress.Id || id == SyncCheckpoint.Read(place.ToString())?.Id))
+        var checkpoint = connection.Ask("GET", key);
+        if (connection.Ask("INFO", "replication").Field("master_replid") is { } id && (id == progress.Id || id == SyncCheckpoint.Read(checkpoint.ToString())?.Id))
         {
             throw new SyncException($"the target {_server} is a replica of the source, so nothing is written");
         }
 
-        return place.IsError ? throw new IOException($"{master}: {place}")
-            : place.IsNull ? throw new SyncException($"the target {_server} is a read only replica of {master}, which has nothing of this copy; name {master} to write there")
+        return checkpoint.IsError ? throw new IOException($"{master}: {checkpoint}")
+            : checkpoint.IsNull ? throw new SyncException($"the target {_server} is a read only replica of {master}, which has nothing of this copy; name {master} to write there")
             : master;
     }
 }

@@ -32,7 +32,7 @@ internal static class SuspendedTtls
     /// <returns>False: there is no time in it, or it can stay.</returns>
     public static bool TryReplace(CommandArgs args, bool holds, long nowMs, RespWriter target)
     {
-        var at = PlaceOfTime(args, out var unit);
+        var at = IndexOfTime(args, out var unit);
         if (at == 0 || !CommandNumbers.TryParse(args[at], out var time) || (!holds && time * unit > nowMs))
         {
             return false;
@@ -114,7 +114,7 @@ internal static class SuspendedTtls
     }
 
     /// <returns>0: there is none.</returns>
-    private static int PlaceOfTime(CommandArgs args, out int unit)
+    private static int IndexOfTime(CommandArgs args, out int unit)
     {
         unit = Ascii.EqualsIgnoreCase(args[0], "EXPIREAT"u8) ? 1000 : 1;
         if (unit == 1000 || Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8))

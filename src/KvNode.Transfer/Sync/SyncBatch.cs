@@ -48,12 +48,12 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
     /// <summary>The name of a command, for people.</summary>
     public string NameOf(int index) => Encoding.Latin1.GetString(Find(index, out _)[0]).ToUpperInvariant();
 
-    /// <summary>Looks for signs that the target differs from the source, although the batch has set its place.</summary>
+    /// <summary>Looks for signs that the target differs from the source, although the batch has set its checkpoint.</summary>
     /// <param name="replies">Of EXEC.</param>
-    /// <param name="forgetPlace">Makes the next start copy all keys anew.</param>
+    /// <param name="forgetCheckpoint">Makes the next start copy all keys anew.</param>
     /// <exception cref="SyncException">A command has failed.</exception>
     /// <exception cref="KeyExpiredException">The target lacks a key.</exception>
-    public void Judge(ServerReply[] replies, SyncCheckpoint place, SyncRefusals refusals, Action forgetPlace)
+    public void Judge(ServerReply[] replies, SyncCheckpoint checkpoint, SyncRefusals refusals, Action forgetCheckpoint)
     {
         ArgRange[] ranges = [];
         for (var (i, start) = (0, 0); i < Count; i++)
@@ -65,14 +65,14 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
             {
                 if (!refusals.Skips)
                 {
-                    forgetPlace();
+                    forgetCheckpoint();
                 }
 
                 refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), replies[i].ToString());
             }
-            else if (replies[i] is { Type: ':', Text: [(byte)'0'] } && place.Id.Length > 0 && SuspendedTtls.ChangesTime(args) && !refusals.HasAny)
+            else if (replies[i] is { Type: ':', Text: [(byte)'0'] } && checkpoint.Id.Length > 0 && SuspendedTtls.ChangesTime(args) && !refusals.HasAny)
             {
-                forgetPlace();
+                forgetCheckpoint();
                 throw new KeyExpiredException();
             }
         }

@@ -3,11 +3,11 @@ using System.Globalization;
 namespace KvNode.Transfer.Sync;
 
 /// <summary>How far a target is with its source. The target itself keeps it, and gets it in one step with the data.</summary>
-/// <param name="Copy">Names the copy of all keys that this began with: places of an earlier one mean nothing.</param>
+/// <param name="FullSyncId">Names the full sync that this began with: checkpoints of an earlier one mean nothing.</param>
 /// <param name="Id">The name of the source's history; empty while keys are copied.</param>
-/// <param name="Offset">The place in the source's stream. While keys are copied it only counts the steps.</param>
-/// <param name="Database">The one that the stream speaks of at this place.</param>
-internal sealed record SyncCheckpoint(string Copy, string Id, long Offset, int Database)
+/// <param name="Offset">The offset in the source's stream. While keys are copied it only counts the steps.</param>
+/// <param name="Database">The one that the stream speaks of at this offset.</param>
+internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset, int Database)
 {
     private const string None = "-";
     private const string Held = "held";
@@ -15,24 +15,24 @@ internal sealed record SyncCheckpoint(string Copy, string Id, long Offset, int D
     /// <summary>Some keys of the target have no real times of expiry yet, see <see cref="SuspendedTtls"/>.</summary>
     public bool HoldsTimes { get; init; }
 
-    /// <summary>Counts the further batches at this offset, so that no two batches have the same place.</summary>
+    /// <summary>Counts the further batches at this offset, so that no two batches have the same checkpoint.</summary>
     public int Step { get; init; }
 
     /// <summary>Nothing was copied yet.</summary>
     /// <param name="number">See <see cref="SyncOptions.Number"/>.</param>
     public static SyncCheckpoint Start(int number) => new($"{number}-{Guid.NewGuid().ToString("N")[..12]}", "", 0, 0);
 
-    public bool IsOf(int number) => Copy.StartsWith($"{number}-", StringComparison.Ordinal);
+    public bool IsOf(int number) => FullSyncId.StartsWith($"{number}-", StringComparison.Ordinal);
 
     /// <returns>Null: nothing was copied to the end.</returns>
-    public static SyncCheckpoint? Parse(string text) => Read(text) is { Id.Length: > 0 } place ? place : null;
+    public static SyncCheckpoint? Parse(string text) => Read(text) is { Id.Length: > 0 } checkpoint ? checkpoint : null;
 
     /// <returns>Null: there is none.</returns>
     public static SyncCheckpoint? Read(string text) =>
-        text.Split(' ') is [var copy, var id, var offset, var database, .. var rest]
-        && long.TryParse(offset, NumberStyles.None, CultureInfo.InvariantCulture, out var place)
+        text.Split(' ') is [var fullSyncId, var id, var offset, var database, .. var rest]
+        && long.TryParse(offset, NumberStyles.None, CultureInfo.InvariantCulture, out var position)
         && int.TryParse(database, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            ? new SyncCheckpoint(copy, id == None ? "" : id, place, number)
+            ? new SyncCheckpoint(fullSyncId, id == None ? "" : id, position, number)
             {
                 HoldsTimes = rest is [Held, ..],
                 Step = rest is [.., var last] && int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var step) ? step : 0,
@@ -40,5 +40,5 @@ internal sealed record SyncCheckpoint(string Copy, string Id, long Offset, int D
             : null;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
-        $"{Copy} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Step > 0 ? $" {Step}" : "")}");
+        $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Step > 0 ? $" {Step}" : "")}");
 }

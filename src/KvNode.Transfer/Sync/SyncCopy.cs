@@ -1,7 +1,7 @@
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Brings a file of keys to a target: each as the payload that it has, or as commands where the target does not know that.</summary>
-/// <param name="start">Names the copy.</param>
+/// <param name="start">Names the full sync.</param>
 /// <param name="copied">Called after each key, with what was read.</param>
 internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint start, Action copied) : IDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         _holds = holds;
         file.Open();
 
-        // From here on the target does not go on where an earlier copy was.
+        // From here on the target does not go on where an earlier sync was.
         Commit();
         if (flushes)
         {

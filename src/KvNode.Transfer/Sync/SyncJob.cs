@@ -5,7 +5,7 @@ namespace KvNode.Transfer.Sync;
 internal sealed class SyncJob(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
     private readonly TargetAddresses _targets = new(options.Target);
-    private volatile PsyncConnection? _line;
+    private volatile PsyncConnection? _connection;
     private volatile bool _isSourceKvNode;
     private bool _hasWorked;
     private int _streamDatabase;
@@ -52,7 +52,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     }
 
     /// <summary>Makes <see cref="Run"/> look whether it is to end. Any thread.</summary>
-    public void Interrupt() => _line?.Dispose();
+    public void Interrupt() => _connection?.Dispose();
 
     public static ISyncTarget OpenTarget(SyncOptions options, TargetAddresses addresses, SyncRefusals refusals, SyncProgress progress)
     {
@@ -83,49 +83,49 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private void RunOnce()
     {
         using var target = OpenTarget(options, _targets, refusals, progress);
-        var place = SyncCheckpoint.Parse(progress.WhileBusy(target.Open)) is { } known && known.IsOf(options.Number) ? known : null;
-        using var line = Connect(options.Source!);
-        _line = line;
+        var checkpoint = SyncCheckpoint.Parse(progress.WhileBusy(target.Open)) is { } known && known.IsOf(options.Number) ? known : null;
+        using var connection = Connect(options.Source!);
+        _connection = connection;
         progress.Pause(TimeSpan.Zero);
-        var (isCopy, id, offset) = line.Follow(place?.Id, place?.Offset ?? 0);
-        (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => line.Waiting);
-        progress.Offset = isCopy ? 0 : offset;
-        progress.Copies += isCopy ? 1 : 0;
-        progress.Continuations += isCopy ? 0 : 1;
-        using var timer = new Timer(_ => Acknowledge(line), state: null, 1000, 1000);
-        place = isCopy ? CopyFrom(line, target, place is not null) with { Id = id, Offset = offset, Database = _streamDatabase } : place! with { Id = id };
-        Follow(line, target, place, isCopy);
+        var (isFullSync, id, offset) = connection.Follow(checkpoint?.Id, checkpoint?.Offset ?? 0);
+        (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => connection.Waiting);
+        progress.Offset = isFullSync ? 0 : offset;
+        progress.FullSyncs += isFullSync ? 1 : 0;
+        progress.PartialResyncs += isFullSync ? 0 : 1;
+        using var timer = new Timer(_ => Acknowledge(connection), state: null, 1000, 1000);
+        checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase } : checkpoint! with { Id = id };
+        Follow(connection, target, checkpoint, isFullSync);
     }
 
     private PsyncConnection Connect(ServerAddress source)
     {
-        PsyncConnection? line = null;
+        PsyncConnection? connection = null;
         try
         {
-            line = new PsyncConnection(source, directory);
-            line.Greet(port: 0);
-            return line;
+            connection = new PsyncConnection(source, directory);
+            connection.Greet(port: 0);
+            return connection;
         }
         catch (IOException e)
         {
-            line?.Dispose();
+            connection?.Dispose();
             throw new IOException($"{source}: {e.Message}", e);
         }
     }
 
-    private SyncCheckpoint CopyFrom(PsyncConnection line, ISyncTarget target, bool isFurther)
+    private SyncCheckpoint RunFullSync(PsyncConnection connection, ISyncTarget target, bool isFurther)
     {
         if (isFurther)
         {
             progress.Say("the source does not have all of its writes since the last time any more, so all keys are copied anew" + Leftovers);
         }
 
-        var file = new SourceFile(line);
+        var file = new SourceFile(connection);
         file.Open();
         progress.BytesInAll = file.BytesInAll;
-        var place = Copy(target, line.Input, () => progress.Bytes = file.Bytes);
+        var checkpoint = Copy(target, connection.Input, () => progress.Bytes = file.Bytes);
         file.Close();
-        return place;
+        return checkpoint;
     }
 
     private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
@@ -133,34 +133,34 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
         using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied);
-        var place = copy.Run(file, options.Pair.Flushes, holds: true);
+        var checkpoint = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;
-        return place;
+        return checkpoint;
     }
 
-    private void Follow(PsyncConnection line, ISyncTarget target, SyncCheckpoint place, bool isCopy)
+    private void Follow(PsyncConnection connection, ISyncTarget target, SyncCheckpoint checkpoint, bool isFullSync)
     {
-        if (isCopy)
+        if (isFullSync)
         {
-            // From here on the copy goes on where it was.
-            target.Commit(place);
+            // From here on the sync goes on where it was.
+            target.Commit(checkpoint);
             target.Wait();
         }
 
         using var source = OpenSource();
         var sourceOffset = source.Offset ?? (options.Pair.IsOnce ? throw new IOException("the source does not say how much it has written") : 0);
-        var shift = place.Offset - line.Input.Taken;
-        (progress.Offset, progress.Waiting) = (place.Offset, () => Math.Max(sourceOffset, line.Received + shift) - progress.Offset);
+        var shift = checkpoint.Offset - connection.Input.Taken;
+        (progress.Offset, progress.Waiting) = (checkpoint.Offset, () => Math.Max(sourceOffset, connection.Received + shift) - progress.Offset);
         progress.BeginStream();
         using var repairs = source.IsReadable ? new SyncRepairs(source, target, options, refusals, progress) : null;
-        using var writes = new SyncWrites(target, options.Rules, refusals, progress, place, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
+        using var writes = new SyncWrites(target, options.Rules, refusals, progress, checkpoint, goal: options.Pair.IsOnce ? sourceOffset : long.MaxValue)
         {
             Repairs = repairs,
             CheckSource = source.Ping,
             SourceOffset = sourceOffset,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
-        using var stream = new SourceStream(line, place.Offset, place.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        using var stream = new SourceStream(connection, checkpoint.Offset, checkpoint.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             HasFieldTimes = target.HasFieldTimes,
         };
@@ -193,11 +193,11 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     /// <summary>Tells the source each second how far the target is. Until all keys are copied, it only hears that somebody is there.</summary>
     /// <remarks>FAILOVER hands over to the first replica that confirms the whole stream, so a Redis hears of one byte less. WAIT asks by
     /// itself, and gets the exact offset. KvNode has no FAILOVER, and its WAIT does not ask.</remarks>
-    private void Acknowledge(PsyncConnection line)
+    private void Acknowledge(PsyncConnection connection)
     {
         try
         {
-            line.Acknowledge(Math.Max(0, progress.Offset - (_isSourceKvNode ? 0 : 1)));
+            connection.Acknowledge(Math.Max(0, progress.Offset - (_isSourceKvNode ? 0 : 1)));
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException)
         {

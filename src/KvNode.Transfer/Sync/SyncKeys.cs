@@ -26,7 +26,7 @@ internal sealed class SyncKeys(IReadOnlyList<string> only, IReadOnlyList<string>
     /// <summary>KvNode's own keys at a target begin with this.</summary>
     public const string OwnPrefix = "kvnode-sync:";
 
-    // Other programs keep their places in the same way, and these places mean nothing elsewhere.
+    // Other programs keep their checkpoints in the same way, and these checkpoints mean nothing elsewhere.
     private static readonly byte[][] Notes = [.. new[] { OwnPrefix, "redis-gunyu-checkpoint", "/redis-gunyu" }.Select(Encoding.UTF8.GetBytes)];
 
     private readonly byte[][] _only = [.. only.Select(Encoding.UTF8.GetBytes)];

@@ -3,9 +3,9 @@ using System.Text;
 
 namespace KvNode.Transfer.Sync;
 
-/// <summary>A copy that somebody wants.</summary>
-/// <param name="File">A file of keys in the place of the source; null: none.</param>
-/// <param name="Name">Names the copy at the target: the same one goes on where it was, and another one begins anew.</param>
+/// <summary>A sync that somebody wants.</summary>
+/// <param name="File">A file of keys instead of the source; null: none.</param>
+/// <param name="Name">Names the sync at the target: the same one goes on where it was, and another one begins anew.</param>
 /// <param name="Pair">The wishes of the person who wants it.</param>
 internal sealed record SyncOptions(ServerAddress? Source, string? File, ServerAddress Target, string Name, SyncPair Pair)
 {
@@ -14,7 +14,7 @@ internal sealed record SyncOptions(ServerAddress? Source, string? File, ServerAd
     /// <summary>The end of <see cref="Name"/> that stands for the rules.</summary>
     public string Mark { get; init; } = "";
 
-    /// <summary>All keys are copied anew if the target has them from a copy with another number.</summary>
+    /// <summary>All keys are copied anew if the target has them from a full sync with another number.</summary>
     public int Number { get; init; }
 
     /// <param name="source">Null: the pair names a file.</param>

@@ -9,7 +9,7 @@ internal enum SyncPhase
     Follow,
 }
 
-/// <summary>How far a copy is, for people. One thread writes and any reads.</summary>
+/// <summary>How far a sync is, for people. One thread writes and any reads.</summary>
 /// <param name="stopping">Ends pauses.</param>
 internal sealed class SyncProgress(Action<string> say, CancellationToken stopping)
 {
@@ -27,34 +27,34 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
 
     public SyncPhase Phase { get; set; }
 
-    /// <summary>So often all keys were copied.</summary>
-    public long Copies { get; set; }
+    /// <summary>The number of full syncs.</summary>
+    public long FullSyncs { get; set; }
 
-    /// <summary>So often the source's writes went on where they were.</summary>
-    public long Continuations { get; set; }
+    /// <summary>The number of partial resyncs.</summary>
+    public long PartialResyncs { get; set; }
 
     /// <summary>The name of the source's history.</summary>
     public string Id { get; set; } = "";
 
-    /// <summary>Keys of the copy that were sent.</summary>
+    /// <summary>Keys of the full sync that were sent.</summary>
     public long Keys { get; set; }
 
-    /// <summary>Keys of the copy that no rule wanted.</summary>
+    /// <summary>Keys of the full sync that no rule wanted.</summary>
     public long KeysLeftOut { get; set; }
 
-    /// <summary>Bytes of the copy that were read.</summary>
+    /// <summary>Bytes of the full sync that were read.</summary>
     public long Bytes { get; set; }
 
     /// <summary>0: the source does not say it.</summary>
     public long BytesInAll { get; set; }
 
-    /// <summary>How much of the copy is done; 0 if nobody knows.</summary>
+    /// <summary>How much of the full sync is done; 0 if nobody knows.</summary>
     public int CopyPercent => Phase == SyncPhase.Follow ? 100 : BytesInAll == 0 ? 0 : (int)(100 * Bytes / BytesInAll);
 
     /// <summary>Commands of the stream.</summary>
     public long Commands { get; set; }
 
-    /// <summary>The place in the source's stream up to which the target has everything.</summary>
+    /// <summary>The offset in the source's stream up to which the target has everything.</summary>
     public long Offset { get; set; }
 
     /// <summary>Bytes of the source that the target does not have.</summary>
@@ -65,10 +65,10 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     /// <summary>The age of the last moment of which the target is known to have everything.</summary>
     public TimeSpan Lag => Stopwatch.GetElapsedTime(_completeAt) is var age && age < QuietMax && Behind == 0 && Trouble.Length == 0 ? TimeSpan.Zero : age;
 
-    /// <summary>The target is behind by more than a copy at work needs.</summary>
+    /// <summary>The target is behind by more than a sync at work needs.</summary>
     public bool IsLate => Stopwatch.GetElapsedTime(_completeAt) >= QuietMax;
 
-    /// <summary>Why the copy is stalled for now; empty: it is not.</summary>
+    /// <summary>Why the sync is stalled for now; empty: it is not.</summary>
     public string Trouble { get; private set; } = "";
 
     /// <summary>Single keys are being copied anew, see <see cref="SyncRepairs"/>.</summary>
@@ -121,7 +121,7 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
         }
     }
 
-    /// <exception cref="OperationCanceledException">The copy is to end.</exception>
+    /// <exception cref="OperationCanceledException">The sync is to end.</exception>
     public void Pause(TimeSpan time)
     {
         _ = stopping.WaitHandle.WaitOne(time);

@@ -1,14 +1,14 @@
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Values and commands that the target does not have because it, or KvNode, does not know them.</summary>
-/// <param name="skips">They are counted and left out. Otherwise the first one ends the copy.</param>
+/// <param name="skips">They are counted and left out. Otherwise the first one ends the sync.</param>
 internal sealed class SyncRefusals(bool skips)
 {
     private readonly Dictionary<string, long> _counts = new(StringComparer.Ordinal);
     private bool _isTrial;
     private bool _hasFailed;
 
-    /// <summary>A refusal does not end the copy.</summary>
+    /// <summary>A refusal does not end the sync.</summary>
     public bool Skips => skips || _isTrial;
 
     /// <summary>The target does not have all.</summary>

@@ -8,8 +8,8 @@ namespace KvNode.Transfer.Sync;
 /// <remarks>
 /// <para>The source tells a key's value together with the offset of its stream. The target gets the value when the stream has reached that
 /// offset, so no write is lost or repeated.</para>
-/// <para>PERSISTED in the target: sets of <c>database key</c>. A request goes with its batch, so it outlives the process. Each copy has a set
-/// of its own. Each master of a source cluster has one more, in which the copies of other masters leave their requests.</para>
+/// <para>PERSISTED in the target: sets of <c>database key</c>. A request goes with its batch, so it outlives the process. Each sync has a set
+/// of its own. Each master of a source cluster has one more, in which the syncs of other masters leave their requests.</para>
 /// </remarks>
 internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOptions options, SyncRefusals refusals, SyncProgress progress) : IDisposable
 {
@@ -29,7 +29,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     public void Dispose() => _items.Dispose();
 
     /// <summary>Adds a request to the target's batch.</summary>
-    /// <param name="stranger">The node whose copy is to serve it; null: this copy.</param>
+    /// <param name="stranger">The node whose sync is to serve it; null: this sync.</param>
     /// <param name="offset">Of the command that causes it.</param>
     public void Request(SourceKey key, string? stranger, long offset)
     {
@@ -39,7 +39,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     }
 
     /// <summary>Reads the next keys at the source. The target must have all that was added.</summary>
-    /// <param name="isLast">The copy is about to end.</param>
+    /// <param name="isLast">The sync is about to end.</param>
     /// <returns>False: no request is open.</returns>
     public bool Fetch(bool isLast)
     {
@@ -117,7 +117,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     private string[] SomeOf(string set) =>
         Array.ConvertAll(target.Ask("SRANDMEMBER", set, Limits.SyncRepairKeys.ToString(CultureInfo.InvariantCulture)).Items, static member => member.ToString());
 
-    /// <summary>Takes requests of other copies before their keys are read. So one that comes again meanwhile is served again.</summary>
+    /// <summary>Takes requests of other syncs before their keys are read. So one that comes again meanwhile is served again.</summary>
     private void TakeMail()
     {
         _mailReadAt = Stopwatch.GetTimestamp();

@@ -1,6 +1,6 @@
 namespace KvNode.Transfer.Sync;
 
-/// <summary>One of the copies that a node keeps up to date, on a thread of its own.</summary>
+/// <summary>One of the syncs that a node keeps up to date, on a thread of its own.</summary>
 internal sealed class SyncRun : IDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(5);
@@ -75,7 +75,7 @@ internal sealed class SyncRun : IDisposable
         }
         catch (SyncException e) when (e.IsTaken)
         {
-            // An earlier leader may have taken the copy back before it knew.
+            // An earlier leader may have taken the sync back before it knew.
             _say(e.Message);
             return false;
         }

@@ -3,12 +3,12 @@ using System.Text;
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Brings the writes of a source to a target.</summary>
-/// <param name="place">The target has everything up to here.</param>
-/// <param name="goal">Nobody wants more than what the source had written up to this place.</param>
-internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint place, long goal) : IStreamTarget, IDisposable
+/// <param name="checkpoint">The target has everything up to here.</param>
+/// <param name="goal">Nobody wants more than what the source had written up to this offset.</param>
+internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint, long goal) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _rewritten = new();
-    private SyncCheckpoint _place = place;
+    private SyncCheckpoint _checkpoint = checkpoint;
 
     /// <summary>Null: the source cannot be asked for single keys.</summary>
     public SyncRepairs? Repairs { get; init; }
@@ -33,7 +33,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         }
 
         _rewritten.Reset();
-        if (SuspendedTtls.TryReplace(args, _place.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
+        if (SuspendedTtls.TryReplace(args, _checkpoint.HoldsTimes, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), _rewritten))
         {
             args = CommandReader.Parse(_rewritten.Written);
         }
@@ -85,11 +85,11 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public bool Commit(long offset, int database, bool waits)
     {
-        var isNew = AddRepairs(offset, database) || offset != _place.Offset;
+        var isNew = AddRepairs(offset, database) || offset != _checkpoint.Offset;
         if (isNew)
         {
             // The target has all earlier ones when it gets this one.
-            var earlier = _place.Offset;
+            var earlier = _checkpoint.Offset;
             Send(offset, database);
             if (earlier != progress.Offset)
             {
@@ -120,14 +120,14 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     }
 
     private void Send(long offset, int database) =>
-        target.Commit(_place = _place with { Offset = offset, Database = database, Step = offset == _place.Offset ? _place.Step + 1 : 0 });
+        target.Commit(_checkpoint = _checkpoint with { Offset = offset, Database = database, Step = offset == _checkpoint.Offset ? _checkpoint.Step + 1 : 0 });
 
     private void ReleaseTimes()
     {
-        if (_place.HoldsTimes)
+        if (_checkpoint.HoldsTimes)
         {
             target.ReleaseTimes(isFinal: false);
-            target.Commit(_place = _place with { HoldsTimes = false });
+            target.Commit(_checkpoint = _checkpoint with { HoldsTimes = false });
             target.Wait();
         }
     }
@@ -135,7 +135,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
     /// reply tells that from a key that is new at the source too.</summary>
     private bool MayHaveExpired(CommandArgs args, long offset) =>
-        !_place.HoldsTimes && SuspendedTtls.ChangesTime(args) && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
+        !_checkpoint.HoldsTimes && SuspendedTtls.ChangesTime(args) && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
 
     /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
     private void Repair(long offset, int database, bool isLast)
@@ -204,9 +204,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     private void AddByKeys(CommandSpec spec, CommandArgs args, int database, long offset)
     {
-        var places = CommandKeys.Of(spec, args);
+        var keys = CommandKeys.Of(spec, args);
         var (wanted, slot, isOneSlot) = (0, 0, true);
-        foreach (var named in places)
+        foreach (var named in keys)
         {
             var slotOfKey = target.IsCluster ? SlotOf(args[named.At]) : 0;
             isOneSlot &= wanted == 0 || slotOfKey == slot;
@@ -214,15 +214,15 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             wanted += rules.Keys.Has(args[named.At]) ? 1 : 0;
         }
 
-        if (places.Count > 0 && wanted == 0)
+        if (keys.Count > 0 && wanted == 0)
         {
             return;
         }
 
-        var isWhole = wanted == places.Count && isOneSlot;
+        var isWhole = wanted == keys.Count && isOneSlot;
         if (isWhole)
         {
-            Write(target.Begin(database, slot, offset), args, places);
+            Write(target.Begin(database, slot, offset), args, keys);
         }
         else if (spec.Name is "DEL" or "UNLINK" or "MSET")
         {
@@ -230,19 +230,19 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         }
         else
         {
-            refusals.Add(spec.Name, wanted == places.Count ? "its keys are in several slots" : "some of its keys are copied, and others are not");
+            refusals.Add(spec.Name, wanted == keys.Count ? "its keys are in several slots" : "some of its keys are copied, and others are not");
         }
     }
 
     private int SlotOf(ReadOnlySpan<byte> key) => ClusterSlots.Of(rules.Keys.NameOf(key));
 
-    private void Write(RespWriter command, CommandArgs args, List<CommandKeys.Place> places)
+    private void Write(RespWriter command, CommandArgs args, List<CommandKeys.Place> keys)
     {
         var next = 0;
         command.ArrayHeader(args.Count);
         for (var i = 0; i < args.Count; i++)
         {
-            var isKey = next < places.Count && places[next].At == i;
+            var isKey = next < keys.Count && keys[next].At == i;
             next += isKey ? 1 : 0;
             command.Bulk(isKey ? rules.Keys.NameOf(args[i]) : args[i]);
         }

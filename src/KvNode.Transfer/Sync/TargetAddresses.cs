@@ -1,6 +1,6 @@
 namespace KvNode.Transfer.Sync;
 
-/// <summary>The servers by which a target can be reached. A copy remembers them when it connects again, because the one that the user has
+/// <summary>The servers by which a target can be reached. A sync remembers them when it connects again, because the one that the user has
 /// named may be a replica by then, or gone.</summary>
 internal sealed class TargetAddresses(ServerAddress named)
 {

@@ -6,7 +6,7 @@ internal enum TargetErrorKind
     /// <summary>The target cannot do this.</summary>
     Refusal,
 
-    /// <summary>The same will work in a moment. Only the place tells whether it has worked already.</summary>
+    /// <summary>The same will work in a moment. Only the checkpoint tells whether it has worked already.</summary>
     Later,
 
     /// <summary>Another server takes writes.</summary>
@@ -39,11 +39,11 @@ internal static class TargetError
     private static string CodeOf(string text) => text.Split(' ', 2)[0];
 }
 
-/// <summary>The target has deleted a key by its clock that the source then let live on. That happens when a copy goes on after a pause.</summary>
+/// <summary>The target has deleted a key by its clock that the source then let live on. That happens when a sync goes on after a pause.</summary>
 internal sealed class KeyExpiredException() : Exception("a key that lives on at the source has expired at the target meanwhile, so all keys are copied anew");
 
-/// <summary>The target has another place than the one that was written last: it was emptied, or it is a replica that had not got all.</summary>
-internal sealed class PlaceLostException() : IOException("the target has lost what was written last");
+/// <summary>The target has another checkpoint than the one that was written last: it was emptied, or it is a replica that had not got all.</summary>
+internal sealed class CheckpointLostException() : IOException("the target has lost what was written last");
 
 /// <summary>The target has answered, and another attempt will succeed: it is loading, or it has named its new master.</summary>
 internal sealed class TargetBusyException(string message) : IOException(message);

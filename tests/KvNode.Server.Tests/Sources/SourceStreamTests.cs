@@ -78,7 +78,7 @@ public sealed class SourceStreamTests
     {
         var place = new SyncCheckpoint("c0ffee", "189fcbe9a0d17320c924a194b441ed8895f8ef80", 123456789012, 7);
         Assert.Equal(place, SyncCheckpoint.Parse(place.ToString()));
-        Assert.Equal(SyncCheckpoint.Start(0) with { Copy = "a" }, SyncCheckpoint.Read("a - 0 0"));
+        Assert.Equal(SyncCheckpoint.Start(0) with { FullSyncId = "a" }, SyncCheckpoint.Read("a - 0 0"));
         Assert.All(["", "a - 5 0", "a b c d", "a b 1"], static text => Assert.Null(SyncCheckpoint.Parse(text)));
     }
 

@@ -5,14 +5,14 @@ namespace KvNode.Transfer.Sync.Files;
 
 /// <summary>One pass that brings the commands of append-only files to a target, as the plan says.</summary>
 /// <remarks>Keys get held times of expiry: a time that has passed by now may be extended by a later command.</remarks>
-/// <param name="place">The last one that the target has got.</param>
-internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint place)
+/// <param name="checkpoint">The last one that the target has got.</param>
+internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint)
     : IDisposable
 {
     private static readonly CommandSpec Delete = CommandTable.Default.TryFindFull("DEL"u8, out var spec) ? spec : throw new InvalidOperationException("no DEL");
 
     private readonly AofCommands _commands = new(files.Parts, plan.CommandsAt) { HasFieldTimes = target.HasFieldTimes };
-    private readonly SyncWrites _writes = new(target, rules, refusals, progress, place with { HoldsTimes = true }, goal: long.MaxValue);
+    private readonly SyncWrites _writes = new(target, rules, refusals, progress, checkpoint with { HoldsTimes = true }, goal: long.MaxValue);
     private readonly DatabaseSwaps _swaps = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
 
@@ -24,8 +24,8 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
     /// <summary>A command has set a time of expiry, which is held.</summary>
     public bool HasTimes { get; private set; }
 
-    // Every place is greater than those before it.
-    private long Offset => place.Offset + _commands.Position;
+    // Every checkpoint is greater than those before it.
+    private long Offset => checkpoint.Offset + _commands.Position;
 
     public void Dispose()
     {
@@ -35,7 +35,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
     }
 
     /// <summary>Deletes each key that a command names. Redis applies the commands to an empty server, and INCR or RPUSH must not add to an older value.</summary>
-    /// <returns>The place that the target has.</returns>
+    /// <returns>The checkpoint that the target has.</returns>
     public SyncCheckpoint DeleteKeys() => Run(DeleteKeys, keepsTransactions: false);
 
     /// <inheritdoc cref="DeleteKeys()" path="/returns"/>
@@ -63,7 +63,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
 
         _ = _writes.Commit(Offset + 1, database: 0, waits: false);
         target.Wait();
-        return place with { Offset = Offset + 1 };
+        return checkpoint with { Offset = Offset + 1 };
     }
 
     private bool Counts(CommandSpec? spec, int database) => spec?.Name switch
@@ -134,7 +134,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
         }
         else if (FilePlan.IsScript(spec) && takesScripts)
         {
-            // Redis before 7 may log a script in place of its effects, and runs it again when it loads the file.
+            // Redis before 7 may log a script instead of its effects, and runs it again when it loads the file.
             progress.Commands++;
             target.Begin(database, 0, Offset).Raw(args.Raw);
         }

@@ -36,7 +36,7 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 
     public void AddForAll(int database, ReadOnlySpan<byte> command) => Begin(database, 0, 0).Raw(command);
 
-    public void Commit(SyncCheckpoint place) => Wait();
+    public void Commit(SyncCheckpoint checkpoint) => Wait();
 
     public void Wait()
     {

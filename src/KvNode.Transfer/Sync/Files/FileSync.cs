@@ -91,8 +91,8 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
 
     private void Write(FileSet files, FilePlan plan, ISyncTarget target, bool deletesKeys)
     {
-        var place = SyncCheckpoint.Start(options.Number);
-        target.Commit(place);
+        var checkpoint = SyncCheckpoint.Start(options.Number);
+        target.Commit(checkpoint);
         if (options.Pair.Flushes)
         {
             target.AddForAll(0, "*1\r\n$8\r\nFLUSHALL\r\n"u8);
@@ -101,20 +101,20 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         if (deletesKeys)
         {
             // The deletions are no commands of the file, so they are not counted.
-            using var replay = new AofReplay(files, plan, target, options.Rules, refusals, new SyncProgress(progress.Say, default), place);
-            place = replay.DeleteKeys();
+            using var replay = new AofReplay(files, plan, target, options.Rules, refusals, new SyncProgress(progress.Say, default), checkpoint);
+            checkpoint = replay.DeleteKeys();
         }
 
         if (plan.HasDump)
         {
-            place = WriteDump(files.Parts[0], plan, target, place);
+            checkpoint = WriteDump(files.Parts[0], plan, target, checkpoint);
         }
 
-        using var commands = new AofReplay(files, plan, target, options.Rules, refusals, progress, place);
+        using var commands = new AofReplay(files, plan, target, options.Rules, refusals, progress, checkpoint);
         _ = commands.Apply();
     }
 
-    private SyncCheckpoint WriteDump(FilePart part, FilePlan plan, ISyncTarget target, SyncCheckpoint place)
+    private SyncCheckpoint WriteDump(FilePart part, FilePlan plan, ISyncTarget target, SyncCheckpoint checkpoint)
     {
         var input = part.From(0);
         var rules = options.Rules with
@@ -126,7 +126,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             CopiesUnknown = true,
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),
         };
-        using var copy = new SyncCopy(target, rules, refusals, progress, place, () => progress.Bytes = input.Taken);
+        using var copy = new SyncCopy(target, rules, refusals, progress, checkpoint, () => progress.Bytes = input.Taken);
         return copy.Run(file, flushes: false, _holdsTimes);
     }
 

@@ -6,7 +6,7 @@ namespace KvNode.Transfer.Sync.Routes;
 /// <param name="Run">Null: this node does not copy it.</param>
 internal sealed record SyncInput(string Address, ServerAddress? Target, SyncOrder Order, SyncRun? Run)
 {
-    /// <summary>The progress of the cluster's own copy; null for others, and where this node does not lead.</summary>
+    /// <summary>The progress of the cluster's own link; null for others, and where this node does not lead.</summary>
     public (Source Source, SourceProgress Progress)? Own { get; init; }
 
     public string State => Order.IsPaused ? "pause" : Run?.Problem.Length > 0 ? "stop" : "run";

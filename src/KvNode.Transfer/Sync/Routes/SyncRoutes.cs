@@ -109,7 +109,7 @@ internal sealed class SyncRoutes(HttpGate gate, Store store, IConsensusEngine en
     private static Task SaveAsync(HttpResponse response, HttpCaller caller, SyncOrders orders) =>
         TryRunAsync(response, caller, "CONFIG", "SET", "sync-orders", orders.Text);
 
-    /// <summary>The cluster's own copy replaces all its keys in any case.</summary>
+    /// <summary>The cluster's own link replaces all its keys in any case.</summary>
     private static async Task CopyAnewAsync(HttpResponse response, HttpCaller caller, SyncOrders orders, List<SyncInput> inputs, bool flushes)
     {
         foreach (var input in inputs.Where(static input => input.Target is null))

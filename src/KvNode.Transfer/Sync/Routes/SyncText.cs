@@ -85,8 +85,8 @@ internal static class SyncText
         AddOfBoth("input_input_sync", static run => (int)run.Phase, static (source, link) => link.IsConnected ? (int)source.Phase : 0);
         AddOfRuns("input_sync_type", "counter", static (progress, add) =>
         {
-            add(",sync_type=\"full\"", progress.Copies);
-            add(",sync_type=\"incr\"", progress.Continuations);
+            add(",sync_type=\"full\"", progress.FullSyncs);
+            add(",sync_type=\"incr\"", progress.PartialResyncs);
         });
         AddOfBoth("input_offset", static run => run.Offset + run.Behind, static (source, _) => source.Offset);
         AddOfBoth("output_send_offset", static run => OrNone(run.Offset), static (source, _) => OrNone(source.Offset));
@@ -107,7 +107,7 @@ internal static class SyncText
             }
         }
 
-        // The cluster's own copy stores what it receives, so it has one offset for all three.
+        // The cluster's own link stores what it receives, so it has one offset for all three.
         void AddOfBoth(string name, Func<SyncProgress, long> ofRun, Func<Source, SourceProgress, long> ofOwn) => Add(name, "gauge", (input, add) =>
         {
             if (input.Run is { } run)
