@@ -104,7 +104,7 @@ internal sealed class Channels
         }
     }
 
-    /// <summary>The place of the next message, for <see cref="UndoTo"/>. Apply thread.</summary>
+    /// <summary>The position of the next message, for <see cref="UndoTo"/>. Apply thread.</summary>
     public int Mark() => _applied.Count;
 
     /// <summary>Takes back what was published since. Apply thread.</summary>

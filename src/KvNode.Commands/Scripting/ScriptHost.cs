@@ -40,7 +40,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     /// <param name="level">See <see cref="WriteContext.Level"/>.</param>
     /// <param name="channels">See <see cref="WriteContext.Channels"/>.</param>
     /// <param name="cursors">This node's, for a script that no other node runs.</param>
-    /// <param name="rights">The rights of the user, at this place of the log.</param>
+    /// <param name="rights">The rights of the user, at this index of the log.</param>
     /// <param name="walked">The part of <see cref="Walked"/> that other scripts have used.</param>
     /// <param name="seed">Decides what SRANDMEMBER and its like draw.</param>
     public void Begin(

@@ -5,7 +5,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Settings;
 
-/// <summary>The settings that belong to the cluster, as they are at one place of the log. It never changes.</summary>
+/// <summary>The settings that belong to the cluster, as they are at one index of the log. It never changes.</summary>
 /// <remarks>A default is a part of the log's meaning: another one needs a new cluster level. PERSISTED, in
 /// <see cref="KeyspaceView.SystemDatabase"/>:
 /// <code>
