@@ -116,13 +116,12 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
         var sum = UInt128.Zero;
         while (items.MoveNext())
         {
-            // The sum of named items does not depend on their order.
-            sum = parts == ItemParts.Value ? Follow(sum, DigestOf(items.Value)) : sum + Follow(XxHash128.HashToUInt128(items.Name), DigestOf(items.Value));
+            // The sum of named items does not depend on their order. The seed ties each value to its name.
+            var value = DigestOf(items.Value);
+            sum = parts == ItemParts.Value ? (sum * 0x9E37_79B9_7F4A_7C15) + value + 1 : sum + XxHash128.HashToUInt128(items.Name, seed: unchecked((long)value));
         }
 
         return items.IsComplete ? sum : null;
-
-        static UInt128 Follow(UInt128 before, UInt128 hash) => (before * 0x9E37_79B9_7F4A_7C15) + hash + 1;
     }
 
     /// <summary>The length of the longest name in a payload, such as a field or a member.</summary>
