@@ -11,6 +11,8 @@ internal sealed class TestKeyspace : IDisposable
     private Store? _store;
     private ulong _index;
 
+    public ValueLayouts Layouts { get; init; } = DataTypes.Layouts;
+
     public Store Store => _store ??= Open();
 
     public long Count
@@ -86,7 +88,7 @@ internal sealed class TestKeyspace : IDisposable
         _directory = Directory.CreateTempSubdirectory("kvnode-keyspace-").FullName;
         return Store.Open(_directory, new StoreOptions
         {
-            Layouts = DataTypes.Layouts,
+            Layouts = Layouts,
             FlushInterval = TimeSpan.FromHours(1),
             Fatal = static e => throw new InvalidOperationException("the store gave up", e),
         });
