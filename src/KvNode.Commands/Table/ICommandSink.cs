@@ -26,7 +26,7 @@ internal interface ICommandSink
 
     /// <summary>Begins an item of a command that takes any number of items behind its key, such as SADD. The sink decides how many items
     /// share a command. The caller writes the item's words.</summary>
-    /// <param name="count">How many items of this command the key gets in all. Only the items of a snapshot need it.</param>
+    /// <param name="count">How many items of this command the key gets in all. 0: not known, and --parse-snapshot writes a command for each.</param>
     /// <inheritdoc cref="Begin"/>
     RespWriter? BeginItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, int words, long bytes, long count = 0);
 }

@@ -85,7 +85,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         WriteOutIfLong();
         if (_commandItemsLeft == 0)
         {
-            _keyItemsLeft = _keyItemsLeft == 0 ? count : _keyItemsLeft;
+            _keyItemsLeft = _keyItemsLeft == 0 ? Math.Max(count, 1) : _keyItemsLeft;
             _commandItemsLeft = (int)Math.Min(_keyItemsLeft, ItemsMax);
             Begin(name, 1 + (_commandItemsLeft * words)).Bulk(key);
         }
