@@ -38,24 +38,28 @@ public sealed class PagingTests(NodeFixture fixture) : IClassFixture<NodeFixture
     [Fact]
     public void PageBySinglePivotAmongManyKeysIsQuick()
     {
-        using var client = fixture.ConnectEmptied();
+        using var many = fixture.ConnectEmptied();
+        using var few = fixture.Node.Connect();
+        Assert.Equal("+OK", few.Text("SELECT", "1"));
+        Fill(few, 150_000, 20);
         for (var first = 0; first < 300_000; first += 10_000)
         {
-            Assert.Equal("+OK", client.Text(["MSET", .. Enumerable.Range(first, 10_000).SelectMany(static i => (RespArgument[])[$"p:{i:d6}", "v"])]));
+            Fill(many, first, 10_000);
         }
 
-        // A walk from either end to the pivot would take half as long as one over all keys.
-        var walk = Quickest(3, 0, "KEYS", "p:*x");
-        var page = Quickest(500, 10, "KEYS", "p:*", "PIVOT", "p:150000", "LIMIT", "10");
-        Console.WriteLine($"a page takes {page.TotalMilliseconds} ms, a walk {walk.TotalMilliseconds} ms");
-        Assert.True(page < walk / 10);
+        // A walk from either end to the pivot makes a page a hundred times as slow.
+        var times = Enumerable.Range(0, 300).Select(_ => (Few: Time(few), Many: Time(many))).ToArray();
+        Assert.InRange(times.Min(static time => time.Many), TimeSpan.Zero, 10 * times.Min(static time => time.Few));
 
-        TimeSpan Quickest(int tries, int keys, params RespArgument[] command) => Enumerable.Range(0, tries).Min(_ =>
+        static void Fill(RespClient client, int first, int count) =>
+            Assert.Equal("+OK", client.Text(["MSET", .. Enumerable.Range(first, count).SelectMany(static i => (RespArgument[])[$"p:{i:d6}", "v"])]));
+
+        static TimeSpan Time(RespClient client)
         {
             var clock = System.Diagnostics.Stopwatch.StartNew();
-            Assert.Equal(keys, client.Call(command).Count);
+            Assert.Equal(10, client.Call("KEYS", "p:*", "PIVOT", "p:150000", "LIMIT", "10").Count);
             return clock.Elapsed;
-        });
+        }
     }
 
     private static IEnumerable<string> Page(RespClient client, int limit, bool descending)

@@ -51,7 +51,7 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
             costsOfMany.Add(Cost(client, Pipeline(commands, many, LargeCollections.Many, round, random)));
         }
 
-        var (cost, costOfMany) = (costs.Min(), costsOfMany.Min());
+        var (cost, costOfMany) = (Median(costs), Median(costsOfMany));
         Console.WriteLine($"{costOfMany / cost:f2} times {1000 * cost / Calls:f1} us: {commands}");
         Assert.True(costOfMany <= TimesMax * cost, $"{costOfMany} ms, and {cost} ms for {LargeCollections.Few} members: {commands}");
     }
@@ -113,6 +113,9 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
 
         Assert.True(wait <= waitMax, $"others waited {wait.TotalMilliseconds} ms for their turn");
     }
+
+    /// <summary>No single round decides, neither a costly one nor a cheap one.</summary>
+    private static double Median(List<double> costs) => costs.Order().ElementAt(costs.Count / 2);
 
     private static byte[][] Pipeline(string commands, string key, int members, int round, Random random)
     {
