@@ -32,7 +32,7 @@ public sealed class ValueLayoutTests : IDisposable
     [InlineData(1, 0, "m", "the tag 1 is taken")]
     [InlineData(16, 0, "m", "the tag 16 is over 15")]
     [InlineData(15, 81, "m", "the tag 15 needs 0 to 80 bytes of metadata")]
-    [InlineData(15, 0, "", "the tag 15 needs ASCII letters")]
+    [InlineData(15, 0, "", "the tag 15 needs lower-case letters")]
     public void ALayoutThatAHeadCannotHoldIsRefused(int tag, int metadataBytes, string itemKinds, string error)
     {
         var layout = new ValueLayout((ValueKind)tag) { MetadataBytes = metadataBytes, ItemKinds = itemKinds };

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace KvNode.Storage;
 
 /// <summary>Walks a range of the keys of one database, as they were when the walk was opened. One thread at a time; dispose

@@ -14,7 +14,7 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>The length of <see cref="Collection.Metadata"/>, 80 at most.</summary>
     public int MetadataBytes { get; init; }
 
-    /// <summary>The kinds of its items, one ASCII letter each. A snapshot names the kind of an item only if there are several.</summary>
+    /// <summary>The kinds of its items, one lower-case letter each, ascending. A snapshot names the kind of an item only if there are several.</summary>
     public string ItemKinds { get; init; } = "";
 
     /// <summary>The key stays when its last item goes.</summary>
@@ -44,13 +44,14 @@ public sealed class ValueLayouts
     public ValueLayouts(params IEnumerable<ValueLayout> layouts)
     {
         _byTag[(int)ValueKind.String] = ValueLayout.OfStrings;
-        foreach (var layout in layouts.Where(static layout => layout != ValueLayout.OfStrings))
+        foreach (var layout in layouts)
         {
             var tag = (int)layout.Tag;
-            var fault = tag >= ValueHead.Tags ? $"is over {ValueHead.Tags - 1}"
+            var fault = layout == ValueLayout.OfStrings ? null
+                : tag >= ValueHead.Tags ? $"is over {ValueHead.Tags - 1}"
                 : _byTag[tag] is not null ? "is taken"
                 : layout.MetadataBytes is < 0 or > ValueHead.MetadataBytesMax ? $"needs 0 to {ValueHead.MetadataBytesMax} bytes of metadata"
-                : layout.ItemKinds.Length == 0 || !layout.ItemKinds.All(char.IsAsciiLetter) ? "needs ASCII letters as its item kinds"
+                : layout.ItemKinds.Length == 0 || layout.ItemKinds.AsSpan().ContainsAnyExceptInRange('a', 'z') ? "needs lower-case letters as its item kinds"
                 : null;
             _byTag[tag] = fault is null ? layout : throw new ArgumentException($"the tag {tag} {fault}", nameof(layouts));
         }
