@@ -58,7 +58,7 @@ internal sealed class PortNode : IAsyncDisposable
             _engine,
             proposer,
             _executor,
-            new NodeControl(_engine, _store, Clients, _executor.Channels, _executor.State.Users, _stats, null!, [], isClusterMode: false, static () => { })
+            new NodeControl(_engine, _store, _executor, proposer, Clients, null!, [], isClusterMode: false, static () => { })
             {
                 SizeLimit = SizeLimit,
                 IsDebugAllowed = true,

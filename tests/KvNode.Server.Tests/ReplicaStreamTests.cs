@@ -198,7 +198,7 @@ public sealed class ReplicaStreamTests : IDisposable
         var replica = new ReplicaInfo("replica") { HeardAtMs = 0 };
         var output = new SessionOutput(new Pipe(new PipeOptions(pauseWriterThreshold: 0)).Writer, services.Stats, bytesMax: 1 << 20, static _ => { });
         var stream = services.Executor.State.Replicas;
-        var feeds = new ReplicaFeeds(services.Store, services.Engine, new ReplicaHeartbeat(services.Engine, services.Proposer, stream), stream, services.Stats);
+        var feeds = new ReplicaFeeds(services.Node, new ReplicaHeartbeat(services.Node, stream), stream);
         var info = new ClientInfo { Id = 1, RemoteAddress = "replica", LocalAddress = "", FileDescriptor = -1, ConnectedAtMs = 0 };
         using var parser = new CommandReader(services.RespLimits);
         var feed = new ReplicaFeed(feeds, new HandedConnection(info, new Pipe().Reader, parser, output, services.ChunkedReplies), replica, gone.Token);

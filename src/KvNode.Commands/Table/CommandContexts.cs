@@ -93,13 +93,13 @@ internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter repl
 }
 
 /// <summary>The arguments, the node, the connection and the reply of a local command.</summary>
-internal ref struct LocalContext(CommandArgs args, RespWriter reply, INodeControl node, IClientControl client)
+internal ref struct LocalContext(CommandArgs args, RespWriter reply, IFeatureHost node, IClientControl client)
 {
     public CommandArgs Args { get; } = args;
 
     public RespWriter Reply { get; } = reply;
 
-    public INodeControl Node { get; } = node;
+    public IFeatureHost Node { get; } = node;
 
     public IClientControl Client { get; } = client;
 }
@@ -108,13 +108,13 @@ internal ref struct LocalContext(CommandArgs args, RespWriter reply, INodeContro
 /// <param name="run">Runs another command; see <see cref="RunAsync"/>.</param>
 /// <param name="gone">Set when nobody takes the answer any more: the client is cut off, or the node stops.</param>
 internal sealed class AsyncContext(
-    byte[][] args, RespWriter reply, INodeControl node, Func<byte[][], ValueTask<byte[]>> run, CancellationToken gone)
+    byte[][] args, RespWriter reply, IFeatureHost node, Func<byte[][], ValueTask<byte[]>> run, CancellationToken gone)
 {
     public byte[][] Args { get; } = args;
 
     public RespWriter Reply { get; } = reply;
 
-    public INodeControl Node { get; } = node;
+    public IFeatureHost Node { get; } = node;
 
     public CancellationToken Gone { get; } = gone;
 

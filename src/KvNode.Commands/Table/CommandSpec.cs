@@ -223,11 +223,11 @@ internal abstract class CommandSpec(
     /// <summary>Redis's command tips for proxies and cluster clients.</summary>
     public string[] Tips { get; init; } = [];
 
-    /// <summary>Subcommands, named <c>CONFIG|GET</c>; empty for most.</summary>
+    /// <summary>Subcommands, named <c>CONFIG|GET</c>; empty for most. The table adds those of other features.</summary>
     public CommandSpec[] Subcommands
     {
         get;
-        init
+        set
         {
             field = value;
             SubcommandNames = value.Length > 0 ? new CommandNames(value) : null;
@@ -236,7 +236,7 @@ internal abstract class CommandSpec(
     } = [];
 
     /// <summary>Finds a subcommand by its own word (<c>GET</c>); null when there is none.</summary>
-    public CommandNames? SubcommandNames { get; private init; }
+    public CommandNames? SubcommandNames { get; private set; }
 
     /// <summary>As clients see it: lower case, with the container (<c>config|get</c>).</summary>
     public string DisplayName { get; } = name.ToLowerInvariant();
@@ -424,6 +424,9 @@ internal sealed class AsyncCommand(
     : CommandSpec(name, arity, keys, flags, group, summary)
 {
     public AsyncHandler Run { get; } = run;
+
+    /// <summary>Looks at the command after MULTI. False after the error has been written: nothing of the transaction runs then.</summary>
+    public Func<CommandArgs, ClientInfo, IFeatureHost, RespWriter, bool>? MayQueue { get; init; }
 }
 
 /// <summary>The step that a <see cref="TransactionCommand"/> takes.</summary>

@@ -16,7 +16,14 @@ internal sealed class CommandTable
     public CommandTable(params Feature[] features)
     {
         Features = features;
-        _rows = [.. features.SelectMany(static feature => feature.Commands)];
+        var byContainer = features.SelectMany(static feature => feature.Commands).ToLookup(static row => row.Name.Split('|') is [var container, _] ? container : "");
+        _rows = [.. byContainer[""]];
+        foreach (var row in _rows.Where(row => byContainer.Contains(row.Name)))
+        {
+            // A union, because all tables of a process share the rows.
+            row.Subcommands = [.. row.Subcommands.Union(byContainer[row.Name])];
+        }
+
         _ofNodes = new CommandNames([.. features.SelectMany(static feature => feature.NodeCommands)]);
         All = [.. _rows.SelectMany(static row => row.Subcommands.Prepend(row))];
         _names = new CommandNames(_rows);

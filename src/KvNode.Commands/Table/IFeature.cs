@@ -8,11 +8,17 @@ namespace KvNode.Commands.Table;
 /// </summary>
 internal interface IFeature
 {
-    /// <summary>The rows for clients, in the order in which COMMAND lists them.</summary>
+    /// <summary>The rows for clients, in the order in which COMMAND lists them. A row such as <c>RAFT|MIRROR</c> joins another feature's container.</summary>
     static virtual CommandSpec[] Commands => [];
 
     /// <summary>The rows that only nodes write to the log. They trust their arguments.</summary>
     static virtual CommandSpec[] NodeCommands => [];
+
+    /// <summary>Follows what becomes of keys; null: the feature does not.</summary>
+    IKeyIndex? KeyIndex => null;
+
+    /// <summary>Its sections of INFO at this moment. One with a name that the server has takes that section's place. Any thread.</summary>
+    InfoSection[] InfoSections => [];
 
     /// <summary>Called once, when all features of the node exist.</summary>
     void Attach(ClusterState state)
@@ -28,7 +34,40 @@ internal interface IFeature
     void BeginTerm(WriteView view)
     {
     }
+
+    /// <summary>Reads its own files: after the first <see cref="Load"/>, before the log is replayed.</summary>
+    void Open(string dataDirectory)
+    {
+    }
+
+    /// <summary>The node has recovered, and is about to take clients. The feature starts its <see cref="LeaderJobs{TOrder, TJob}"/> here.</summary>
+    void Start(IFeatureHost host, TimeProvider time)
+    {
+    }
+
+    /// <summary>Once a second after <see cref="Start"/>, on every node.</summary>
+    void Poll(IFeatureHost host)
+    {
+    }
+
+    /// <summary>Adds to the answer of <c>/metrics</c>. Any thread.</summary>
+    void WriteMetrics(MetricsText text, IFeatureHost host)
+    {
+    }
+
+    /// <summary>The node begins to stop, perhaps without having started. It still leads, and its store is open.</summary>
+    void Stop()
+    {
+    }
+
+    /// <summary>Writes its own files. The store is closed.</summary>
+    void Close(string dataDirectory)
+    {
+    }
 }
+
+/// <param name="IsDefault">INFO has it without being asked for it.</param>
+internal sealed record InfoSection(string Name, Action<InfoFields, IFeatureHost> Write, bool IsDefault = true);
 
 /// <summary>One line of the program's list of features.</summary>
 /// <param name="Commands">See <see cref="IFeature.Commands"/>.</param>

@@ -94,7 +94,7 @@ internal static class AclFileCommands
             throw new TextFileException($"{path}: {RuleProblem.TooLong}.");
         }
 
-        var commands = cx.Node.Status.Level >= ClusterLevel.Second ? [ReplaceCommand(cx.Connection.User, users)] : await ChangesAsync(cx, users);
+        var commands = cx.Node.Level >= ClusterLevel.Second ? [ReplaceCommand(cx.Connection.User, users)] : await ChangesAsync(cx, users);
         if (commands is null)
         {
             return;
@@ -174,7 +174,7 @@ internal static class AclFileCommands
         return mayLoad;
     }
 
-    private static string? PathOf(INodeControl node) => node.Settings.FirstOrDefault(static setting => setting.Key == "aclfile").Value;
+    private static string? PathOf(IFeatureHost node) => node.Setting("aclfile");
 
     private static void Refuse(RespWriter reply, string reason) => reply.Error(Encoding.UTF8.GetBytes("ERR " + reason.ReplaceLineEndings(" ")));
 }

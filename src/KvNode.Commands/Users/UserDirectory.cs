@@ -196,4 +196,9 @@ internal static class UserDirectoryAccess
     {
         public UserDirectory Users => state.Feature<UserDirectory>();
     }
+
+    extension(IFeatureHost node)
+    {
+        public UserDirectory Users => node.State.Users;
+    }
 }

@@ -58,18 +58,45 @@ internal abstract class OwnReplies : IReplySink
     protected abstract void Take(ReadOnlySpan<byte> replies, int operations);
 }
 
-/// <summary>The reply to one command of the node itself.</summary>
-internal sealed class OwnReply : OwnReplies
+/// <summary>The reply to one command of the node itself, or to the last of several.</summary>
+internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePart = null) : OwnReplies
 {
     private readonly TaskCompletionSource<byte[]> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private int _open = count;
 
-    /// <summary>Gives one write to the log. Completes when it is applied here, or certainly will not be.</summary>
-    public static Task<byte[]> ToAsync(Proposer proposer, ReadOnlySpan<byte> write, bool isLong = false)
+    /// <inheritdoc cref="IFeatureHost.ProposeAsync(ReadOnlySpan{byte}, bool, Action{ReadOnlySpan{byte}})"/>
+    public static Task<byte[]> ToAsync(Proposer proposer, ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null)
     {
-        var reply = new OwnReply();
+        var reply = new OwnReply(count: 1, takePart);
         proposer.AddLoneWrite(reply, write, isLong, cost: 0);
         return reply._reply.Task;
     }
 
-    protected override void Take(ReadOnlySpan<byte> replies, int operations) => _reply.TrySetResult(replies.ToArray());
+    /// <inheritdoc cref="IFeatureHost.ProposeAsync(List{ValueTuple{int, byte[]}})"/>
+    public static Task<byte[]> ToAsync(Proposer proposer, List<(int Database, byte[] Raw)> writes)
+    {
+        var reply = new OwnReply(writes.Count);
+        reply.Propose(proposer, writes);
+        return reply._reply.Task;
+    }
+
+    public override void Release(ReadOnlySpan<byte> replies)
+    {
+        if (takePart is null)
+        {
+            base.Release(replies);
+        }
+        else
+        {
+            takePart(replies);
+        }
+    }
+
+    protected override void Take(ReadOnlySpan<byte> replies, int operations)
+    {
+        if (Interlocked.Add(ref _open, -operations) <= 0)
+        {
+            _ = _reply.TrySetResult(replies.ToArray());
+        }
+    }
 }

@@ -34,15 +34,12 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemoryWatch _memory;
     private readonly OutageWatch _outages;
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
-    private SourceLink? _source;
-    private ReplicaHeartbeat? _replicas;
     private Listener? _listener;
     private WebListener? _web;
     private WebListener? _syncWeb;
-    private SyncRunner? _sync;
-    private MirrorRunner? _mirrors;
     private string? _refusal;
     private long _rejectedLogged;
     private EngineMetrics _measured;
@@ -77,7 +74,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
         _machine = new KvStateMachine(_store, _executor) { SkippedEntry = options.SkippedEntry };
         _machine.LoadState();
-        ReplicaTail.Load(options.DataDirectory, _executor.State.Replicas);
+        EachFeature(feature => feature.Open(options.DataDirectory));
         _executor.Channels.Tracking.Find = _clients.Find;
         _outages = new OutageWatch(_clients, _executor.Channels, options.LeaderWaitMs);
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
@@ -205,9 +202,7 @@ internal sealed class Node : IAsyncDisposable
         _memory.Dispose();
         await _users.DisposeAsync();
         _alarm?.Dispose();
-        _source?.Dispose();
-        _sync?.Dispose();
-        _mirrors?.Dispose();
+        EachFeature(static feature => feature.Stop());
         await _engine.HandOverAsync();
         foreach (var web in (WebListener?[])[_web, _syncWeb])
         {
@@ -229,7 +224,7 @@ internal sealed class Node : IAsyncDisposable
         _machine.Dispose();
         _store.Dispose();
         Log.Ended(_log, clients, log - clients, clock.ElapsedMilliseconds - log);
-        ReplicaTail.Save(_options.DataDirectory, _executor.State.Replicas);
+        EachFeature(feature => feature.Close(_options.DataDirectory));
         _logLock?.Dispose();
         _security.Tls?.Dispose();
     }
@@ -273,25 +268,20 @@ internal sealed class Node : IAsyncDisposable
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved));
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
         _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
-        _source = new SourceLink(_store, _engine, proposer, _executor.State.Source, _options.DataDirectory, _options.Listen.Port, _log);
-        _mirrors = new MirrorRunner(new MirrorServices(_store, _engine, new MirrorLog(proposer), _sizeLimit, _options.MaxValueBytes, _security.Tls, _log));
-        _replicas = new ReplicaHeartbeat(_engine, proposer, _executor.State.Replicas);
         var services = new SessionServices(
             CommandTable.Default,
             _store,
             _engine,
             proposer,
             _executor,
-            new NodeControl(
-                _engine, _store, _clients, _executor.Channels, _executor.State.Users, _stats, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
+            _control = new NodeControl(
+                _engine, _store, _executor, proposer, _clients, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
             {
                 Sentinel = _sentinel,
                 IsDebugAllowed = _options.IsDebugAllowed,
                 SizeLimit = _sizeLimit,
-                Source = _executor.State.Source,
-                Replicas = _executor.State.Replicas,
-                Feeds = new ReplicaFeeds(_store, _engine, _replicas, _executor.State.Replicas, _stats),
-                Mirrors = _mirrors,
+                ValueBytesMax = _options.MaxValueBytes,
+                Parts = [_log, _security.Tls],
             },
             _stats,
             new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
@@ -305,6 +295,7 @@ internal sealed class Node : IAsyncDisposable
             await _settings.ApplyAsync(proposer);
         }
 
+        EachFeature(feature => feature.Start(_control, TimeProvider.System));
         var connections = new RespConnection(services, _clients, _log, _engine.Acceptor);
         var tls = _security.Tls is { } material
             ? new TlsConnections(material, _log, _engine.Acceptor) { MustShowCertificate = _options.Security.MustClientsShowCertificate }
@@ -321,11 +312,11 @@ internal sealed class Node : IAsyncDisposable
             Log.ListeningForHttp(_log, _web.Address);
         }
 
-        _sync = new SyncRunner(_store, _engine, _options.DataDirectory, _log);
         if (_options.SyncHttp is { } syncHttp)
         {
-            var routes = new SyncRoutes(GateOf(syncHttp), _store, _engine, _sync, _executor.State.Source);
-            _syncWeb = await WebListener.StartAsync(syncHttp, Callers(services, connections), routes.AnswerAsync, _listener.Room, _log, tls);
+            var gate = GateOf(syncHttp);
+            var routes = _executor.State.Features.OfType<IHttpRoutes>().Single();
+            _syncWeb = await WebListener.StartAsync(syncHttp, Callers(services, connections), context => routes.AnswerAsync(_control, new FeatureRequest(context, gate)), _listener.Room, _log, tls);
             Log.ListeningForHttp(_log, _syncWeb.Address);
         }
 
@@ -366,6 +357,8 @@ internal sealed class Node : IAsyncDisposable
         return [.. further];
     }
 
+    private void EachFeature(Action<IFeature> action) => _executor.State.Features.ToList().ForEach(action);
+
     private void OnLeaderChanged(LeaderChange change)
     {
         Log.Leader(_log, change.Term, change.IsSelf ? "this node" : change.LeaderAddress ?? "not known");
@@ -380,7 +373,6 @@ internal sealed class Node : IAsyncDisposable
     {
         var settings = ClusterSettings.Of(_store);
         _stats.Apply(settings);
-        _executor.State.Replicas.BacklogBytesMax = settings.ReplicaBacklogBytes;
     }
 
     /// <summary>Notes for LATENCY how long the log's syncs of the last second took on average.</summary>
@@ -405,7 +397,7 @@ internal sealed class Node : IAsyncDisposable
         MeasureLog();
         TakeSettings();
         _sizeLimit?.Check();
-        _replicas?.Poll();
+        EachFeature(feature => feature.Poll(_control!));
         _clients.Sweep();
         _answers.Sweep();
         _certificates?.Poll(DateTimeOffset.UtcNow);

@@ -5,14 +5,13 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The node as admin commands see it: engine, store, clients and settings behind one small port.</summary>
+/// <summary>The node as commands and features see it: engine, store, clients and settings behind one small port.</summary>
 internal sealed class NodeControl(
     IConsensusEngine engine,
     Store store,
+    Executor executor,
+    Proposer proposer,
     ClientList clients,
-    Channels channels,
-    UserDirectory users,
-    ServerStats stats,
     SnapshotFolder snapshots,
     IReadOnlyList<KeyValuePair<string, string>> settings,
     bool isClusterMode,
@@ -28,7 +27,7 @@ internal sealed class NodeControl(
 
     public StoreStatus StoreStatus => store.Status;
 
-    public ServerStats Stats => stats;
+    public ServerStats Stats => executor.Stats;
 
     public IReadOnlyCollection<ClientInfo> Clients => clients.Infos;
 
@@ -38,11 +37,15 @@ internal sealed class NodeControl(
 
     public ClientPause Pause { get; } = new();
 
-    public SlotMoves Moves { get; } = new();
+    public ReplicaList Replicas { get; } = new();
 
-    public Channels Channels => channels;
+    public Channels Channels => executor.Channels;
 
-    public UserDirectory Users => users;
+    public ClusterState State => executor.State;
+
+    public Store Store => store;
+
+    public long TimeMs => engine.TimeMs;
 
     public IReadOnlyList<KeyValuePair<string, string>> Settings => settings;
 
@@ -54,19 +57,24 @@ internal sealed class NodeControl(
 
     public SizeLimit? SizeLimit { get; init; }
 
-    public SourceState Source { get; init; } = new();
+    public int ValueBytesMax { get; init; } = (int)Limits.ValueBytes.Default;
 
-    public ReplicaStream Replicas { get; init; } = new();
-
-    public ReplicaFeeds? Feeds { get; init; }
-
-    public IMirrorLinks Mirrors { get; init; } = NoMirrorLinks.Instance;
+    /// <summary>For <see cref="Part"/>.</summary>
+    public object?[] Parts { get; init; } = [];
 
     public bool IsFull => SizeLimit is { IsFull: true };
 
     public long DatasetBytes => store.LiveBytes + store.Status.BufferBytes;
 
-    public StoreReadView OpenView() => store.OpenView();
+    public T? Part<T>()
+        where T : class => Parts.OfType<T>().FirstOrDefault();
+
+    public async ValueTask<bool> ReadBarrierAsync() => (await engine.ReadBarrierAsync(ReadLevel.Linearizable)).Ok;
+
+    public Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null) =>
+        OwnReply.ToAsync(proposer, write, isLong, takePart);
+
+    public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => OwnReply.ToAsync(proposer, writes);
 
     public StoreReadView OpenPresentView()
     {

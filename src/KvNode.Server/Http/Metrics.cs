@@ -29,7 +29,11 @@ internal static class Metrics
         WriteMembers(text, node.Status);
         WriteLog(text, node);
         WriteStore(text, node);
-        WriteMirrors(text, MirrorReport.All(node));
+        foreach (var feature in node.State.Features)
+        {
+            feature.WriteMetrics(text, node);
+        }
+
         WriteKeys(text, node);
         WriteCommands(text);
         return text.ToString();
@@ -83,7 +87,7 @@ internal static class Metrics
         {
             if (member.Match is { } match)
             {
-                text.Add(LabelsOf(member), InfoReport.LagOf(status, match));
+                text.Add(LabelsOf(member), RaftInfo.LagOf(status, match));
             }
         }
     }
@@ -117,32 +121,6 @@ internal static class Metrics
         text.Begin("kvnode_store_flush_seconds", "summary", "Time that it took to write them into the store.");
         text.Add("", store.FlushMicroseconds * Microsecond, "_sum");
         text.Add("", store.Flushes, "_count");
-    }
-
-    private static void WriteMirrors(MetricsText text, List<MirrorReport> mirrors)
-    {
-        Write("up", "gauge", "1 while this node is connected with the other site.", static mirror => mirror.Progress is { IsConnected: true } ? 1 : 0);
-        Write("place", "gauge", "Changes made here since the mirror began.", static mirror => mirror.Place);
-        Write("behind_keys", "gauge", "Changes that the other site does not have yet.", static mirror => mirror.KeysBehind);
-        Write("behind_seconds", "gauge", "Age of the oldest of them.", static mirror => mirror.SecondsBehind);
-        Write("sent_keys_total", "counter", "Changes that the other site has taken.", static mirror => mirror.KeysSent);
-        Write("received_keys_total", "counter", "Changes taken from the other site.", static mirror => mirror.Mirror.Here.Keys);
-        Write("retries_total", "counter", "Messages that were sent again.", static mirror => mirror.Progress?.Retries ?? 0);
-        Write("conflicts_total", "counter", "Keys that both sites had changed, and of which one value stayed.", static mirror => mirror.Conflicts);
-        Write("set_aside_total", "counter", "Changes that one of the sites could not store.", static mirror => mirror.SetAside);
-
-        void Write(string name, string type, string meaning, Func<MirrorReport, double> figure)
-        {
-            if (mirrors.Count > 0)
-            {
-                text.Begin("kvnode_mirror_" + name, type, meaning);
-            }
-
-            foreach (var mirror in mirrors)
-            {
-                text.Add($"{MetricsText.Label("prefix", mirror.PrefixText)},{MetricsText.Label("site", mirror.Mirror.OtherSite)}", figure(mirror));
-            }
-        }
     }
 
     private static void WriteKeys(MetricsText text, INodeControl node)

@@ -67,7 +67,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     }
 
     public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        SentinelOrders.MayQueue(spec, args, client.Info, services.Node, reply)
+        (spec is not AsyncCommand { MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
         && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || reply.Refuse("ERR Command not allowed inside a transaction"u8));
 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>

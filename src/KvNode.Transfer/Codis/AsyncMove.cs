@@ -102,7 +102,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
     /// <returns>No connection and no problem: nobody listens there.</returns>
     private async ValueTask<(MoveConnection? Connection, string? Problem)> ConnectAsync()
     {
-        var kept = cx.Node.Moves.Take(_database);
+        var kept = cx.Node.State.Moves.Take(_database);
         if (kept?.Name == target.Name && kept.Client.IsReady)
         {
             return (kept, null);
@@ -124,7 +124,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
     {
         if (connection is not null)
         {
-            cx.Node.Moves.Keep(_database, connection);
+            cx.Node.State.Moves.Keep(_database, connection);
         }
     }
 

@@ -60,7 +60,7 @@ internal static class AsyncMoveCommands
     {
         using var move = new AsyncMove(cx, request.Target, request.Size, Math.Min(request.Size.Bytes, Limits.MoveChunkBytes));
         var database = cx.Client.Database;
-        if (!cx.Node.Moves.TryBegin(database, move))
+        if (!cx.Node.State.Moves.TryBegin(database, move))
         {
             cx.Reply.Error("ERR the specified DB is being migrated"u8);
             return;
@@ -72,13 +72,13 @@ internal static class AsyncMoveCommands
         }
         finally
         {
-            cx.Node.Moves.End(database);
+            cx.Node.State.Moves.End(database);
         }
     }
 
     private static async ValueTask FenceAsync(AsyncContext cx)
     {
-        if (cx.Node.Moves.Running(cx.Client.Database) is not { } move)
+        if (cx.Node.State.Moves.Running(cx.Client.Database) is not { } move)
         {
             cx.Reply.Ok();
         }
@@ -94,7 +94,7 @@ internal static class AsyncMoveCommands
 
     private static void Cancel(ref LocalContext cx)
     {
-        var (moves, database) = (cx.Node.Moves, cx.Client.Info.Database);
+        var (moves, database) = (cx.Node.State.Moves, cx.Client.Info.Database);
         var running = moves.Running(database);
         running?.Cancel();
         var kept = moves.Take(database);
@@ -104,7 +104,7 @@ internal static class AsyncMoveCommands
 
     private static void ShowStatus(ref LocalContext cx)
     {
-        var (moves, database) = (cx.Node.Moves, cx.Client.Info.Database);
+        var (moves, database) = (cx.Node.State.Moves, cx.Client.Info.Database);
         var running = moves.Running(database);
         var kept = moves.Kept(database);
         if (running is null && kept is null)

@@ -7,7 +7,7 @@ namespace KvNode.Transfer.Codis;
 /// know it.</summary>
 /// <remarks>The store names each key that a command is about to write. When the command has run, the indexer looks at what has become of it. So
 /// the index follows from the state, whatever the command was. The apply thread's.</remarks>
-internal sealed class SlotIndexer : IFeature, IKeyIndex
+internal sealed class SlotIndexer : IKeyIndex
 {
     // By database: no key of its index expires earlier. 0: nobody has looked.
     private readonly long[] _nextExpiryMs = new long[StoreLimits.Databases];
@@ -17,11 +17,6 @@ internal sealed class SlotIndexer : IFeature, IKeyIndex
     private WriteView _view = null!;
     private bool _isFollowing;
     private bool _hasBatches;
-
-    public static CommandSpec[] Commands => [.. SlotCommands.Table, .. SlotRestoreCommands.Table, .. SlotPieceCommands.Table, .. SyncMoveCommands.Table, MigrateCommand.Row,
-        .. AsyncMoveCommands.Table, .. WrapperCommands.Table];
-
-    public static CommandSpec[] NodeCommands => [.. SlotLogCommands.Table];
 
     public bool IsOn => _isFollowing || _hasBatches;
 
@@ -202,12 +197,4 @@ internal sealed class SlotIndexer : IFeature, IKeyIndex
     // A command that writes a key several times names it several times in a row.
     private bool IsLast(int database, ReadOnlySpan<byte> key) =>
         _changed.Count > 0 && _changed[^1] == (database, key.Length) && _bytes.WrittenSpan[^key.Length..].SequenceEqual(key);
-}
-
-internal static class SlotIndexerAccess
-{
-    extension(ClusterState state)
-    {
-        public SlotIndexer Slots => state.Feature<SlotIndexer>();
-    }
 }

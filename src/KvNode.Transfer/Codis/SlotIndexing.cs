@@ -28,7 +28,7 @@ internal static class SlotIndexing
         return !isError;
     }
 
-    private static bool IsComplete(INodeControl node, int database)
+    private static bool IsComplete(IFeatureHost node, int database)
     {
         using var view = node.OpenView();
         view.Database = database;

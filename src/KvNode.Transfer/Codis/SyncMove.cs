@@ -39,7 +39,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
                 return new SyncOutcome(moved, Error: error ?? Encoding.UTF8.GetString(new ReplyReader(refusal).ReadText()));
             }
 
-            cx.Node.Moves.GiveBack(connection);
+            cx.Node.State.Moves.GiveBack(connection);
             connection = null;
             return new SyncOutcome(moved, IsAgain: changed > 0);
         }
@@ -56,7 +56,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
 
     private async ValueTask<(MoveConnection? Connection, string? Error)> ConnectAsync()
     {
-        if (cx.Node.Moves.TakeIdle(target.Name) is { } idle)
+        if (cx.Node.State.Moves.TakeIdle(target.Name) is { } idle)
         {
             return (idle, null);
         }

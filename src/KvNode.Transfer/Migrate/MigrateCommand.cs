@@ -46,7 +46,7 @@ internal static class MigrateCommand
             return;
         }
 
-        var turn = cx.Node.Moves.Turns[cx.Client.Database];
+        var turn = cx.Node.State.Moves.Turns[cx.Client.Database];
         await turn.WaitAsync(cx.Gone);
         try
         {
@@ -173,7 +173,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
             using var soon = Soon(cx.Gone);
             await connection.Client.SendAsync("*2\r\n$8\r\nSENTINEL\r\n$4\r\nMYID\r\n"u8.ToArray(), soon.Token);
             var id = ReplyReader.TextOf((await connection.Client.ReadAsync(soon.Token)).Span);
-            return cx.Node.Status.Members.Any(member => ClusterCommands.IdOf(member.Id) == id) ? Itself : null;
+            return cx.Node.Members.Any(member => $"{member.Id:x40}" == id) ? Itself : null;
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
         {

@@ -9,7 +9,7 @@ internal static class MoveAddress
     public static string NameOf(byte[] word) => string.Concat(Encoding.Latin1.GetString(word).Select(static letter => char.IsControl(letter) ? '?' : letter));
 
     /// <summary>The password of the other server; empty: it needs none.</summary>
-    public static byte[] PasswordFor(INodeControl node)
+    public static byte[] PasswordFor(IFeatureHost node)
     {
         using var view = node.OpenView();
         return Encoding.Latin1.GetBytes(ClusterSettings.In(view).ForeignPassword);

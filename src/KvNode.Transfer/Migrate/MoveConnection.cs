@@ -94,7 +94,7 @@ internal sealed class MoveConnection(string name, RespClient client) : IDisposab
     private static bool IsOwn(AsyncContext cx, MoveTarget target, IPAddress[] addresses)
     {
         var byNumber = Array.ConvertAll(addresses, address => new IPEndPoint(address, target.Port).ToString());
-        return cx.Node.Status.Members.Any(member => member.Address == target.Name || byNumber.Contains(member.Address))
+        return cx.Node.Members.Any(member => member.Address == target.Name || byNumber.Contains(member.Address))
             || byNumber.Contains(cx.Client.LocalAddress);
     }
 }

@@ -6,7 +6,7 @@ namespace KvNode.Transfer.Mirrors;
 /// <summary>Notes which keys with a mirrored prefix are written here. Without a mirror, the store's writer does not know it.</summary>
 /// <remarks>When a command has run, the keeper looks at what has become of the keys. So the notes follow from the state, whatever the command
 /// was. The apply thread's.</remarks>
-internal sealed class MirrorChangeTracker : IFeature, IKeyIndex
+internal sealed class MirrorChangeTracker : IKeyIndex
 {
     /// <summary>Other databases have no mirrors.</summary>
     public const int Database = 0;
@@ -16,8 +16,6 @@ internal sealed class MirrorChangeTracker : IFeature, IKeyIndex
     private MirrorChanges[] _mirrors = [];
     private WriteView _view = null!;
     private long _revision;
-
-    public static CommandSpec[] NodeCommands => [.. MirrorLogCommands.Table, .. RedisMirrorCommands.Table];
 
     public bool IsOn => _mirrors.Length > 0;
 
@@ -121,13 +119,5 @@ internal sealed class MirrorChangeTracker : IFeature, IKeyIndex
             var places = changes.Next(_view);
             (Mirror.Find(_view, changes.Prefix)! with { ClearedAt = places.Last, ClearedSeen = places.Known, Walk = walk, WalkNext = [] }).Save(_view);
         }
-    }
-}
-
-internal static class MirrorChangeTrackerAccess
-{
-    extension(ClusterState state)
-    {
-        public MirrorChangeTracker Mirrors => state.Feature<MirrorChangeTracker>();
     }
 }

@@ -9,6 +9,9 @@ internal static class MirrorCommands
     private const int FirstOption = 5;
     private const int LastOption = 7;
 
+    // Somebody waits for it at a terminal.
+    private const int QuestionMilliseconds = 3_000;
+
     /// <summary>Commands of RAFT.</summary>
     public static CommandSpec[] Table { get; } =
     [
@@ -97,7 +100,7 @@ internal static class MirrorCommands
             return;
         }
 
-        var (problem, isRedis) = await cx.Node.Mirrors.AskAsync(address, cx.Gone);
+        var (problem, isRedis) = await AskAsync(cx.Node, address, cx.Gone);
         if (problem is not null)
         {
             cx.Reply.Error(Encoding.UTF8.GetBytes("ERR " + problem));
@@ -107,8 +110,33 @@ internal static class MirrorCommands
         var (direction, winner) = ReadOptions([.. cx.Args[FirstOption..].Select(static word => WordOf(word))])!.Value;
         cx.Reply.Raw(await cx.RunAsync(
             "MIRROR.BEGIN"u8.ToArray(), cx.Args[4], cx.Args[3], CommandNumbers.Text((int)direction), CommandNumbers.Text((int)winner),
-            Encoding.ASCII.GetBytes(MemberCommands.IdOf(cx.Node.Status.ClusterId)), [],
+            Encoding.ASCII.GetBytes(cx.Node.Site), [],
             isRedis ? Encoding.ASCII.GetBytes(Mirror.RedisSite) : []));
+    }
+
+    /// <summary>Asks an address who is there.</summary>
+    /// <returns>Why nobody can mirror with it; null: it is another site, or cannot be reached now. And whether it is a plain Redis.</returns>
+    private static async Task<(string? Problem, bool IsRedis)> AskAsync(IFeatureHost host, MirrorAddress address, CancellationToken cancellation)
+    {
+        using var time = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        time.CancelAfter(QuestionMilliseconds);
+        using var client = new MirrorHttpClient(address, host.Tls, valueBytesMax: 0);
+        try
+        {
+            var words = await client.SendAsync(CommandArgs.Encode("?"u8.ToArray()), time.Token);
+            return (words.Length < 2 || MirrorHeader.Parse(words[1]) is not { } header ? $"{address} is no KvNode"
+                : header.Site == host.Site ? $"{address} is this cluster itself"
+                : null, false);
+        }
+        catch (MirrorRefusedException e)
+        {
+            return (e.IsOfRedis ? null : $"{address} refuses: {e.Message}", e.IsOfRedis);
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException)
+        {
+            // Links break. The mirror begins when this one is there again.
+            return default;
+        }
     }
 
     private static void List(AsyncContext cx)

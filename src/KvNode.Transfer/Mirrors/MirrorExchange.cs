@@ -18,8 +18,8 @@ internal static class MirrorExchange
             return;
         }
 
-        var site = MemberCommands.IdOf(cx.Node.Status.ClusterId);
-        var own = new MirrorHeader { Readiness = MirrorReadiness.Unknown, Site = site, ValueBytesMax = cx.Node.Mirrors.ValueBytesMax, NowMs = cx.Node.Mirrors.TimeMs };
+        var site = cx.Node.Site;
+        var own = new MirrorHeader { Readiness = MirrorReadiness.Unknown, Site = site, ValueBytesMax = cx.Node.ValueBytesMax, NowMs = cx.Node.TimeMs };
         var reply = words.Length > 1 ? await AnswerAsync(cx, words, MirrorHeader.Parse(words[1])!, own) : null;
         if (reply is not null)
         {

@@ -1,12 +1,11 @@
 using System.Text;
-using KvNode.Raft;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
 
 /// <summary>One mirror while this node leads: sends the changes of this site, and takes those of the other one.</summary>
 /// <remarks>All that has to be remembered is replicated state. So the next leader goes on where this one ends.</remarks>
-internal abstract class MirrorLink : IDisposable
+internal abstract class MirrorLink : ILeaderJob<Mirror>
 {
     private const int LookMilliseconds = 10;
 
@@ -18,18 +17,17 @@ internal abstract class MirrorLink : IDisposable
     private long _conflicts;
     private long _loggedAtMs;
 
-    protected MirrorLink(MirrorServices services, Mirror mirror)
+    protected MirrorLink(IFeatureHost host, Mirror mirror)
     {
-        (Services, _mirror, _conflicts) = (services, mirror, mirror.Here.Conflicts + mirror.There.Conflicts);
-        Line = new MirrorHttpClient(MirrorAddress.Parse(mirror.Url)!, services.Tls, mirror.IsRedis ? StoreLimits.ValueBytesMax : services.ValueBytesMax);
+        (Host, _mirror, _conflicts) = (host, mirror, mirror.Here.Conflicts + mirror.There.Conflicts);
+        Line = new MirrorHttpClient(MirrorAddress.Parse(mirror.Url)!, host.Tls, mirror.IsRedis ? StoreLimits.ValueBytesMax : host.ValueBytesMax);
     }
 
     public MirrorProgress Progress => _progress;
 
-    /// <summary>It has stopped, and can be disposed.</summary>
     public bool IsOver => _running.IsCompleted;
 
-    protected MirrorServices Services { get; }
+    protected IFeatureHost Host { get; }
 
     protected MirrorHttpClient Line { get; }
 
@@ -43,7 +41,7 @@ internal abstract class MirrorLink : IDisposable
     {
         get
         {
-            using var view = Services.Store.OpenView();
+            using var view = Host.OpenView();
             return Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
         }
     }
@@ -51,19 +49,17 @@ internal abstract class MirrorLink : IDisposable
     protected CancellationToken Stopping => _stopping.Token;
 
     /// <summary>Begins the connection of a mirror.</summary>
-    public static MirrorLink Start(MirrorServices services, Mirror mirror)
+    public static MirrorLink Start(IFeatureHost host, Mirror mirror)
     {
-        MirrorLink link = mirror.IsRedis ? new RedisLink(services, mirror) : new SiteLink(services, mirror);
+        MirrorLink link = mirror.IsRedis ? new RedisLink(host, mirror) : new SiteLink(host, mirror);
         link._running = Task.Run(link.RunAsync);
         return link;
     }
 
-    /// <summary>The connection is the one that this mirror needs.</summary>
-    public bool IsFor(Mirror mirror) => mirror.Url == _mirror.Url && mirror.IsRedis == _mirror.IsRedis;
+    public bool IsFor(Mirror mirror) => !IsOver && mirror.Url == _mirror.Url && mirror.IsRedis == _mirror.IsRedis;
 
     public void Stop() => _stopping.Cancel();
 
-    /// <summary>Waits until it no longer uses the store.</summary>
     public void Wait() => _ = _running.ContinueWith(static _ => { }, TaskScheduler.Default).Wait(Limits.StopGraceMilliseconds);
 
     public void Dispose()
@@ -80,7 +76,7 @@ internal abstract class MirrorLink : IDisposable
     {
         if (!_progress.IsConnected)
         {
-            Log.MirrorConnected(Services.Log, KeyText.Show(Prefix), site);
+            Log.MirrorConnected(Host.Logger, KeyText.Show(Prefix), site);
         }
 
         _backoff.Reset();
@@ -93,7 +89,7 @@ internal abstract class MirrorLink : IDisposable
         var conflicts = mirror.Here.Conflicts + mirror.There.Conflicts;
         if (conflicts > _conflicts && Environment.TickCount64 - _loggedAtMs >= 1000)
         {
-            Log.MirrorConflicts(Services.Log, KeyText.Show(Prefix), conflicts - _conflicts, mirror.OtherSite);
+            Log.MirrorConflicts(Host.Logger, KeyText.Show(Prefix), conflicts - _conflicts, mirror.OtherSite);
             (_conflicts, _loggedAtMs) = (conflicts, Environment.TickCount64);
         }
     }
@@ -101,7 +97,7 @@ internal abstract class MirrorLink : IDisposable
     /// <exception cref="MirrorRefusedException">The keys have outgrown maxmemory, and no further ones may come.</exception>
     protected void RequireRoom()
     {
-        if (Services.SizeLimit.IsFull)
+        if (Host.IsFull)
         {
             throw new MirrorRefusedException("the keys of this site have outgrown maxmemory");
         }
@@ -114,7 +110,7 @@ internal abstract class MirrorLink : IDisposable
         for (var waited = 0; waited < milliseconds; waited += LookMilliseconds)
         {
             await Task.Delay(LookMilliseconds, Stopping);
-            using var view = Services.Store.OpenView();
+            using var view = Host.OpenView();
             if (changes.Places(view).Last > after)
             {
                 return;
@@ -128,10 +124,22 @@ internal abstract class MirrorLink : IDisposable
     protected Task<long> BeginAsync(string otherSite, ReadOnlySpan<byte> pair)
     {
         var mirror = Present;
-        return Services.Steps.AddAsync(
+        return AddStepAsync(
             "MIRROR.BEGIN"u8.ToArray(), Prefix, Encoding.UTF8.GetBytes(mirror.Url), CommandNumbers.Text((int)mirror.Direction),
-            CommandNumbers.Text((int)mirror.Winner), Encoding.ASCII.GetBytes(Services.Site), pair.ToArray(),
+            CommandNumbers.Text((int)mirror.Winner), Encoding.ASCII.GetBytes(Host.Site), pair.ToArray(),
             Encoding.ASCII.GetBytes(otherSite));
+    }
+
+    /// <summary>Gives a step of the mirror to the log, and completes when it is applied here.</summary>
+    /// <returns>The reply, if it is a number.</returns>
+    /// <exception cref="MirrorRefusedException">The reply is an error: another node leads, for example.</exception>
+    protected async Task<long> AddStepAsync(params byte[][] words)
+    {
+        using var command = new RespWriter { BytesMax = int.MaxValue };
+        command.Command(words);
+        var reply = await Host.ProposeAsync(command.Written, isLong: true);
+        return reply is [(byte)'-', ..] ? throw new MirrorRefusedException(Encoding.ASCII.GetString(reply.AsSpan(1)).Trim())
+            : CommandNumbers.TryParse(reply.AsSpan(1).TrimEnd("\r\n"u8), out var number) ? number : 0;
     }
 
     private async Task RunAsync()
@@ -141,7 +149,7 @@ internal abstract class MirrorLink : IDisposable
             try
             {
                 // Everything that an earlier leader has stored is known here then.
-                _ = await Services.Engine.ReadBarrierAsync(ReadLevel.Linearizable);
+                _ = await Host.ReadBarrierAsync();
                 await RunConnectionAsync();
             }
             catch (OperationCanceledException)
@@ -152,7 +160,7 @@ internal abstract class MirrorLink : IDisposable
             {
                 if (_progress.Problem != e.Message)
                 {
-                    Log.MirrorLost(Services.Log, KeyText.Show(Prefix), e.Message);
+                    Log.MirrorLost(Host.Logger, KeyText.Show(Prefix), e.Message);
                 }
 
                 _progress = _progress with { IsConnected = false, Problem = e.Message, Retries = _progress.Retries + 1 };
@@ -163,18 +171,17 @@ internal abstract class MirrorLink : IDisposable
     }
 }
 
-/// <summary>Gives steps of mirrors to the log.</summary>
-internal sealed class MirrorLog(Proposer proposer)
+/// <summary>The state of a connection. Only the node knows it that has the connection.</summary>
+internal sealed record MirrorProgress
 {
-    /// <summary>Completes when the step is applied here.</summary>
-    /// <returns>The reply, if it is a number.</returns>
-    /// <exception cref="MirrorRefusedException">The reply is an error: another node leads, for example.</exception>
-    public async Task<long> AddAsync(params byte[][] words)
-    {
-        using var command = new RespWriter { BytesMax = int.MaxValue };
-        command.Command(words);
-        var reply = await OwnReply.ToAsync(proposer, command.Written, isLong: true);
-        return reply is [(byte)'-', ..] ? throw new MirrorRefusedException(Encoding.ASCII.GetString(reply.AsSpan(1)).Trim())
-            : CommandNumbers.TryParse(reply.AsSpan(1).TrimEnd("\r\n"u8), out var number) ? number : 0;
-    }
+    public bool IsConnected { get; init; }
+
+    /// <summary>Why the last attempt failed; empty: it did not.</summary>
+    public string Problem { get; init; } = "";
+
+    /// <summary>Messages that were sent again.</summary>
+    public long Retries { get; init; }
+
+    /// <summary>How far the other site's clock is ahead.</summary>
+    public long ClockDifferenceMs { get; init; }
 }

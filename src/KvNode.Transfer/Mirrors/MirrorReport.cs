@@ -52,13 +52,13 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
         : Mirror.Walk != MirrorWalk.None ? "preparing"
         : "connected";
 
-    public static List<MirrorReport> All(INodeControl node)
+    public static List<MirrorReport> All(IFeatureHost node)
     {
         using var view = node.OpenView();
-        return Mirror.All(view).ConvertAll(mirror => Of(view, mirror, node.Mirrors));
+        return Mirror.All(view).ConvertAll(mirror => Of(view, mirror, node));
     }
 
-    private static MirrorReport Of(KeyspaceView view, Mirror mirror, IMirrorLinks links)
+    private static MirrorReport Of(KeyspaceView view, Mirror mirror, IFeatureHost node)
     {
         var changes = new MirrorChanges(mirror.Prefix);
         var behind = changes.Count(view);
@@ -71,10 +71,10 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
             }
         }
 
-        var now = links.TimeMs;
+        var now = node.TimeMs;
         using var open = changes.Scan(view, mirror.Confirmed);
         var since = open.MoveNext() && changes.TryFind(view, open.Key, out var first) && first.TimeMs > mirror.OldMs ? first.TimeMs : now;
-        return new MirrorReport(mirror, links.Find(mirror.Prefix))
+        return new MirrorReport(mirror, node.State.Feature<MirrorsFeature>().Find(mirror.Prefix))
         {
             Place = changes.Places(view).Last,
             KeysBehind = behind,

@@ -6,7 +6,7 @@ namespace KvNode.Transfer.Mirrors;
 
 /// <summary>The connection with a plain Redis behind Webdis. It knows neither times nor places, so the keys there are compared again and again.</summary>
 /// <remarks>Each step compares before it writes. So a step that was interrupted can be taken again.</remarks>
-internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorLink(services, first)
+internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(host, first)
 {
     private const int KeysOfStep = 256;
     private const int BytesOfStep = 1024 * 1024;
@@ -26,7 +26,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
 
     protected override async Task RunConnectionAsync()
     {
-        if (Present.Site != Services.Site)
+        if (Present.Site != Host.Site)
         {
             _ = await BeginAsync(Mirror.RedisSite, MirrorLogCommands.NewPair);
         }
@@ -67,7 +67,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
             bool isWalking;
             long last;
             List<Change> changes;
-            using (var view = Services.Store.OpenView())
+            using (var view = Host.OpenView())
             {
                 var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
                 (isWalking, last) = (mirror.Walk != MirrorWalk.None, _changes.Places(view).Last);
@@ -77,7 +77,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
 
             if (isWalking)
             {
-                _ = await Services.Steps.AddAsync("MIRROR.WALK"u8.ToArray(), Prefix);
+                _ = await AddStepAsync("MIRROR.WALK"u8.ToArray(), Prefix);
             }
             else if (changes.Count == 0)
             {
@@ -137,7 +137,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
 
         if (agreed.Count > 0)
         {
-            _ = await Services.Steps.AddAsync(["MIRROR.AGREE"u8.ToArray(), Prefix, .. agreed]);
+            _ = await AddStepAsync(["MIRROR.AGREE"u8.ToArray(), Prefix, .. agreed]);
         }
 
         await CompareAsync(changed);
@@ -150,7 +150,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
         for (byte[]? after = null; ;)
         {
             List<(byte[] Key, byte[] State)> page;
-            using (var view = Services.Store.OpenView())
+            using (var view = Host.OpenView())
             {
                 page = _states.Page(view, after, KeysOfStep);
             }
@@ -174,7 +174,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
             var page = await AskAsync(RedisScripts.Scan, [cursor, PatternOf(Prefix), CommandNumbers.Text(KeysOfStep)]);
             cursor = page[0];
             var found = new List<(byte[], byte[])>();
-            using (var view = Services.Store.OpenView())
+            using (var view = Host.OpenView())
             {
                 found.AddRange(page.Skip(1).Where(key => key.AsSpan().StartsWith(Prefix) && key.Length <= Limits.KeyBytesMax && _states.Of(view, key).IsEmpty)
                     .Select(static key => (key, Array.Empty<byte>())));
@@ -206,7 +206,7 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
                     RequireRoom();
                 }
 
-                _ = await Services.Steps.AddAsync(["MIRROR.ADOPT"u8.ToArray(), Prefix, .. steps, .. isBack ? (byte[][])["BACK"u8.ToArray()] : []]);
+                _ = await AddStepAsync(["MIRROR.ADOPT"u8.ToArray(), Prefix, .. steps, .. isBack ? (byte[][])["BACK"u8.ToArray()] : []]);
             }
 
             keys = keys[count..];
@@ -217,13 +217,13 @@ internal sealed class RedisLink(MirrorServices services, Mirror first) : MirrorL
     {
         var steps = new List<byte[]>();
         var at = 1;
-        using var view = Services.Store.OpenView();
+        using var view = Host.OpenView();
         foreach (var (key, state) in keys)
         {
             if (at < answer.Length && answer[at].AsSpan().SequenceEqual(key))
             {
                 var value = answer[at + 2];
-                steps.AddRange([key, state, answer[at + 1], value.Length > Services.ValueBytesMax ? MirrorMessage.TooLong.ToArray() : value]);
+                steps.AddRange([key, state, answer[at + 1], value.Length > Host.ValueBytesMax ? MirrorMessage.TooLong.ToArray() : value]);
                 at += MirrorMessage.Words;
             }
             else if (state.Length > 0 && !view.Exists(key) && !_changes.TryFind(view, key, out _))

@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Mirrors;
 
 /// <summary>The connection with another KvNode.</summary>
-internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLink(services, first)
+internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(host, first)
 {
     // Between two questions whether the other site has news.
     private const int IdleMilliseconds = 100;
@@ -33,7 +33,7 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
             }
 
             (_confirmed, _valueBytesMax) = (header.Known, header.ValueBytesMax);
-            NoteAnswer(header.Site, header.NowMs + (long)(Stopwatch.GetElapsedTime(began).TotalMilliseconds / 2) - Services.Engine.TimeMs);
+            NoteAnswer(header.Site, header.NowMs + (long)(Stopwatch.GetElapsedTime(began).TotalMilliseconds / 2) - Host.TimeMs);
             if (!await TakeAsync(words, header))
             {
                 await WaitForNewsAsync(_confirmed, IdleMilliseconds);
@@ -60,11 +60,11 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
     private async Task<byte[]?> PrepareAsync()
     {
         bool isOther;
-        using (var view = Services.Store.OpenView())
+        using (var view = Host.OpenView())
         {
             // The runner ends this soon if the mirror is gone.
             var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
-            isOther = mirror.Site != Services.Site;
+            isOther = mirror.Site != Host.Site;
             if (!isOther && mirror.Walk == MirrorWalk.None)
             {
                 // The first message has no changes: nobody knows which ones the other site lacks.
@@ -72,12 +72,12 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
                 using var message = new RespWriter { BytesMax = int.MaxValue };
                 MirrorMessage.Write(
                     message, view, mirror, _confirmed < 0 ? last : _confirmed, _valueBytesMax,
-                    new MirrorHeader { ValueBytesMax = Services.ValueBytesMax, NowMs = Services.Engine.TimeMs });
+                    new MirrorHeader { ValueBytesMax = Host.ValueBytesMax, NowMs = Host.TimeMs });
                 return message.Written.ToArray();
             }
         }
 
-        _ = isOther ? await BeginAsync("", MirrorLogCommands.NewPair) : await Services.Steps.AddAsync("MIRROR.WALK"u8.ToArray(), Prefix);
+        _ = isOther ? await BeginAsync("", MirrorLogCommands.NewPair) : await AddStepAsync("MIRROR.WALK"u8.ToArray(), Prefix);
         return null;
     }
 
@@ -89,7 +89,7 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
         }
 
         // Somebody may have added the mirror anew meanwhile.
-        using var view = Services.Store.OpenView();
+        using var view = Host.OpenView();
         return Mirror.Find(view, Prefix) is { } mirror && mirror.Pair == header.Pair ? mirror.LossIn(view, header) : MirrorLoss.None;
     }
 
@@ -97,7 +97,7 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
     /// <returns>False: nothing is to do until one of the sites has news.</returns>
     private async Task<bool> TakeAsync(byte[][] words, MirrorHeader header)
     {
-        if (header.Site == Services.Site)
+        if (header.Site == Host.Site)
         {
             throw new MirrorRefusedException("the address is that of this cluster itself");
         }
@@ -105,14 +105,14 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
         var loss = LossIn(header);
         if (loss != MirrorLoss.None)
         {
-            Log.MirrorBeginsAnew(Services.Log, KeyText.Show(Prefix), loss == MirrorLoss.Here ? Services.Site : header.Site);
+            Log.MirrorBeginsAnew(Host.Logger, KeyText.Show(Prefix), loss == MirrorLoss.Here ? Host.Site : header.Site);
             _confirmed = -1;
             _ = await BeginAsync("", loss == MirrorLoss.Here ? MirrorLogCommands.NewPairOfOlder : MirrorLogCommands.NewPair);
             return true;
         }
 
         bool isNews, isBehind;
-        using (var view = Services.Store.OpenView())
+        using (var view = Host.OpenView())
         {
             var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
             isNews = header.Readiness == MirrorReadiness.Ready && mirror.IsNews(view, header, words.Length);
@@ -127,7 +127,7 @@ internal sealed class SiteLink(MirrorServices services, Mirror first) : MirrorLi
                 RequireRoom();
             }
 
-            _ = await Services.Steps.AddAsync(["MIRROR.TAKE"u8.ToArray(), .. words]);
+            _ = await AddStepAsync(["MIRROR.TAKE"u8.ToArray(), .. words]);
         }
 
         return isNews || isBehind;

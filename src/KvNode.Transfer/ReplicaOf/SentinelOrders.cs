@@ -14,28 +14,23 @@ internal static class SentinelOrders
 
     public static bool NamesNobody(ReadOnlySpan<byte> host, ReadOnlySpan<byte> port) => Ascii.EqualsIgnoreCase(host, "NO"u8) && Ascii.EqualsIgnoreCase(port, "ONE"u8);
 
-    public static bool NamesMember(INodeControl node, ReadOnlySpan<byte> host, ReadOnlySpan<byte> port)
+    public static bool NamesMember(IFeatureHost node, ReadOnlySpan<byte> host, ReadOnlySpan<byte> port)
     {
         var address = $"{Encoding.UTF8.GetString(host)}:{Encoding.UTF8.GetString(port)}";
-        return node.Status.Members.Any(member => member.Address == address);
+        return node.Members.Any(member => member.Address == address);
     }
-
-    /// <summary>Looks at a command after MULTI. A Sentinel's transaction also disconnects all clients, so none of it may run.</summary>
-    /// <returns>False after the error has been written.</returns>
-    public static bool MayQueue(CommandSpec spec, CommandArgs args, ClientInfo client, INodeControl node, RespWriter reply) =>
-        spec is not AsyncCommand { Name: "REPLICAOF" or "SLAVEOF" } || MayRun(args[1], args[2], client, node, reply);
 
     /// <summary>Looks at the arguments of REPLICAOF.</summary>
     /// <returns>False after the error has been written.</returns>
-    public static bool MayRun(ReadOnlySpan<byte> host, ReadOnlySpan<byte> port, ClientInfo client, INodeControl node, RespWriter reply)
+    public static bool MayRun(ReadOnlySpan<byte> host, ReadOnlySpan<byte> port, ClientInfo client, IFeatureHost node, RespWriter reply)
     {
-        var follows = node.Source.Current is not null;
+        var follows = node.State.IsReadOnly;
         if (!IsSentinel(client) || (NamesNobody(host, port) ? !follows : follows || NamesMember(node, host, port)))
         {
             return true;
         }
 
-        node.Source.RefusedSentinel = client.RemoteAddress;
+        node.State.Source.RefusedSentinel = client.RemoteAddress;
         return reply.Refuse(Refusal);
     }
 }

@@ -93,14 +93,12 @@ internal sealed record SourceProgress
 
 /// <summary>The source as the log has it up to now. The apply thread changes it; any thread reads.</summary>
 /// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>: 'p' -> <see cref="Source.Text"/>.</remarks>
-internal sealed class SourceState : IFeature
+internal sealed class SourceState
 {
     private ClusterState _cluster = null!;
     private volatile Source? _current;
     private volatile SourceProgress _progress = new();
     private volatile int _orders;
-
-    public static CommandSpec[] NodeCommands => [.. SourceCommands.OfNodes];
 
     /// <summary>Null: the cluster has its own data.</summary>
     public Source? Current => _current;
@@ -158,13 +156,5 @@ internal sealed class SourceState : IFeature
 
         Load(view);
         _orders += _current is null or { Id: Source.NoId } ? 1 : 0;
-    }
-}
-
-internal static class SourceStateAccess
-{
-    extension(ClusterState state)
-    {
-        public SourceState Source => state.Feature<SourceState>();
     }
 }

@@ -1,113 +1,111 @@
-using KvNode.Raft;
-using KvNode.Storage;
+using System.Globalization;
 
 namespace KvNode.Transfer.ReplicaOf;
 
-/// <summary>Follows the Redis that REPLICAOF has named, while this node leads. The other nodes get the same data by the log.</summary>
-internal sealed class SourceLink : IDisposable
-{
-    private const int PauseMilliseconds = 1000;
-    private const int SecondsOfReport = 10;
-    private const int SentinelPauseMilliseconds = 600_000;
+/// <summary>The source to follow.</summary>
+/// <param name="Number">See <see cref="SourceState.Orders"/>. A server that somebody names again is tried at once.</param>
+internal readonly record struct SourceOrder(string Address, int Number);
 
-    private readonly Store _store;
-    private readonly IConsensusEngine _engine;
-    private readonly Proposer _proposer;
+/// <summary>Follows the Redis that REPLICAOF has named, while this node leads. The other nodes get the same data by the log.</summary>
+internal sealed class SourceLink : ILeaderJob<SourceOrder>
+{
+    private const int SecondsOfReport = 10;
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    private readonly IFeatureHost _host;
     private readonly SourceState _state;
+    private readonly SourceOrder _order;
     private readonly string _directory;
-    private readonly int _port;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Timer _timer;
+    private readonly ITimer _timer;
+    private readonly Thread _thread;
 
-    private volatile PsyncConnection? _line;
+    private volatile PsyncConnection? _connection;
     private volatile bool _isReplica;
-    private Backoff _backoff = new(PauseMilliseconds, maxMs: 30_000);
+    private Backoff _backoff = new(minMs: 2_000, maxMs: 30_000);
     private int _copySeconds;
-    private long _sentinelQuietUntilMs;
-    private (string? Address, string User, string Password, int Orders) _tried;
 
     /// <param name="directory">For what does not fit into memory.</param>
-    /// <param name="port">The node's own, which the source shows.</param>
-    public SourceLink(Store store, IConsensusEngine engine, Proposer proposer, SourceState state, string directory, int port, ILogger log)
+    public SourceLink(IFeatureHost host, TimeProvider time, SourceOrder order, string directory)
     {
-        (_store, _engine, _proposer, _state, _directory, _port, _log) = (store, engine, proposer, state, directory, port, log);
-        _timer = new Timer(_ => Poll(), state: null, PauseMilliseconds, PauseMilliseconds);
-        new Thread(Run) { IsBackground = true, Name = "kv-source" }.Start();
+        (_host, _state, _order, _directory, _log) = (host, host.State.Source, order, directory, host.Logger);
+        _timer = time.CreateTimer(_ => Acknowledge(), state: null, Second, Second);
+        _thread = new Thread(Run) { IsBackground = true, Name = "kv-source" };
+        _thread.Start();
     }
 
-    private bool IsWanted => _state.Current is { } source && _engine.Status.Role == RaftRole.Leader && !_stopping.IsCancellationRequested
-        && !ClusterSettings.Of(_store).SyncOrders.Of(source.Address).IsPaused;
+    public bool IsOver => !_thread.IsAlive;
 
-    public void Dispose()
+    /// <summary>It is known here before the next poll of the jobs.</summary>
+    private bool IsWanted => !_stopping.IsCancellationRequested && _host.IsLeader && OrderOf(_host) is not null;
+
+    private (string User, string Password) Login => (ClusterSettings.Of(_host.Store).ForeignUser, ClusterSettings.Of(_host.Store).ForeignPassword);
+
+    /// <returns>Null: the cluster has no source, or somebody has paused the link.</returns>
+    public static SourceOrder? OrderOf(IFeatureHost host) =>
+        host.State.Primary is { } address && !ClusterSettings.Of(host.Store).SyncOrders.Of(address).IsPaused ? new(address, host.State.Source.Orders) : null;
+
+    public bool IsFor(SourceOrder order) => order == _order;
+
+    public void Stop()
     {
         _stopping.Cancel();
         _timer.Dispose();
-        _line?.Dispose();
+        _connection?.Dispose();
     }
+
+    public void Dispose() => _stopping.Dispose();
 
     private void Run()
     {
-        for (var pauses = 1L; !_stopping.Token.WaitHandle.WaitOne(PauseMilliseconds); pauses++)
+        while (!_stopping.IsCancellationRequested)
         {
-            if (!IsWanted)
+            var login = Login;
+            var pause = IsWanted && !TryFollow() ? _backoff.Next() : Second;
+            for (; pause > TimeSpan.Zero && !_stopping.Token.WaitHandle.WaitOne(Second); pause -= Second)
             {
-                _backoff.Reset();
-                SayIfLeft();
-                continue;
-            }
-
-            // A mended address or login is tried at once, and so is a server that somebody names again.
-            var settings = ClusterSettings.Of(_store);
-            var login = (_state.Current?.Address, settings.ForeignUser, settings.ForeignPassword, _state.Orders);
-            if (login != _tried)
-            {
-                _backoff.Reset();
-            }
-            else if (pauses * PauseMilliseconds < _backoff.Pause.TotalMilliseconds)
-            {
-                continue;
-            }
-
-            (pauses, _tried) = (0, login);
-
-            try
-            {
-                RunConnection();
-            }
-            catch (Exception e) when (e is not InvariantException)
-            {
-                if (IsWanted)
+                if (Login != login)
                 {
-                    var problem = SourceException.TextOf(e);
-                    Log.SourceLost(_log, _state.Current?.Address ?? "", problem);
-                    _state.Progress = _state.Progress with { IsConnected = false, Problem = problem };
-                    _ = _backoff.Next();
+                    // A mended login is tried at once.
+                    _backoff.Reset();
+                    break;
                 }
             }
-            finally
+        }
+    }
+
+    /// <returns>False: the link has failed, and is still wanted.</returns>
+    private bool TryFollow()
+    {
+        try
+        {
+            RunConnection();
+        }
+        catch (Exception e) when (e is not InvariantException)
+        {
+            if (IsWanted)
             {
-                _isReplica = false;
-                _line = null;
-                _state.Progress = _state.Progress with { IsConnected = false, Copy = null };
+                var problem = SourceException.TextOf(e);
+                Log.SourceLost(_log, _order.Address, problem);
+                _state.Progress = _state.Progress with { IsConnected = false, Problem = problem };
+                return false;
             }
         }
-    }
-
-    private void SayIfLeft()
-    {
-        if (_tried.Address is { } left && _state.Current is null)
+        finally
         {
-            _tried = default;
-            Log.SourceLeft(_log, left);
+            _isReplica = false;
+            _connection = null;
+            _state.Progress = _state.Progress with { IsConnected = false, Copy = null };
         }
+
+        return true;
     }
 
-    /// <summary>Once a second: tells the source how far the cluster is, and ends a conversation that nobody wants any more.</summary>
-    private void Poll()
+    /// <summary>Once a second: tells the source how far the cluster is.</summary>
+    private void Acknowledge()
     {
-        SayIfSentinelInsists();
-        if (_line is not { } line)
+        if (_connection is not { } connection)
         {
             return;
         }
@@ -115,32 +113,16 @@ internal sealed class SourceLink : IDisposable
         SayHowFar();
         try
         {
-            if (!IsWanted || _state.Orders != _tried.Orders)
+            if (_isReplica)
             {
-                line.Dispose();
-            }
-            else if (_isReplica)
-            {
-                // Before the copy is complete the source only hears that somebody is there.
-                line.Acknowledge(_state.Current is { Phase: SourcePhase.Follow } source ? source.Offset : 0);
+                // Before the full sync is complete the source only hears that somebody is there.
+                connection.Acknowledge(_state.Current is { Phase: SourcePhase.Follow } source ? source.Offset : 0);
             }
         }
         catch (Exception e) when (e is IOException or ObjectDisposedException)
         {
             // The thread that reads finds out too.
         }
-    }
-
-    /// <summary>A Sentinel repeats its order every ten seconds.</summary>
-    private void SayIfSentinelInsists()
-    {
-        if (_state.RefusedSentinel is { } sentinel && Environment.TickCount64 >= _sentinelQuietUntilMs)
-        {
-            _sentinelQuietUntilMs = Environment.TickCount64 + SentinelPauseMilliseconds;
-            Log.SentinelRefused(_log, sentinel);
-        }
-
-        _state.RefusedSentinel = null;
     }
 
     private void SayHowFar()
@@ -159,23 +141,23 @@ internal sealed class SourceLink : IDisposable
     private void RunConnection()
     {
         // Everything that an earlier leader has stored is known here then.
-        _ = _engine.ReadBarrierAsync(ReadLevel.Linearizable).AsTask().GetAwaiter().GetResult();
-        if (_state.Current is not { } source)
+        _ = _host.ReadBarrierAsync().AsTask().GetAwaiter().GetResult();
+        if (_state.Current is not { } source || _stopping.IsCancellationRequested)
         {
             return;
         }
 
-        var settings = ClusterSettings.Of(_store);
-        using var line = new PsyncConnection(new ServerAddress(source.Host, source.Port, settings.ForeignUser, settings.ForeignPassword), _directory);
-        _line = line;
-        line.Greet(_port);
+        var settings = ClusterSettings.Of(_host.Store);
+        using var connection = new PsyncConnection(new ServerAddress(source.Host, source.Port, settings.ForeignUser, settings.ForeignPassword), _directory);
+        _connection = connection;
+        connection.Greet(int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture));
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;
-        using var log = new SourceLog(_proposer) { Place = source, Skipped = skipped };
-        var (isCopy, id, offset) = line.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
+        using var log = new SourceLog(_host) { Place = source, Skipped = skipped };
+        var (isCopy, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
         _isReplica = true;
         if (isCopy)
         {
-            Copy(line, log, skipped, id, offset);
+            Copy(connection, log, skipped, id, offset);
         }
         else
         {
@@ -185,14 +167,14 @@ internal sealed class SourceLink : IDisposable
 
         _backoff.Reset();
         _state.Progress = new SourceProgress { IsConnected = true, Skipped = isCopy ? _state.Progress.Skipped : 0 };
-        using var writes = new SourceWrites(log, skipped, () => _engine.TimeMs);
-        using var stream = new SourceStream(line, log.Place.Offset, log.Place.Database, writes, () => _engine.TimeMs);
+        using var writes = new SourceWrites(log, skipped, () => _host.TimeMs);
+        using var stream = new SourceStream(connection, log.Place.Offset, log.Place.Database, writes, () => _host.TimeMs);
         stream.Run();
     }
 
-    private void Copy(PsyncConnection line, SourceLog log, SkippedData? skipped, string id, long offset)
+    private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
     {
-        var copy = new FullSyncLoader(line, log, skipped);
+        var copy = new FullSyncLoader(connection, log, skipped);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
         Log.SourceCopyBegins(_log, log.Place.Address);
         copy.Run(id, offset);

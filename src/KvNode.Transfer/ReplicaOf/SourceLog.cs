@@ -7,13 +7,13 @@ namespace KvNode.Transfer.ReplicaOf;
 /// Brings what a source has sent into the log: transactions that count only if nothing else has changed the cluster's place in the stream. So
 /// nothing is stored twice, and a leader that has been replaced cannot store anything.
 /// </summary>
-internal sealed class SourceLog(Proposer proposer) : IDisposable
+internal sealed class SourceLog(IFeatureHost host) : IDisposable
 {
     // With the header of the transaction.
     private const int PlaceBytesMax = 1024;
 
     private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
-    private readonly Queue<Outcome> _open = new();
+    private readonly Queue<(Outcome Outcome, Task<byte[]> LastPart)> _open = new();
     private int _count;
     private int _database;
 
@@ -47,7 +47,7 @@ internal sealed class SourceLog(Proposer proposer) : IDisposable
     {
         if (database != _database)
         {
-            _commands.Raw(CommandBatch.SelectOf(database));
+            _commands.Select(database);
             _database = database;
         }
 
@@ -89,8 +89,8 @@ internal sealed class SourceLog(Proposer proposer) : IDisposable
     /// <exception cref="SourceException">The log has not taken it, or not all of it.</exception>
     private long Take()
     {
-        var outcome = _open.Dequeue();
-        var revision = outcome.Wait();
+        var (outcome, lastPart) = _open.Dequeue();
+        var revision = outcome.End(lastPart.GetAwaiter().GetResult());
         foreach (var refusal in outcome.Refusals)
         {
             if (Skipped is null)
@@ -119,18 +119,16 @@ internal sealed class SourceLog(Proposer proposer) : IDisposable
         (_count, _database) = (0, 0);
 
         var outcome = new Outcome(raw);
-        _open.Enqueue(outcome);
-        proposer.AddLoneWrite(outcome, raw, isLong: true, cost: 0);
+        _open.Enqueue((outcome, host.ProposeAsync(raw, isLong: true, outcome.TakePart)));
     }
 
     /// <summary>The reply to one transaction.</summary>
     /// <param name="raw">The transaction.</param>
-    private sealed class Outcome(byte[] raw) : OwnReplies
+    private sealed class Outcome(byte[] raw)
     {
         // The revision stands at the beginning.
         private const int BytesKept = 256;
 
-        private readonly TaskCompletionSource<string> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private string? _beginning;
         private ArgRange[] _ranges = [];
 
@@ -139,10 +137,10 @@ internal sealed class SourceLog(Proposer proposer) : IDisposable
         private int _named = -1;
         private int _at;
 
-        /// <summary>Complete after <see cref="Wait"/>.</summary>
+        /// <summary>Complete after <see cref="End"/>.</summary>
         public List<string> Refusals { get; } = [];
 
-        public override void Release(ReadOnlySpan<byte> replies)
+        public void TakePart(ReadOnlySpan<byte> replies)
         {
             if (_beginning is null)
             {
@@ -163,17 +161,12 @@ internal sealed class SourceLog(Proposer proposer) : IDisposable
             }
         }
 
-        protected override void Take(ReadOnlySpan<byte> replies, int operations)
-        {
-            Release(replies);
-            _reply.SetResult(_beginning!);
-        }
-
         /// <returns>The revision of the place.</returns>
         /// <exception cref="SourceException">The log has not taken it.</exception>
-        public long Wait()
+        public long End(ReadOnlySpan<byte> lastPart)
         {
-            var reply = _reply.Task.GetAwaiter().GetResult();
+            TakePart(lastPart);
+            var reply = _beginning!;
             var lines = reply.Split("\r\n");
             return lines.Length > 1 && lines[1] is [':', .. var revision] && long.TryParse(revision, out var number)
                 ? number

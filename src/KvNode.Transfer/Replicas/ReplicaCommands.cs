@@ -46,15 +46,15 @@ internal static class ReplicaCommands
         }
     }
 
-    private static void HandOver(IClientControl client, INodeControl node, ReplicaRequest request) =>
-        client.HandOver(connection => node.Feeds!.ServeAsync(connection, request));
+    private static void HandOver(IClientControl client, IFeatureHost node, ReplicaRequest request) =>
+        client.HandOver(connection => node.State.Feature<ReplicasFeature>().Feeds.ServeAsync(connection, request));
 
     /// <summary>The Redis that the cluster follows hands over to it: somebody has told it FAILOVER. It has stopped its clients' writes, and the
     /// cluster has all of them. It takes an error as a refusal, and goes on as before.</summary>
     /// <returns>False when the reply is complete.</returns>
     private static async ValueTask<bool> TryTakeOverAsync(AsyncContext cx, string id)
     {
-        if (cx.Node.Source.Current is not { } source)
+        if (cx.Node.State.Source.Current is not { } source)
         {
             return cx.Reply.Refuse("ERR PSYNC FAILOVER can't be sent to a master."u8);
         }

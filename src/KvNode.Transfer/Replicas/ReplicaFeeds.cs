@@ -1,13 +1,12 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Raft;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>The services that the connections of all replicas share.</summary>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, ReplicaHeartbeat keeper, ReplicaStream stream, ServerStats stats)
+internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat, ReplicaStream stream)
 #pragma warning restore CA1001
 {
     private const int ClusterDigits = 16;
@@ -17,7 +16,7 @@ internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, Replica
 
     public ReplicaBacklog? Backlog => stream.Backlog;
 
-    public ServerStats Stats => stats;
+    public ServerStats Stats => host.Stats;
 
     /// <summary>The places of those that make a copy.</summary>
     public SemaphoreSlim Copies { get; } = new(Limits.ReplicaCopiesMax);
@@ -30,7 +29,7 @@ internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, Replica
         using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.Info.Ended);
         using var timeout = new Timer(_ => CutOffIfSilent(connection, replica), state: null, PollPeriod, PollPeriod);
         var feed = new ReplicaFeed(this, connection, replica, end.Token);
-        stream.Replicas.Add(replica);
+        host.Replicas.Add(replica);
         var feeding = Task.Run(() => feed.RunAsync(request));
         var listening = connection.ListenAsync(() => replica.HeardAtMs = Environment.TickCount64, args => NoteOffset(replica, args), end.Token);
         try
@@ -40,26 +39,25 @@ internal sealed class ReplicaFeeds(Store store, IConsensusEngine engine, Replica
         finally
         {
             await end.CancelAsync();
-            stream.Replicas.Remove(replica);
+            host.Replicas.Remove(replica);
             await Task.WhenAll(feeding, listening);
         }
     }
 
     /// <summary>While the cluster follows a source, the view shows keys whose time has come too: the source may still change them.</summary>
-    public StoreReadView OpenView() => store.OpenView(out _);
+    public StoreReadView OpenView() => host.Store.OpenView(out _);
 
     /// <summary>The stream, with all that replicas of other nodes may have got of it.</summary>
     /// <returns>Null when the node cannot know it now.</returns>
     public async ValueTask<ReplicaBacklog?> FindStreamAsync()
     {
         // There is one after the first call, unless it ends again at that moment.
-        return await engine.ReadBarrierAsync(ReadLevel.Linearizable) is { Ok: true } && (stream.Backlog is not null || await keeper.BeginAsync())
+        return await host.ReadBarrierAsync() && (stream.Backlog is not null || await heartbeat.BeginAsync())
             ? stream.Backlog : null;
     }
 
-    /// <summary>The name of a history, as Redis has them: 40 hexadecimal digits.</summary>
-    /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
-    public string IdOf(uint history, long from) => ReplicaStream.IdOf(engine.Status.ClusterId, history, from);
+    /// <inheritdoc cref="ReplicaList.ReplicationId"/>
+    public string IdOf(uint history, long from) => ReplicaList.ReplicationId(host.ClusterId, history, from);
 
     /// <summary>The place where a replica can go on without a copy.</summary>
     public ReplicaCursor? Find(ReplicaBacklog backlog, ReplicaRequest request)

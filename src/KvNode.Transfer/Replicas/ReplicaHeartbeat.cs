@@ -1,22 +1,20 @@
-using KvNode.Raft;
-
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>Brings into the log what only the replicas of the nodes need: the beginning of their stream, a sign of life, and deletions of keys
 /// that have expired.</summary>
-internal sealed class ReplicaHeartbeat(IConsensusEngine engine, Proposer proposer, ReplicaStream stream)
+internal sealed class ReplicaHeartbeat(IFeatureHost host, ReplicaStream stream)
 {
     private long _askedAtMs;
     private long _grewAtMs;
     private long _end;
-    private int _deletions;
+    private Task _deleting = Task.CompletedTask;
 
     /// <summary>Lets the stream begin, if there is none, and completes when this node has applied that.</summary>
     /// <returns>False when the log has not taken it.</returns>
     public async Task<bool> BeginAsync()
     {
         _askedAtMs = Environment.TickCount64;
-        return await OwnReply.ToAsync(proposer, "*1\r\n$8\r\nREPLICAS\r\n"u8) is [(byte)':', ..];
+        return await host.ProposeAsync("*1\r\n$8\r\nREPLICAS\r\n"u8) is [(byte)':', ..];
     }
 
     /// <summary>Once a second.</summary>
@@ -33,47 +31,28 @@ internal sealed class ReplicaHeartbeat(IConsensusEngine engine, Proposer propose
             (_end, _grewAtMs) = (backlog.End, now);
         }
 
-        if (stream.Replicas.All.Count > 0
+        if (host.Replicas.All.Count > 0
             && ((now - _grewAtMs >= Limits.ReplicaSilenceMilliseconds && now - _askedAtMs >= Limits.ReplicaSilenceMilliseconds / 2)
                 || now - _askedAtMs >= Limits.ReplicaLingerMilliseconds / 4))
         {
             _ = BeginAsync();
         }
 
-        if (engine.Status.Role == RaftRole.Leader && Volatile.Read(ref _deletions) == 0)
+        if (host.IsLeader && _deleting.IsCompleted)
         {
-            DeleteExpired();
+            _deleting = DeleteExpiredAsync();
         }
     }
 
-    /// <summary>Tells the replicas of the next expired keys.</summary>
-    private void DeleteExpired()
+    /// <summary>Tells the replicas of the expired keys, some at a time, until the log refuses.</summary>
+    private async Task DeleteExpiredAsync()
     {
-        var keys = stream.Expired.Some(Limits.ExpiredKeysMax);
-        if (keys.Count == 0)
+        while (stream.Expired.Some(Limits.ExpiredKeysMax) is [_, ..] keys)
         {
-            return;
-        }
-
-        var writes = new List<(int Database, byte[] Raw)>(keys.Count);
-        foreach (var (database, key) in keys)
-        {
-            writes.Add((database, CommandArgs.Encode("EXPIRED"u8.ToArray(), key)));
-        }
-
-        Volatile.Write(ref _deletions, keys.Count);
-        new Deletions(this).Propose(proposer, writes);
-    }
-
-    /// <summary>Counts the replies. After the last one the next keys may go.</summary>
-    private sealed class Deletions(ReplicaHeartbeat keeper) : OwnReplies
-    {
-        protected override void Take(ReadOnlySpan<byte> replies, int operations)
-        {
-            if (Interlocked.Add(ref keeper._deletions, -operations) == 0 && replies.StartsWith(":"u8))
+            var writes = keys.ConvertAll(static key => (key.Database, CommandArgs.Encode("EXPIRED"u8.ToArray(), key.Key)));
+            if (await host.ProposeAsync(writes) is not [(byte)':', ..])
             {
-                // Not here: the thread that delivers replies has others to deliver.
-                _ = ThreadPool.UnsafeQueueUserWorkItem(static keeper => keeper.DeleteExpired(), keeper, preferLocal: false);
+                return;
             }
         }
     }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -7,7 +6,7 @@ namespace KvNode.Transfer.Replicas;
 /// <remarks>Each node makes it from what the entries of the log change, so it has the same bytes everywhere, and a replica can go on at any
 /// node. Without replicas there is no stream. The apply thread's, if nothing else is said.</remarks>
 #pragma warning disable CA1001 // it lives as long as the node
-internal sealed class ReplicaStream : IFeature, IChangeSink
+internal sealed class ReplicaStream : IChangeSink
 #pragma warning restore CA1001
 {
     private readonly ChangeWriter _changes;
@@ -18,10 +17,6 @@ internal sealed class ReplicaStream : IFeature, IChangeSink
 
     // As they were before the present entry; null: it has not touched them.
     private ReplicaFunctions? _functions;
-
-    public static CommandSpec[] Commands => [.. ReplicaCommands.Table];
-
-    public static CommandSpec[] NodeCommands => [.. ReplicaLogCommands.Table];
 
     public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
 
@@ -34,9 +29,6 @@ internal sealed class ReplicaStream : IFeature, IChangeSink
     /// <summary>The part of the stream that this node still has; null while there is no stream. Any thread.</summary>
     public ReplicaBacklog? Backlog => _backlog;
 
-    /// <summary>The replicas of this node. Any thread.</summary>
-    public ReplicaList Replicas { get; } = new();
-
     /// <summary>Keys that have expired here, and that replicas still have.</summary>
     public ExpiredForReplicas Expired { get; } = new();
 
@@ -44,12 +36,6 @@ internal sealed class ReplicaStream : IFeature, IChangeSink
     public long BacklogBytesMax { get; set; } = Limits.ReplicaBacklogBytes;
 
     private long TimeMs => _state.EntryTimeMs;
-
-    /// <summary>The name of a history, as Redis has them: 40 hexadecimal digits.</summary>
-    /// <param name="history"><see cref="ReplicationPosition.History"/>.</param>
-    /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
-    public static string IdOf(ulong cluster, uint history, long from) =>
-        string.Create(CultureInfo.InvariantCulture, $"{cluster:x16}{history:x8}{from:x16}");
 
     public void Attach(ClusterState state) => _state = state;
 
@@ -180,13 +166,5 @@ internal sealed class ReplicaStream : IFeature, IChangeSink
         _backlog = _place.IsOn ? new ReplicaBacklog(_place.History, _place.Offset) : null;
         _state.Sink = _place.IsOn ? this : null;
         before?.Close();
-    }
-}
-
-internal static class ReplicaStreamAccess
-{
-    extension(ClusterState state)
-    {
-        public ReplicaStream Replicas => state.Feature<ReplicaStream>();
     }
 }

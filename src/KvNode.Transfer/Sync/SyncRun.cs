@@ -1,21 +1,27 @@
 namespace KvNode.Transfer.Sync;
 
+/// <summary>A sync as the settings want it.</summary>
+/// <param name="Source">Its address.</param>
+/// <param name="Restarts">See <see cref="SyncOrders.Restarts"/>.</param>
+internal sealed record WantedSync(string Source, SyncPair Pair, SyncOrder Order, int Restarts);
+
 /// <summary>One of the syncs that a node keeps up to date, on a thread of its own.</summary>
-internal sealed class SyncRun : IDisposable
+internal sealed class SyncRun : ILeaderJob<WantedSync>
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(5);
 
     private readonly CancellationTokenSource _stopping = new();
+    private readonly WantedSync _sync;
     private readonly SyncJob _job;
     private readonly SyncRefusals _refusals;
     private readonly Thread _thread;
     private readonly Action<string> _say;
 
-    /// <param name="order">As it was told when this began.</param>
     /// <param name="directory">For what does not fit into memory.</param>
-    public SyncRun(SyncPair pair, SyncOrder order, string directory, Action<string> say)
+    public SyncRun(WantedSync sync, string directory, Action<string> say)
     {
-        (Pair, Order, _say) = (pair, order, say);
+        (_sync, _say) = (sync, say);
+        var (pair, order) = (sync.Pair, sync.Order);
         var wanted = pair with { Flushes = pair.Flushes || order.Flushes };
         var options = SyncOptions.Of(wanted, ServerAddress.Parse(pair.Source), ServerAddress.Parse(pair.Target)!) with { Number = order.Copies };
         Progress = new SyncProgress(say, _stopping.Token);
@@ -25,10 +31,6 @@ internal sealed class SyncRun : IDisposable
         _thread.Start();
     }
 
-    public SyncPair Pair { get; }
-
-    public SyncOrder Order { get; }
-
     public SyncProgress Progress { get; }
 
     /// <summary>Why it does not go on; empty: it does.</summary>
@@ -37,11 +39,10 @@ internal sealed class SyncRun : IDisposable
     /// <inheritdoc cref="SyncRefusals.Text"/>
     public string Skipped => _refusals.Text;
 
-    public bool IsStopping => _stopping.IsCancellationRequested;
-
     public bool IsOver => !_thread.IsAlive;
 
-    /// <summary>It ends soon, see <see cref="IsOver"/>.</summary>
+    public bool IsFor(WantedSync order) => order.Pair.Text == _sync.Pair.Text && order.Order == _sync.Order && order.Restarts == _sync.Restarts;
+
     public void Stop()
     {
         _stopping.Cancel();

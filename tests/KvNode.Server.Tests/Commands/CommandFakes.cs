@@ -118,8 +118,6 @@ internal sealed class FakeNode : INodeControl
 
     public long UptimeMs { get; set; } = 90_061_000;
 
-    public SlotMoves Moves { get; } = new();
-
     public TestKeyspace Keyspace { get; } = new();
 
     /// <summary>The node's store, if it is not that of <see cref="Keyspace"/>.</summary>
@@ -152,11 +150,7 @@ internal sealed class FakeNode : INodeControl
 
     public SentinelNews Sentinel { get; } = new(static (_, _) => { });
 
-    public ReplicaStream Replicas { get; } = new();
-
-    public ReplicaFeeds? Feeds => null;
-
-    public IMirrorLinks Mirrors => NoMirrorLinks.Instance;
+    public ReplicaList Replicas { get; } = new();
 
     public Monitors Monitors { get; } = new();
 
@@ -170,15 +164,19 @@ internal sealed class FakeNode : INodeControl
         return true;
     }
 
-    public SourceState Source { get; } = new();
-
     public bool IsFull => false;
 
     public bool IsDebugAllowed { get; set; }
 
     public long DatasetBytes => 12_345;
 
-    public UserDirectory Users { get; init; } = new();
+    public ClusterState State { get; init; } = new(CommandTable.Default);
+
+    Store IFeatureHost.Store => Store ?? Keyspace.Store;
+
+    public int ValueBytesMax => (int)Limits.ValueBytes.Default;
+
+    public long TimeMs => 0;
 
     public IReadOnlyCollection<ClientInfo> Clients => ClientList;
 
@@ -238,6 +236,15 @@ internal sealed class FakeNode : INodeControl
     public bool ShutdownRequested { get; private set; }
 
     public StoreReadView OpenView() => (Store ?? Keyspace.Store).OpenView();
+
+    public T? Part<T>()
+        where T : class => null;
+
+    public ValueTask<bool> ReadBarrierAsync() => new(true);
+
+    public Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null) => throw new NotSupportedException();
+
+    public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => throw new NotSupportedException();
 
     public StoreReadView OpenPresentView() => OpenView();
 

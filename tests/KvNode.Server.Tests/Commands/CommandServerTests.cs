@@ -174,7 +174,7 @@ public class CommandServerTests
     [InlineData("1048576", "1.00M")]
     [InlineData("25276510208", "23.54G")]
     public void BytesAreAlsoGivenInUnits(string bytes, string human) =>
-        Assert.Equal(human, InfoReport.Human(long.Parse(bytes, CultureInfo.InvariantCulture)));
+        Assert.Equal(human, InfoFields.Human(long.Parse(bytes, CultureInfo.InvariantCulture)));
 
     [Fact]
     public void MemoryIsReadFromTheKernelsStatusLines()

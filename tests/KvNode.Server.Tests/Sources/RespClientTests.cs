@@ -69,7 +69,7 @@ public sealed class RespClientTests
         using var directory = new TempDirectory("copy");
         Assert.Null(SyncPair.TryParseAll($"127.0.0.1:1 {server.Address}", out var pairs));
         using var said = new ManualResetEventSlim();
-        using var run = new SyncRun(pairs[0], order: default, directory.Path, text =>
+        using var run = new SyncRun(new WantedSync("127.0.0.1:1", pairs[0], Order: default, Restarts: 0), directory.Path, text =>
         {
             if (text.Contains(nameof(IndexOutOfRangeException), StringComparison.Ordinal))
             {

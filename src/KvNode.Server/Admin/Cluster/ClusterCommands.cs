@@ -47,7 +47,7 @@ internal static class ClusterCommands
             Complexity = "O(N) where N is the length of the key.",
         },
         new LocalCommand("CLUSTER|MYID", 2, CommandFlags.Stale, "cluster", "Returns this node's id.",
-            ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, IdOf(cx.Node.Status.NodeId)))),
+            ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, IdOf(cx.Control.Status.NodeId)))),
         .. SlotKeyCommands.Subcommands,
         .. ClusterAdminCommands.Subcommands,
         new LocalCommand("CLUSTER|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, "cluster", "Prints this help.",
@@ -92,14 +92,14 @@ internal static class ClusterCommands
     private static LocalHandler ForClusterClients(LocalHandler run)
     {
         var inClusterMode = InClusterMode(run);
-        return (ref LocalContext cx) => (IsFollowerMoved(cx.Node) ? run : inClusterMode)(ref cx);
+        return (ref LocalContext cx) => (IsFollowerMoved(cx.Control) ? run : inClusterMode)(ref cx);
     }
 
     private static bool IsFollowerMoved(INodeControl node) => node.Settings.Contains(new("follower", "moved"));
 
     private static void Info(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         var (state, slots) = status.LeaderId != 0 ? ("ok", ClusterSlots.Count) : ("fail", 0);
         var text = new StringBuilder();
         text.Append(CultureInfo.InvariantCulture, $"cluster_state:{state}\r\ncluster_slots_assigned:{slots}\r\n");
@@ -112,7 +112,7 @@ internal static class ClusterCommands
 
     private static void Nodes(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Node);
+        var status = StatusOf(cx.Control);
         var text = new StringBuilder();
         foreach (var member in LeaderFirst(status))
         {
@@ -135,7 +135,7 @@ internal static class ClusterCommands
 
     private static void Replicas(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Node);
+        var status = StatusOf(cx.Control);
         if (!TryFindNode(ref cx, status, out var node))
         {
             return;
@@ -157,7 +157,7 @@ internal static class ClusterCommands
 
     private static void CountReports(ref LocalContext cx)
     {
-        if (TryFindNode(ref cx, cx.Node.Status, out _))
+        if (TryFindNode(ref cx, cx.Control.Status, out _))
         {
             cx.Reply.Integer(0);
         }
@@ -183,7 +183,7 @@ internal static class ClusterCommands
 
     private static void Links(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Node);
+        var status = StatusOf(cx.Control);
         var others = LeaderFirst(status).FindAll(member => member.Id != status.NodeId && IsReachable(member, status));
         cx.Reply.ArrayHeader(others.Count);
         foreach (var member in others)
@@ -200,7 +200,7 @@ internal static class ClusterCommands
 
     private static void Slots(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Node);
+        var status = StatusOf(cx.Control);
         var reply = cx.Reply;
         if (status.LeaderId == 0)
         {
@@ -227,7 +227,7 @@ internal static class ClusterCommands
 
     private static void Shards(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Node);
+        var status = StatusOf(cx.Control);
         var reply = cx.Reply;
         if (status.LeaderId == 0)
         {

@@ -15,5 +15,5 @@ internal static class CompactCommand
     };
 
     private static void Run(ref LocalContext cx) =>
-        MemberCommands.Answer(cx.Reply, cx.Args.Count == 2 ? cx.Node.StartCompaction() : cx.Node.CancelCompaction());
+        MemberCommands.Answer(cx.Reply, cx.Args.Count == 2 ? cx.Control.StartCompaction() : cx.Control.CancelCompaction());
 }

@@ -26,7 +26,7 @@ internal static class MemberCommands
         },
         new ContainerCommand("RAFT", "raft", "The cluster and its members.")
         {
-            Subcommands = [.. Subcommands(), .. SourceCommands.Table, .. MirrorCommands.Table],
+            Subcommands = Subcommands(),
         },
     ];
 
@@ -111,7 +111,7 @@ internal static class MemberCommands
         switch (Encoding.ASCII.GetString(cx.Args[2]).ToUpperInvariant())
         {
             case "LIST":
-                List(cx.Reply, cx.Node.Status);
+                List(cx.Reply, cx.Control.Status);
                 break;
             case "ADD":
                 var added = await AddAsync(
@@ -120,7 +120,7 @@ internal static class MemberCommands
                 break;
             case "REPLACE":
                 Answer(cx.Reply, IsAddress(cx.Args[4])
-                    ? await cx.Node.ReplaceMemberAsync(NodeText(cx.Args[3]), Text(cx.Args[4]))
+                    ? await cx.Control.ReplaceMemberAsync(NodeText(cx.Args[3]), Text(cx.Args[4]))
                     : NotAnAddress(cx.Args[4]));
                 break;
             case var verb:
@@ -136,16 +136,16 @@ internal static class MemberCommands
 
     private static async ValueTask<AdminOutcome> AddAsync(AsyncContext cx, byte[] address, MembershipChangeKind kind) =>
         IsAddress(address)
-            ? await cx.Node.ChangeMembershipAsync(new MembershipChange(kind, 0, Text(address)))
+            ? await cx.Control.ChangeMembershipAsync(new MembershipChange(kind, 0, Text(address)))
             : NotAnAddress(address);
 
     private static AdminOutcome NotAnAddress(byte[] text) => new(false, $"'{Text(text)}' is not an address, HOST:PORT");
 
     private static ValueTask<AdminOutcome> ChangeAsync(AsyncContext cx, byte[] node, MembershipChangeKind kind) =>
-        cx.Node.ChangeMembershipAsync(new MembershipChange(kind, 0, NodeText(node)));
+        cx.Control.ChangeMembershipAsync(new MembershipChange(kind, 0, NodeText(node)));
 
     private static async ValueTask TransferAsync(AsyncContext cx) =>
-        Answer(cx.Reply, await cx.Node.TransferLeadershipAsync(cx.Args.Length > 2 ? NodeText(cx.Args[2]) : null));
+        Answer(cx.Reply, await cx.Control.TransferLeadershipAsync(cx.Args.Length > 2 ? NodeText(cx.Args[2]) : null));
 
     private static void List(RespWriter reply, NodeStatus status)
     {
@@ -179,20 +179,20 @@ internal static class MemberCommands
         {
             ListSnapshots(cx);
         }
-        else if (cx.Node.Status.AppliedIndex == 0)
+        else if (cx.Control.Status.AppliedIndex == 0)
         {
             cx.Reply.Error(RespError.NothingToSnapshot);
         }
         else
         {
-            AnswerDetail(cx.Reply, await PersistenceCommands.WriteBackupAsync(cx.Node));
+            AnswerDetail(cx.Reply, await PersistenceCommands.WriteBackupAsync(cx.Control));
         }
     }
 
     private static void ListSnapshots(AsyncContext cx)
     {
         var reply = cx.Reply;
-        var snapshots = cx.Node.Snapshots;
+        var snapshots = cx.Control.Snapshots;
         reply.ArrayHeader(snapshots.Count);
         foreach (var snapshot in snapshots)
         {

@@ -16,7 +16,7 @@ internal static class RaftCommands
             "Returns the leader's address, or null while none is known.", Leader),
         new LocalCommand("RAFTSTATE", 1, Anytime | CommandFlags.Fast, "raft",
             "Returns this node's role: Leader, Follower, Candidate or Shutdown.",
-            (ref LocalContext cx) => cx.Reply.Bulk(NameOf(cx.Node.Status.Role))),
+            (ref LocalContext cx) => cx.Reply.Bulk(NameOf(cx.Control.Status.Role))),
         new LocalCommand("RAFTSTATS", 1, Anytime, "raft",
             "Returns names and values of what this node knows of its log, sorted by name.", Stats),
         new LocalCommand("RAFTPEERS", 1, Anytime, "raft",
@@ -39,13 +39,13 @@ internal static class RaftCommands
 
     private static void Leader(ref LocalContext cx)
     {
-        var address = cx.Node.Status.LeaderAddress;
+        var address = cx.Control.Status.LeaderAddress;
         cx.Reply.BulkOrNull(address is not null, Encoding.UTF8.GetBytes(address ?? ""));
     }
 
     private static void Stats(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         var reply = cx.Reply;
         reply.MapHeader(11);
         reply.Pair("applied_index"u8, $"{status.AppliedIndex}");
@@ -65,7 +65,7 @@ internal static class RaftCommands
 
     private static void Peers(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         var members = status.Members.OrderBy(member => member.Address, StringComparer.Ordinal).ToArray();
         cx.Reply.MapHeader(members.Length);
         foreach (var member in members)
@@ -93,16 +93,16 @@ internal static class RaftCommands
 
     private static async ValueTask SnapshotAsync(AsyncContext cx)
     {
-        if (cx.Node.Status.AppliedIndex == 0)
+        if (cx.Control.Status.AppliedIndex == 0)
         {
             cx.Reply.Error(RespError.NothingToSnapshot);
             return;
         }
 
-        MemberCommands.Answer(cx.Reply, await PersistenceCommands.WriteBackupAsync(cx.Node));
+        MemberCommands.Answer(cx.Reply, await PersistenceCommands.WriteBackupAsync(cx.Control));
     }
 
-    private static async ValueTask ShrinkLogAsync(AsyncContext cx) => MemberCommands.Answer(cx.Reply, await cx.Node.ShrinkLogAsync());
+    private static async ValueTask ShrinkLogAsync(AsyncContext cx) => MemberCommands.Answer(cx.Reply, await cx.Control.ShrinkLogAsync());
 
     private static ReadOnlySpan<byte> NameOf(RaftRole role) => role switch
     {

@@ -29,7 +29,7 @@ internal static class SentinelCommands
         Named("SENTINELS", "Describes the other nodes as Sentinels.", Sentinels),
         Named("CKQUORUM", "Tells whether enough nodes can be reached to elect a leader.", CheckQuorum),
         new LocalCommand("SENTINEL|MYID", 2, CommandFlags.Stale, "sentinel", "Returns this node's id.",
-            static (ref LocalContext cx) => cx.Reply.Bulk(Encoding.ASCII.GetBytes(ClusterCommands.IdOf(cx.Node.Status.NodeId))))
+            static (ref LocalContext cx) => cx.Reply.Bulk(Encoding.ASCII.GetBytes(ClusterCommands.IdOf(cx.Control.Status.NodeId))))
         {
             Since = "6.2.0",
         },
@@ -51,7 +51,7 @@ internal static class SentinelCommands
     private static LocalCommand Named(string name, string summary, LocalHandler run) =>
         new($"SENTINEL|{name}", 3, CommandFlags.Stale, "sentinel", summary, (ref LocalContext cx) =>
         {
-            if (cx.Node.Sentinel.KnowsMaster && cx.Node.Sentinel.TryAddName(cx.Args[2]))
+            if (cx.Control.Sentinel.KnowsMaster && cx.Control.Sentinel.TryAddName(cx.Args[2]))
             {
                 run(ref cx);
             }
@@ -83,7 +83,7 @@ internal static class SentinelCommands
 
     private static void Address(ref LocalContext cx)
     {
-        var (host, port) = ClusterCommands.Split(cx.Node.Sentinel.LeaderAddress!);
+        var (host, port) = ClusterCommands.Split(cx.Control.Sentinel.LeaderAddress!);
         cx.Reply.ArrayHeader(2);
         cx.Reply.Bulk(Encoding.UTF8.GetBytes(host));
         cx.Reply.Bulk(Encoding.ASCII.GetBytes(port.ToString(CultureInfo.InvariantCulture)));
@@ -98,18 +98,18 @@ internal static class SentinelCommands
             return;
         }
 
-        cx.Reply.ArrayHeader(cx.Node.Sentinel.LeaderAddress is null ? 0 : 1);
+        cx.Reply.ArrayHeader(cx.Control.Sentinel.LeaderAddress is null ? 0 : 1);
         DescribeMaster(ref cx, SentinelNews.DefaultName);
     }
 
     private static void DescribeMaster(ref LocalContext cx, string name)
     {
-        if (cx.Node.Sentinel.LeaderAddress is not { } address)
+        if (cx.Control.Sentinel.LeaderAddress is not { } address)
         {
             return;
         }
 
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         var others = OthersThan(address, status);
         var member = status.Members.FirstOrDefault(member => member.Address == address);
         Describe(
@@ -133,8 +133,8 @@ internal static class SentinelCommands
 
     private static void Replicas(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
-        var leader = cx.Node.Sentinel.LeaderAddress!;
+        var status = cx.Control.Status;
+        var leader = cx.Control.Sentinel.LeaderAddress!;
         var (host, port) = ClusterCommands.Split(leader);
         var replicas = OthersThan(leader, status);
         cx.Reply.ArrayHeader(replicas.Count);
@@ -163,7 +163,7 @@ internal static class SentinelCommands
 
     private static void Sentinels(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         cx.Reply.ArrayHeader(status.Members.Count - 1);
         foreach (var member in status.Members)
         {
@@ -182,7 +182,7 @@ internal static class SentinelCommands
 
     private static void CheckQuorum(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
+        var status = cx.Control.Status;
         var usable = status.Members.Count(member => member.Voter && ClusterCommands.IsReachable(member, status));
         if (usable >= MajorityOf(status))
         {

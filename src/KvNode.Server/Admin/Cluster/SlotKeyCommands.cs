@@ -75,7 +75,7 @@ internal static class SlotKeyCommands
         var keys = 0L;
         for (byte[]? next = []; next is not null && keys < most;)
         {
-            next = FindWithin(cx.Node, next, slot, most, found, ref keys);
+            next = FindWithin(cx.Control, next, slot, most, found, ref keys);
             await Task.Yield();
             cx.Gone.ThrowIfCancellationRequested();
         }

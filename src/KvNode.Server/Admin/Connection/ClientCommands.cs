@@ -116,7 +116,7 @@ internal static class ClientCommands
         }
 
         var text = new StringBuilder();
-        foreach (var client in cx.Node.Clients)
+        foreach (var client in cx.Control.Clients)
         {
             if (filter.Includes(client))
             {

@@ -32,7 +32,7 @@ internal static class ClientControlCommands
         }
 
         var killed = 0;
-        foreach (var client in cx.Node.Clients)
+        foreach (var client in cx.Control.Clients)
         {
             if (filter.Includes(client) && !(filter.SkipsCaller && client.Id == cx.Client.Info.Id))
             {
@@ -46,7 +46,7 @@ internal static class ClientControlCommands
     private static void KillByAddress(ref LocalContext cx)
     {
         var address = Encoding.UTF8.GetString(cx.Args[2]);
-        foreach (var client in cx.Node.Clients)
+        foreach (var client in cx.Control.Clients)
         {
             if (client.RemoteAddress == address && TryKill(ref cx, client))
             {
@@ -63,7 +63,7 @@ internal static class ClientControlCommands
     {
         if (client.Id != cx.Client.Info.Id)
         {
-            return cx.Node.Kill(client.Id);
+            return cx.Control.Kill(client.Id);
         }
 
         cx.Client.CloseAfterReply();
@@ -91,7 +91,7 @@ internal static class ClientControlCommands
         }
         else
         {
-            cx.Node.Pause.Begin(milliseconds, all);
+            cx.Control.Pause.Begin(milliseconds, all);
             cx.Client.EndTurn();
             cx.Reply.Ok();
         }
@@ -99,7 +99,7 @@ internal static class ClientControlCommands
 
     private static void Unpause(ref LocalContext cx)
     {
-        cx.Node.Pause.End();
+        cx.Control.Pause.End();
         cx.Reply.Ok();
     }
 
@@ -143,7 +143,7 @@ internal static class ClientControlCommands
         }
 
         var isUnblocked = false;
-        foreach (var client in cx.Node.Clients)
+        foreach (var client in cx.Control.Clients)
         {
             isUnblocked |= client.Id == id && client.Wait is { } wait && wait.TryUnblock(isError);
         }

@@ -232,7 +232,7 @@ internal static class ConnectionCommands
         reply.Pair("proto"u8, cx.Connection.Info.Protocol);
         reply.Pair("id"u8, cx.Connection.Info.Id);
         reply.Pair("mode"u8, cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
-        reply.Pair("role"u8, cx.Node.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
+        reply.Pair("role"u8, cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
         reply.Bulk("modules"u8);
         reply.ArrayHeader(0);
     }

@@ -107,7 +107,7 @@ internal static class PubSubCommands
     private static void Subscribe(ref LocalContext cx, TopicKind kind)
     {
         // The first is up to a second old. A worker that is disconnected when jobs flow again drops the job that it has just got.
-        if (cx.Node.Channels.IsCutOff && cx.Node.Status is { IsRemoved: true } or { IsLeftBehind: true })
+        if (cx.Node.Channels.IsCutOff && cx.Control.Status is { IsRemoved: true } or { IsLeftBehind: true })
         {
             // Some clients would not try again after an error.
             cx.Client.CloseAfterReply();

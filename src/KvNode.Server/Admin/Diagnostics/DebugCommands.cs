@@ -46,7 +46,7 @@ internal static class DebugCommands
     private static async ValueTask DebugAsync(AsyncContext cx)
     {
         var name = cx.Args[1];
-        if (!cx.Node.IsDebugAllowed)
+        if (!cx.Control.IsDebugAllowed)
         {
             cx.Reply.Error("ERR DEBUG command not allowed. Start the node with --enable-debug-command to allow it."u8);
         }

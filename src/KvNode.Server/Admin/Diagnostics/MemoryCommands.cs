@@ -38,10 +38,10 @@ internal static class MemoryCommands
         var stats = cx.Node.Stats;
         var heap = stats.MeasureHeap();
         var process = ProcessMemory.Read();
-        var dataset = cx.Node.DatasetBytes;
-        var keys = CountKeys(cx.Node);
+        var dataset = cx.Control.DatasetBytes;
+        var keys = CountKeys(cx.Control);
         var clients = 0L;
-        foreach (var client in cx.Node.Clients)
+        foreach (var client in cx.Control.Clients)
         {
             clients += client.QueryBufferBytes + client.OutputBufferBytes;
         }
@@ -51,7 +51,7 @@ internal static class MemoryCommands
             ("peak.allocated", stats.HeapPeakBytes),
             ("total.allocated", heap),
             ("clients.normal", clients),
-            ("write-buffer", cx.Node.StoreStatus.BufferBytes),
+            ("write-buffer", cx.Control.StoreStatus.BufferBytes),
             ("keys.count", keys),
             ("keys.bytes-per-key", dataset / Math.Max(1, keys)),
             ("dataset.bytes", dataset),
@@ -90,8 +90,8 @@ internal static class MemoryCommands
         var collector = GC.GetGCMemoryInfo();
         var text = collector.MemoryLoadBytes > collector.HighMemoryLoadThresholdBytes
             ? "The machine is short of memory. The node works on, but reads more from the disk. --write-buffer can be smaller.\n"
-            : $"The memory is in order. The process has {InfoReport.Human(process.Anonymous)} of its own. "
-                + $"{InfoReport.Human(process.MappedFiles)} more are pages of the store, which the system takes back when it needs them.\n";
+            : $"The memory is in order. The process has {InfoFields.Human(process.Anonymous)} of its own. "
+                + $"{InfoFields.Human(process.MappedFiles)} more are pages of the store, which the system takes back when it needs them.\n";
         cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text));
     }
 

@@ -77,7 +77,7 @@ internal static class ConfigCommands
         }
     }
 
-    private static KeyValuePair<string, string>[] AllSettings(INodeControl node)
+    private static KeyValuePair<string, string>[] AllSettings(IFeatureHost node)
     {
         using var view = node.OpenView();
         var ofCluster = ClusterSettings.In(view);
@@ -121,7 +121,7 @@ internal static class ConfigCommands
 
     private static void ResetStatistics(ref LocalContext cx)
     {
-        cx.Node.Stats.Clear(cx.Node.StoreStatus.ExpiredKeys);
+        cx.Node.Stats.Clear(cx.Control.StoreStatus.ExpiredKeys);
         cx.Reply.Ok();
     }
 

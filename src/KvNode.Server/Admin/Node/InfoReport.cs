@@ -1,45 +1,43 @@
 using System.Globalization;
-using System.Runtime.InteropServices;
-using System.Security.Cryptography;
 using System.Text;
-using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
 /// <summary>INFO's text. Field names are Redis's where Redis has the field and the meaning is the same. Monitoring tools also want fields about
 /// things that do not exist here, such as forks: these say 0. Fields that would have to be invented are left out.</summary>
-internal static partial class InfoReport
+internal static class InfoReport
 {
-    /// <summary>A new one at each start, as in Redis.</summary>
-    private static readonly string RunId = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(20));
-
-    private static readonly Section[] Sections =
+    private static readonly InfoSection[] BeforeFeatures =
     [
-        new("Server", InDefault: true, Server),
-        new("Clients", InDefault: true, Clients),
-        new("Memory", InDefault: true, Memory),
-        new("Persistence", InDefault: true, Persistence),
-        new("Stats", InDefault: true, Stats),
-        new("Replication", InDefault: true, Replication),
-        new("CPU", InDefault: true, Processor),
-        new("Raft", InDefault: true, Raft),
-        new("Mirrors", InDefault: true, Mirrors),
-        new("Modules", InDefault: true, static (_, _) => { }),
-        new("Commandstats", InDefault: false, CommandStatistics),
-        new("Errorstats", InDefault: true, ErrorStatistics),
-        new("Latencystats", InDefault: false, LatencyStatistics),
-        new("Cluster", InDefault: true, static (to, node) => to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0)),
-        new("Keyspace", InDefault: true, Keyspace),
+        Section("Server", NodeInfo.Server),
+        Section("Clients", NodeInfo.Clients),
+        Section("Memory", NodeInfo.Memory),
+        Section("Persistence", NodeInfo.Persistence),
+        Section("Stats", NodeInfo.Stats),
+        Section("Replication", ReplicationInfo.Write),
+        new("CPU", static (to, _) => NodeInfo.Processor(to)),
+        Section("Raft", RaftInfo.Write),
+    ];
+
+    private static readonly InfoSection[] AfterFeatures =
+    [
+        new("Modules", static (_, _) => { }),
+        new("Commandstats", static (to, _) => CallsInfo.Calls(to), IsDefault: false),
+        new("Errorstats", CallsInfo.Errors),
+        new("Latencystats", static (to, _) => CallsInfo.Latencies(to), IsDefault: false),
+        new("Cluster", static (to, node) => to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0)),
+        Section("Keyspace", NodeInfo.Keyspace),
     ];
 
     /// <summary>The sections asked for by name in any case, each once and in the fixed order; none asked for or <c>default</c> = those of every
     /// day, <c>all</c> and <c>everything</c> = all. Unknown names are ignored.</summary>
-    public static string Write(INodeControl node, ReadOnlySpan<string> wanted)
+    public static string Write(IFeatureHost node, ReadOnlySpan<string> wanted)
     {
+        InfoSection[] all = [.. BeforeFeatures, .. node.State.Features.SelectMany(static feature => feature.InfoSections), .. AfterFeatures];
         var text = new StringBuilder();
-        foreach (var section in Sections)
+        foreach (var section in all.GroupBy(static section => section.Name, static (_, same) => same.Last(), StringComparer.Ordinal))
         {
-            if (IsWanted(section.Name, section.InDefault, wanted))
+            if (IsWanted(section.Name, section.IsDefault, wanted))
             {
                 section.Write(Begin(text, section.Name), node);
             }
@@ -60,14 +58,14 @@ internal static partial class InfoReport
         return wanted;
     }
 
-    private static Fields Begin(StringBuilder text, string section)
+    public static InfoFields Begin(StringBuilder text, string section)
     {
         text.Append(text.Length > 0 ? "\r\n" : "");
         text.Append(CultureInfo.InvariantCulture, $"# {section}\r\n");
-        return new Fields(text);
+        return new InfoFields(text);
     }
 
-    private static bool IsWanted(string section, bool isInDefault, ReadOnlySpan<string> wanted)
+    public static bool IsWanted(string section, bool isInDefault, ReadOnlySpan<string> wanted)
     {
         if (wanted.Length == 0)
         {
@@ -88,290 +86,5 @@ internal static partial class InfoReport
         static bool Is(string name, string other) => string.Equals(name, other, StringComparison.OrdinalIgnoreCase);
     }
 
-    private static void Server(Fields to, INodeControl node)
-    {
-        to.Add("redis_version", ProductVersion.Redis);
-        to.Add("kvnode_version", ProductVersion.KvNode);
-        to.Add("redis_mode", node.IsClusterMode ? "cluster" : "standalone");
-        to.Add("os", RuntimeInformation.OSDescription);
-        to.Add("arch_bits", Environment.Is64BitProcess ? 64 : 32);
-        to.Add("dotnet_version", Environment.Version.ToString());
-        to.Add("process_id", Environment.ProcessId);
-        to.Add("run_id", RunId);
-        if (Setting(node, "port") is { } port)
-        {
-            to.Add("tcp_port", port);
-        }
-
-        to.Add("server_time_usec", (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
-        to.Add("uptime_in_seconds", node.UptimeMs / 1000);
-        to.Add("uptime_in_days", node.UptimeMs / 86_400_000);
-        to.Add("executable", Environment.ProcessPath ?? "");
-        to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll io_threads_active:0");
-    }
-
-    private static void Clients(Fields to, INodeControl node)
-    {
-        long queryMax = 0, outputMax = 0, blocked = 0;
-        foreach (var client in node.Clients)
-        {
-            queryMax = Math.Max(queryMax, client.QueryBufferBytes);
-            outputMax = Math.Max(outputMax, client.OutputBufferBytes);
-            blocked += client.Wait is null ? 0 : 1;
-        }
-
-        to.Add("connected_clients", node.Clients.Count);
-        if (Setting(node, "maxclients") is { } clientsMax)
-        {
-            to.Add("maxclients", clientsMax);
-        }
-
-        to.Add("client_recent_max_input_buffer", queryMax);
-        to.Add("client_recent_max_output_buffer", outputMax);
-        to.Add("blocked_clients", blocked);
-        to.Add("tracking_clients", node.Channels.Tracking.Clients);
-        to.AddConstants("cluster_connections:0 clients_in_timeout_table:0");
-    }
-
-    private static void Memory(Fields to, INodeControl node)
-    {
-        using var view = node.OpenView();
-        var settings = ClusterSettings.In(view);
-        var heap = node.Stats.MeasureHeap();
-        var process = ProcessMemory.Read();
-        var data = node.DatasetBytes;
-        var peak = node.Stats.NoteDataset(data);
-        to.AddBytes("used_memory", data);
-        to.AddBytes("used_memory_peak", peak);
-        to.Add("used_memory_peak_perc", $"{100.0 * data / Math.Max(1, peak):F2}%");
-        to.Add("used_memory_dataset", data);
-        to.AddBytes("used_memory_heap", heap);
-        to.AddBytes("used_memory_rss", process.Resident);
-        to.AddBytes("used_memory_rss_peak", process.ResidentPeak);
-        to.Add("used_memory_rss_anonymous", process.Anonymous);
-        to.Add("used_memory_rss_mapped_files", process.MappedFiles);
-        to.Add("write_buffer_bytes", node.StoreStatus.BufferBytes);
-        to.AddBytes("total_system_memory", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
-        to.AddBytes("memory_limit", node.Stats.Memory.LimitBytes);
-        to.Add("memory_limit_source", node.Stats.Memory.Source);
-        to.AddBytes("memory_bound", node.Stats.Memory.BoundBytes);
-        to.AddBytes("maxmemory", settings.MaxMemoryBytes);
-        to.Add("maxmemory_policy", settings.EvictionPolicy);
-        to.Add("mem_fragmentation_ratio", (double)process.Resident / Math.Max(1, data));
-        to.Add("mem_fragmentation_bytes", process.Resident - data);
-        to.Add("mem_allocator", "dotnet");
-        var (libraries, functions, sourceBytes) = FunctionStore.Totals(view);
-        to.Add("number_of_functions", functions);
-        to.Add("number_of_libraries", libraries);
-        to.Add("used_memory_functions", sourceBytes);
-
-        // No interpreter outlives its script.
-        to.AddBytes("used_memory_lua", 0);
-        to.AddBytes("used_memory_vm_total", 0);
-        to.AddConstants(
-            "used_memory_vm_eval:0 used_memory_vm_functions:0 mem_not_counted_for_evict:0 mem_replication_backlog:0 mem_clients_slaves:0"
-            + " mem_cluster_links:0 mem_aof_buffer:0 active_defrag_running:0 lazyfree_pending_objects:0 lazyfreed_objects:0");
-    }
-
-    private static void Persistence(Fields to, INodeControl node)
-    {
-        var status = node.Status;
-        var metrics = node.Metrics;
-        var store = node.StoreStatus;
-        to.Add("loading", status.IsLoading ? 1 : 0);
-        to.Add("async_loading", 0);
-        to.Add("rdb_bgsave_in_progress", node.Stats.IsSaving);
-        to.Add("rdb_last_save_time", Interlocked.Read(ref node.Stats.LastSave));
-        to.Add("rdb_last_bgsave_status", node.Stats.HasSaveFailed ? "err" : "ok");
-        to.Add("rdb_last_bgsave_time_sec", Interlocked.Read(ref node.Stats.LastSaveSeconds));
-        to.Add("rdb_changes_since_last_save", status.AppliedIndex - Math.Min(status.AppliedIndex, status.LastSnapshot.Index));
-        to.Add("aof_enabled", 1);
-        to.Add("aof_last_write_status", status.WriteRefusal is null ? "ok" : "err");
-        to.Add("aof_current_size", status.LogBytes);
-
-        // Nothing forks, and the log is shortened without being rewritten.
-        to.AddConstants(
-            "aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_rewrite_time_sec:-1 aof_current_rewrite_time_sec:-1"
-            + " aof_last_bgrewrite_status:ok aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0");
-        to.Add("write_refusal", status.WriteRefusal ?? "");
-        to.Add("wal_durable_index", status.DurableIndex);
-        to.Add("wal_bytes_written", metrics.LogBytesWritten);
-        to.Add("wal_entries", metrics.Entries);
-        to.Add("wal_syncs", metrics.Syncs);
-        to.Add("wal_sync_usec", metrics.SyncMicroseconds);
-        to.Add("wal_sync_usec_max", metrics.SyncMicrosecondsMax);
-        to.Add("store_durable_index", store.DurableIndex);
-        to.Add("store_file_bytes", store.FileBytes);
-        to.Add("store_live_bytes", store.LiveBytes);
-        to.Add("store_free_bytes", store.FreeBytes);
-        to.Add("store_map_bytes", store.MapBytes);
-        to.Add("store_buffer_bytes", store.BufferBytes);
-        to.Add("store_buffer_keys", store.BufferKeys);
-        to.Add("store_flushes", store.Flushes);
-        to.Add("store_flush_usec", store.FlushMicroseconds);
-        to.Add("store_last_flush_unix_ms", store.LastFlushUnixMs);
-        to.Add("store_flush_error", store.FlushError ?? "");
-        to.Add("store_readers", store.Readers);
-        Compaction(to, store.Compaction);
-    }
-
-    private static void Compaction(Fields to, CompactionStatus status)
-    {
-        to.Add("store_compact_in_progress", status.IsInProgress ? 1 : 0);
-        to.Add("store_compact_phase", status.Phase switch
-        {
-            CompactionPhase.Preparing => "preparing",
-            CompactionPhase.Copying => "copying",
-            CompactionPhase.Swapping => "swapping",
-            CompactionPhase.Freeing => "freeing",
-            _ => "none",
-        });
-        to.Add("store_compact_copied_bytes", status.Progress.CopiedBytes);
-        to.Add("store_compact_total_bytes", status.Progress.TotalBytes);
-        to.Add("store_compact_percent", status.Progress.Percent);
-        to.Add("store_compact_eta_sec", status.Progress.TimeLeft is { } left ? (long)left.TotalSeconds : -1);
-        to.Add("store_compact_last_status", status.LastOutcome switch
-        {
-            CompactionOutcome.Done => "ok",
-            CompactionOutcome.Cancelled => "cancelled",
-            CompactionOutcome.Failed => "err",
-            _ => "none",
-        });
-        to.Add("store_compact_last_error", status.LastError ?? "");
-        to.Add("store_compact_last_time_sec", status.LastOutcome == CompactionOutcome.None ? -1 : (long)status.LastDuration.TotalSeconds);
-    }
-
-    private static void Stats(Fields to, INodeControl node)
-    {
-        var stats = node.Stats;
-        to.Add("total_connections_received", Interlocked.Read(ref stats.ConnectionsReceived));
-        to.Add("total_commands_processed", Interlocked.Read(ref stats.CommandsProcessed));
-        to.Add("instantaneous_ops_per_sec", (long)Math.Round(stats.CommandsPerSecond));
-        to.Add("total_net_input_bytes", Interlocked.Read(ref stats.NetInputBytes));
-        to.Add("total_net_output_bytes", Interlocked.Read(ref stats.NetOutputBytes));
-        to.Add("instantaneous_input_kbps", stats.InputBytesPerSecond / 1024);
-        to.Add("instantaneous_output_kbps", stats.OutputBytesPerSecond / 1024);
-        to.Add("rejected_connections", Interlocked.Read(ref stats.ConnectionsRejected));
-        to.Add("sync_full", Interlocked.Read(ref stats.FullSyncs));
-        to.Add("sync_partial_ok", Interlocked.Read(ref stats.PartialSyncs));
-        to.Add("sync_partial_err", Interlocked.Read(ref stats.PartialSyncsRefused));
-        to.Add("expired_keys", node.StoreStatus.ExpiredKeys - stats.ExpiredBefore);
-        to.Add("evicted_keys", Interlocked.Read(ref stats.EvictedKeys));
-        to.Add("evicted_clients", Interlocked.Read(ref stats.ClientsEvicted));
-        to.Add("keyspace_hits", Interlocked.Read(ref stats.KeyspaceHits));
-        to.Add("keyspace_misses", Interlocked.Read(ref stats.KeyspaceMisses));
-        to.Add("pubsub_channels", node.Channels.Count(TopicKind.Channel));
-        to.Add("pubsub_patterns", node.Channels.Count(TopicKind.Pattern));
-        to.Add("pubsubshard_channels", node.Channels.Count(TopicKind.ShardChannel));
-        var (keys, items, prefixes) = node.Channels.Tracking.Counts;
-        to.Add("tracking_total_keys", keys);
-        to.Add("tracking_total_items", items);
-        to.Add("tracking_total_prefixes", prefixes);
-        to.Add("total_error_replies", stats.Errors.Total);
-        to.Add("clients_closed_by_limit", Interlocked.Read(ref stats.ClientsClosedByLimit));
-        to.Add("clients_closed_idle", Interlocked.Read(ref stats.ClientsClosedIdle));
-        to.AddConstants(
-            "expired_stale_perc:0.00 expired_time_cap_reached_count:0 latest_fork_usec:0"
-            + " total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 active_defrag_misses:0"
-            + " active_defrag_key_hits:0 active_defrag_key_misses:0 unexpected_error_replies:0 dump_payload_sanitizations:0");
-    }
-
-    private static void Processor(Fields to, INodeControl node)
-    {
-        // The process's own numbers; the node has none of its own.
-        _ = node;
-        var usage = Environment.CpuUsage;
-        to.Add("used_cpu_sys", usage.PrivilegedTime.TotalSeconds);
-        to.Add("used_cpu_user", usage.UserTime.TotalSeconds);
-        to.AddConstants("used_cpu_sys_children:0.000000 used_cpu_user_children:0.000000");
-    }
-
-    private static void Keyspace(Fields to, INodeControl node)
-    {
-        using var view = node.OpenPresentView();
-        for (var database = 0; database < StoreLimits.Databases; database++)
-        {
-            view.Database = database;
-            var counts = view.Counts;
-            if (counts.Keys > 0)
-            {
-                to.Add(
-                    $"db{database}",
-                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts)}");
-            }
-        }
-    }
-
-    private static string? Setting(INodeControl node, string name)
-    {
-        foreach (var setting in node.Settings)
-        {
-            if (setting.Key == name)
-            {
-                return setting.Value;
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary><c>1536</c> as <c>1.50K</c>, the way Redis writes it.</summary>
-    internal static string Human(long bytes)
-    {
-        ReadOnlySpan<char> units = "KMGT";
-        if (bytes < 1024)
-        {
-            return string.Create(CultureInfo.InvariantCulture, $"{bytes}B");
-        }
-
-        var value = bytes / 1024.0;
-        var unit = 0;
-        while (value >= 1024 && unit < units.Length - 1)
-        {
-            value /= 1024;
-            unit++;
-        }
-
-        return string.Create(CultureInfo.InvariantCulture, $"{value:F2}{units[unit]}");
-    }
-
-    /// <summary>Text from outside as a value in a list of <c>name=value,...</c>, to which it must add no member.</summary>
-    private static string InList(string value) => value.Replace(',', '_').Replace('=', '_');
-
-    private sealed record Section(string Name, bool InDefault, Action<Fields, INodeControl> Write);
-
-    /// <summary>Writes <c>name:value</c> lines.</summary>
-    private readonly struct Fields(StringBuilder text)
-    {
-        /// <summary>One field is one line. So all characters at which some client splits lines become blanks.</summary>
-        public void Add(string name, string value)
-        {
-            _ = text.Append(name).Append(':');
-            foreach (var letter in value)
-            {
-                _ = text.Append(char.IsControl(letter) || letter is '\u2028' or '\u2029' ? ' ' : letter);
-            }
-
-            _ = text.Append("\r\n");
-        }
-
-        public void Add(string name, long value) =>
-            text.Append(CultureInfo.InvariantCulture, $"{name}:{value}\r\n");
-
-        public void Add(string name, ulong value) =>
-            text.Append(CultureInfo.InvariantCulture, $"{name}:{value}\r\n");
-
-        public void Add(string name, double value) =>
-            text.Append(CultureInfo.InvariantCulture, $"{name}:{value:F2}\r\n");
-
-        /// <param name="fields">With blanks between them.</param>
-        public void AddConstants(string fields) => text.Append(fields).Replace(" ", "\r\n", text.Length - fields.Length, fields.Length).Append("\r\n");
-
-        /// <summary>The number, and a second field with it in units, as Redis does.</summary>
-        public void AddBytes(string name, long bytes)
-        {
-            Add(name, bytes);
-            Add($"{name}_human", Human(bytes));
-        }
-    }
+    private static InfoSection Section(string name, Action<InfoFields, INodeControl> write) => new(name, (to, node) => write(to, (INodeControl)node));
 }

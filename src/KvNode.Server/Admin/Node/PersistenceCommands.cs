@@ -12,7 +12,7 @@ internal static class PersistenceCommands
     [
         new AsyncCommand("SAVE", 1, KeySpec.None, Admin | CommandFlags.NoMulti, "server",
             "Writes a backup of this node's state, and answers when it is complete.",
-            static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Node)))
+            static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Control)))
         {
             Complexity = "O(N) where N is the number of keys.",
             CatchesUp = static _ => true,
@@ -51,7 +51,7 @@ internal static class PersistenceCommands
             return;
         }
 
-        _ = SaveInBackgroundAsync(cx.Node);
+        _ = SaveInBackgroundAsync(cx.Control);
         cx.Reply.SimpleString("Background saving started"u8);
     }
 
@@ -86,7 +86,7 @@ internal static class PersistenceCommands
     private static void ShrinkLater(ref LocalContext cx)
     {
         // A failure shows in INFO: the disk is full, and the log stays as it is.
-        _ = cx.Node.ShrinkLogAsync().AsTask();
+        _ = cx.Control.ShrinkLogAsync().AsTask();
         cx.Reply.SimpleString("Background append only file rewriting started"u8);
     }
 }

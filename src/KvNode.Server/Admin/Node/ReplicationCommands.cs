@@ -6,8 +6,6 @@ namespace KvNode.Server.Admin;
 /// <summary>Redis's commands for a primary and its replicas: here the leader and the other members.</summary>
 internal static class ReplicationCommands
 {
-    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
-
     public static CommandSpec[] Table { get; } =
     [
         new LocalCommand("ROLE", 1, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, "server",
@@ -32,22 +30,12 @@ internal static class ReplicationCommands
             Acl = AclCategories.Connection,
             Tips = ["request_policy:all_shards", "response_policy:agg_min"],
         },
-        Follow("REPLICAOF", "5.0.0"),
-        Follow("SLAVEOF", "1.0.0"),
     ];
-
-    private static AsyncCommand Follow(string name, string since) =>
-        new(name, 3, KeySpec.None, Admin, "server", "Replaces all keys by those of another Redis, and follows it. NO ONE ends that, or makes this node the leader.", FollowAsync)
-        {
-            Syntax = "host port",
-            Since = since,
-            CatchesUp = static _ => true,
-        };
 
     private static void Role(ref LocalContext cx)
     {
-        var status = cx.Node.Status;
-        var stream = cx.Node.Replicas.Backlog;
+        var status = cx.Control.Status;
+        var stream = cx.Node.State.Sink?.Status;
         if (status.Role != RaftRole.Leader)
         {
             var (host, port) = ClusterCommands.Split(status.LeaderAddress ?? "");
@@ -64,17 +52,17 @@ internal static class ReplicationCommands
         cx.Reply.ArrayHeader(3);
         cx.Reply.Bulk("master"u8);
         cx.Reply.Integer(stream?.End ?? (long)status.CommitIndex);
-        var replicas = cx.Node.Replicas.Replicas.All;
+        var replicas = cx.Node.Replicas.All;
         cx.Reply.ArrayHeader(reachable.Length + replicas.Count);
         foreach (var member in reachable)
         {
             var (host, port) = ClusterCommands.Split(member.Address);
-            Replica(cx.Reply, host, port, InfoReport.OffsetOf(cx.Node, member));
+            Replica(cx.Reply, host, port, ReplicationInfo.OffsetOf(cx.Control, member));
         }
 
         foreach (var replica in replicas)
         {
-            Replica(cx.Reply, InfoReport.HostOf(replica), replica.Port, replica.Offset);
+            Replica(cx.Reply, ReplicationInfo.HostOf(replica), replica.Port, replica.Offset);
         }
     }
 
@@ -84,62 +72,6 @@ internal static class ReplicationCommands
         reply.Bulk(Encoding.UTF8.GetBytes(host));
         reply.Bulk(CommandNumbers.Text(port));
         reply.Bulk(CommandNumbers.Text(offset));
-    }
-
-    /// <summary>The whole cluster follows another server. Codis's dashboard and others also make a group of its members with it.</summary>
-    private static async ValueTask FollowAsync(AsyncContext cx)
-    {
-        if (!SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
-        {
-            return;
-        }
-
-        if (SentinelOrders.NamesNobody(cx.Args[1], cx.Args[2]))
-        {
-            await FollowNobodyAsync(cx);
-        }
-        else if (SentinelOrders.NamesMember(cx.Node, cx.Args[1], cx.Args[2]))
-        {
-            // It does so by itself.
-            cx.Reply.Ok();
-        }
-        else if (SentinelOrders.IsSentinel(cx.Client))
-        {
-            await FollowNewMasterAsync(cx);
-        }
-        else
-        {
-            cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]));
-        }
-    }
-
-    /// <summary>This node may not know yet that an operator has made the switch, so the log decides.</summary>
-    private static async ValueTask FollowNewMasterAsync(AsyncContext cx)
-    {
-        byte[][] order = ["RAFT"u8.ToArray(), "FOLLOW"u8.ToArray(), cx.Args[1], cx.Args[2]];
-        var answer = await cx.RunAsync([.. order, "XX"u8.ToArray()]);
-        if (!answer.AsSpan(1).StartsWith(RespError.Syntax))
-        {
-            cx.Reply.Raw(answer);
-        }
-        else if (SentinelOrders.MayRun(cx.Args[1], cx.Args[2], cx.Client, cx.Node, cx.Reply))
-        {
-            // The first cluster level has no XX. This node has applied all that stood before its attempt.
-            cx.Reply.Raw(await cx.RunAsync(order));
-        }
-    }
-
-    private static async ValueTask FollowNobodyAsync(AsyncContext cx)
-    {
-        var status = cx.Node.Status;
-        if (cx.Node.Source.Current is not null && !SentinelOrders.IsSentinel(cx.Client))
-        {
-            cx.Reply.Raw(await cx.RunAsync("RAFT"u8.ToArray(), "UNFOLLOW"u8.ToArray()));
-            return;
-        }
-
-        var outcome = status.Role == RaftRole.Leader ? new AdminOutcome(true, "") : await cx.Node.TransferLeadershipAsync($"{status.NodeId:x16}");
-        MemberCommands.Answer(cx.Reply, outcome);
     }
 
     private static async ValueTask WaitAsync(AsyncContext cx)
@@ -166,11 +98,11 @@ internal static class ReplicationCommands
         }
         else if (TryReadTimeout(cx.Args[3], cx.Reply, out var timeout))
         {
-            var written = cx.Node.Status.AppliedIndex;
+            var written = cx.Control.Status.AppliedIndex;
             if (await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
             {
                 cx.Reply.ArrayHeader(2);
-                cx.Reply.Integer(cx.Node.Status.DurableIndex >= written ? 1 : 0);
+                cx.Reply.Integer(cx.Control.Status.DurableIndex >= written ? 1 : 0);
                 cx.Reply.Integer(replicas);
             }
         }
@@ -190,9 +122,9 @@ internal static class ReplicationCommands
     private static async ValueTask<int?> WaitForReplicasAsync(AsyncContext cx, long wanted, long timeout)
     {
         // Everything that this client has written is applied here: it had its reply.
-        var written = cx.Node.Status.AppliedIndex;
-        var offset = cx.Node.Replicas.Backlog?.End ?? long.MaxValue;
-        var replicas = CountReplicas(cx.Node, written, offset);
+        var written = cx.Control.Status.AppliedIndex;
+        var offset = cx.Node.State.Sink?.Status?.End ?? long.MaxValue;
+        var replicas = CountReplicas(cx.Control, written, offset);
         if (replicas >= wanted || cx.IsWithinTransaction)
         {
             return replicas;
@@ -204,7 +136,7 @@ internal static class ReplicationCommands
         while (replicas < wanted && Environment.TickCount64 < end && !wait.Ended.IsCancellationRequested)
         {
             await Task.Delay(backoff.Next(), wait.Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            replicas = CountReplicas(cx.Node, written, offset);
+            replicas = CountReplicas(cx.Control, written, offset);
         }
 
         if (wait.IsError)
@@ -225,7 +157,7 @@ internal static class ReplicationCommands
     /// <param name="index">The last entry of the log that they must have.</param>
     /// <param name="offset">The same place in the stream of this node's plain Redis replicas.</param>
     private static int CountReplicas(INodeControl node, ulong index, long offset) =>
-        CountMembers(node.Status, index) + node.Replicas.Replicas.CountAt(offset);
+        CountMembers(node.Status, index) + node.Replicas.CountAt(offset);
 
     /// <summary>The leader knows how far each node is. Another one knows only that a majority has what is committed.</summary>
     private static int CountMembers(NodeStatus status, ulong index) => status.Role == RaftRole.Leader

@@ -14,7 +14,7 @@ internal static class ServerCommands
             Syntax = "[section [section ...]]",
             Acl = AclCategories.Dangerous,
             Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
-            RunInScript = static (args, view, reply) => reply.VerbatimText(Encoding.UTF8.GetBytes(InfoReport.WriteOfState(view, InfoReport.WantedSections(args)))),
+            RunInScript = static (args, view, reply) => reply.VerbatimText(Encoding.UTF8.GetBytes(ScriptInfo.Write(view, InfoReport.WantedSections(args)))),
         },
         new ReadCommand("TIME", 1, KeySpec.None, Anytime | CommandFlags.Fast, "server",
             "Returns the cluster's time: seconds since 1970, and microseconds.", Time)
@@ -67,7 +67,7 @@ internal static class ServerCommands
         {
             // Everything acknowledged is on disk already, so SAVE and NOSAVE, NOW and FORCE are all the same clean
             // stop. As in Redis there is no reply: the client sees the connection close.
-            cx.Node.RequestShutdown();
+            cx.Control.RequestShutdown();
             cx.Client.CloseAfterReply();
         }
     }

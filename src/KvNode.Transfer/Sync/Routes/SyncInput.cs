@@ -12,13 +12,13 @@ internal sealed record SyncInput(string Address, ServerAddress? Target, SyncOrde
     public string State => Order.IsPaused ? "pause" : Run?.Problem.Length > 0 ? "stop" : "run";
 
     /// <summary>All that somebody can steer.</summary>
-    public static List<SyncInput> All(ClusterSettings settings, SyncRunner runner, SourceState source, bool isLeader)
+    public static List<SyncInput> All(ClusterSettings settings, Func<string, SyncRun?> findRun, SourceState source, bool isLeader)
     {
         _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
         var inputs = pairs.Select(pair =>
         {
             var address = ServerAddress.Parse(pair.Source)!.ToString();
-            return new SyncInput(address, ServerAddress.Parse(pair.Target), settings.SyncOrders.Of(address), runner.Find(address));
+            return new SyncInput(address, ServerAddress.Parse(pair.Target), settings.SyncOrders.Of(address), findRun(address));
         }).ToList();
         if (source.Current is { } own && !inputs.Exists(input => input.Address == own.Address))
         {

@@ -1,4 +1,6 @@
-namespace KvNode.Transfer.Replicas;
+using System.Globalization;
+
+namespace KvNode.Commands.Clients;
 
 /// <summary>The plain Redis replicas of this node. Any thread.</summary>
 internal sealed class ReplicaList
@@ -7,6 +9,11 @@ internal sealed class ReplicaList
     private volatile ReplicaInfo[] _replicas = [];
 
     public IReadOnlyList<ReplicaInfo> All => _replicas;
+
+    /// <summary>The name of a history of the stream for replicas, as Redis has them: 40 hexadecimal digits.</summary>
+    /// <param name="from">It holds from this offset on only; 0: everywhere.</param>
+    public static string ReplicationId(ulong cluster, uint history, long from) =>
+        string.Create(CultureInfo.InvariantCulture, $"{cluster:x16}{history:x8}{from:x16}");
 
     public void Add(ReplicaInfo replica)
     {

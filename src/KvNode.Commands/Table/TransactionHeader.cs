@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using KvNode.Storage;
 
-namespace KvNode.Server.Execution;
+namespace KvNode.Commands.Table;
 
 /// <summary>
 /// The EXEC that stands before the commands of a transaction, in the log and among reads. It says how many they are, and which

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace KvNode.Server.Http;
+namespace KvNode.Commands.Stats;
 
 /// <summary>Writes figures in the text form of Prometheus, each family with its meaning and its type.</summary>
 internal sealed class MetricsText

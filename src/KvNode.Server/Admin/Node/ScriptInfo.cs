@@ -5,9 +5,9 @@ using KvNode.Storage;
 namespace KvNode.Server.Admin;
 
 /// <summary>INFO in a script. All nodes must give the same answer, so it has only the fields that follow from the replicated state.</summary>
-internal static partial class InfoReport
+internal static class ScriptInfo
 {
-    private static readonly (string Name, Action<Fields, KeyspaceView> Write)[] SectionsOfState =
+    private static readonly (string Name, Action<InfoFields, KeyspaceView> Write)[] Sections =
     [
         ("Server", static (to, _) => to.Add("redis_version", ProductVersion.Redis)),
         ("Memory", static (to, view) =>
@@ -20,25 +20,25 @@ internal static partial class InfoReport
 
         // Scripts ask for it to learn whether they may write.
         ("Replication", static (to, _) => to.Add("role", "master")),
-        ("Keyspace", KeyspaceOfState),
+        ("Keyspace", Keyspace),
     ];
 
-    /// <inheritdoc cref="Write"/>
-    public static string WriteOfState(KeyspaceView view, ReadOnlySpan<string> wanted)
+    /// <inheritdoc cref="InfoReport.Write"/>
+    public static string Write(KeyspaceView view, ReadOnlySpan<string> wanted)
     {
         var text = new StringBuilder();
-        foreach (var (name, write) in SectionsOfState)
+        foreach (var (name, write) in Sections)
         {
-            if (IsWanted(name, isInDefault: true, wanted))
+            if (InfoReport.IsWanted(name, isInDefault: true, wanted))
             {
-                write(Begin(text, name), view);
+                write(InfoReport.Begin(text, name), view);
             }
         }
 
         return text.ToString();
     }
 
-    private static void KeyspaceOfState(Fields to, KeyspaceView view)
+    private static void Keyspace(InfoFields to, KeyspaceView view)
     {
         using var selected = new SelectedDatabase(view, 0);
         for (var database = 0; database < StoreLimits.Databases; database++)

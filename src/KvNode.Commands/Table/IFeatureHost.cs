@@ -1,0 +1,76 @@
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>The node, as commands and features see it. Any thread.</summary>
+internal interface IFeatureHost
+{
+    ClusterState State { get; }
+
+    /// <summary>Only for reading: every write goes through the log.</summary>
+    Store Store { get; }
+
+    ServerStats Stats { get; }
+
+    /// <summary>The channels of this node's subscribers.</summary>
+    Channels Channels { get; }
+
+    /// <summary>The plain Redis replicas of this node.</summary>
+    ReplicaList Replicas { get; }
+
+    /// <summary>Name and value of every setting CONFIG GET knows, in Redis's spelling where Redis has it. <c>save</c> (empty: no periodic
+    /// snapshots) and <c>appendonly</c> (yes: there is always a log) are among them, because redis-cli and redis-benchmark ask for them; INFO
+    /// takes <c>port</c> and <c>maxclients</c> from here.</summary>
+    IReadOnlyList<KeyValuePair<string, string>> Settings { get; }
+
+    /// <summary>Clients see a Redis Cluster: CLUSTER answers, and there is database 0 only.</summary>
+    bool IsClusterMode { get; }
+
+    /// <summary>The store has outgrown <c>maxmemory</c>: writes that need space are refused.</summary>
+    bool IsFull { get; }
+
+    /// <summary>The longest value that this node stores.</summary>
+    int ValueBytesMax { get; }
+
+    /// <summary>The cluster's time: milliseconds since 1970.</summary>
+    long TimeMs { get; }
+
+    /// <summary>The <see cref="ClusterLevel"/> that is in force.</summary>
+    int Level { get; }
+
+    ulong ClusterId { get; }
+
+    IEnumerable<(ulong Id, string Address)> Members { get; }
+
+    bool IsLeader { get; }
+
+    /// <summary>Null while no leader is known.</summary>
+    string? LeaderAddress { get; }
+
+    /// <summary>A part of the node whose type this project cannot name: the logger, the TLS material.</summary>
+    /// <returns>Null when the node has none.</returns>
+    T? Part<T>()
+        where T : class;
+
+    /// <summary>A fresh picture of the keyspace as this node has applied it. Dispose it.</summary>
+    StoreReadView OpenView() => Store.OpenView();
+
+    /// <returns>Null when the node has no such setting.</returns>
+    string? Setting(string name) => Settings.FirstOrDefault(setting => setting.Key == name).Value;
+
+    /// <summary>Completes when this node has applied all that any leader has committed until now.</summary>
+    /// <returns>False when the node cannot know that.</returns>
+    ValueTask<bool> ReadBarrierAsync();
+
+    /// <summary>Gives one write or transaction to the log. Completes when it is applied here, or certainly will not be.</summary>
+    /// <param name="isLong">Applying it may take long.</param>
+    /// <param name="takePart">Takes the earlier parts of a long reply, on the apply thread. Null: the result is the whole reply.</param>
+    Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null);
+
+    /// <summary>Gives short writes to the log, each with its database. No other write comes between them.</summary>
+    /// <returns>The replies of those that were applied last.</returns>
+    Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes);
+
+    /// <summary>Makes this node the leader, and writes OK or the reason why not.</summary>
+    ValueTask TakeLeadershipAsync(RespWriter reply);
+}

@@ -1,0 +1,81 @@
+using System.Globalization;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>INFO's section Raft.</summary>
+internal static class RaftInfo
+{
+    public static void Write(InfoFields to, INodeControl node)
+    {
+        var status = node.Status;
+        to.Add("raft_node_id", MemberCommands.IdOf(status.NodeId));
+        to.Add("raft_cluster_id", MemberCommands.IdOf(status.ClusterId));
+        to.Add("raft_cluster_level", status.Level);
+        to.Add("raft_program_level", status.ProgramLevel);
+        to.Add("raft_level_held_back_by", status.ProgramLevel > status.Level ? MemberCommands.OldestOf(status) : "");
+        to.Add("raft_role", NameOf(status.Role));
+        to.Add("raft_removed", status.IsRemoved ? 1 : 0);
+        to.Add("raft_leader_id", status.LeaderId == 0 ? "" : MemberCommands.IdOf(status.LeaderId));
+        to.Add("raft_last_contact", RaftCommands.DurationOf(status.LastContact));
+        to.Add("raft_leader", status.LeaderAddress ?? "");
+        to.Add("raft_term", status.Term);
+        to.Add("raft_commit_index", status.CommitIndex);
+        to.Add("raft_applied_index", status.AppliedIndex);
+        to.Add("raft_durable_index", status.DurableIndex);
+        to.Add("raft_first_log_index", status.FirstLogIndex);
+        to.Add("raft_last_log_index", status.LastLog.Index);
+        to.Add("raft_last_log_term", status.LastLog.Term);
+        to.Add("raft_last_snapshot_index", status.LastSnapshot.Index);
+        to.Add("raft_last_snapshot_term", status.LastSnapshot.Term);
+        to.Add("raft_log_bytes", status.LogBytes);
+        var metrics = node.Metrics;
+        to.Add("raft_proposals", metrics.Proposals);
+        to.Add("raft_log_syncs", metrics.Syncs);
+        to.Add("raft_log_sync_usec_avg", metrics.SyncMicroseconds / Math.Max(1, metrics.Syncs));
+        to.Add("raft_log_sync_usec_max", metrics.SyncMicrosecondsMax);
+        to.Add("raft_members", status.Members.Count);
+        var number = 0;
+        foreach (var member in status.Members)
+        {
+            var role = member.Role is { } known ? NameOf(known) : "unreachable";
+            var voter = member.Voter ? 1 : 0;
+            var match = member.Match is { } index ? string.Create(CultureInfo.InvariantCulture, $",match={index},lag={LagOf(status, index)}") : "";
+            to.Add(
+                $"raft_member{number++}",
+                $"id={MemberCommands.IdOf(member.Id)},addr={InfoFields.InList(member.Address)},voter={voter},role={role}{match},level={member.Level}");
+        }
+
+        Transfers(to, status.Transfers);
+    }
+
+    /// <summary>Entries of the log that a member has not got yet.</summary>
+    public static ulong LagOf(NodeStatus status, ulong match) => status.LastLog.Index - Math.Min(match, status.LastLog.Index);
+
+    /// <summary>One line for each snapshot that this node sends or receives.</summary>
+    private static void Transfers(InfoFields to, IReadOnlyList<TransferProgress> transfers)
+    {
+        to.Add("raft_transfers", transfers.Count);
+        foreach (var (number, transfer) in transfers.Index())
+        {
+            var stage = transfer.Stage switch
+            {
+                TransferStage.Prepare => "prepare",
+                TransferStage.Send => "send",
+                _ => "receive",
+            };
+            to.Add($"raft_transfer{number}", string.Create(
+                CultureInfo.InvariantCulture,
+                $"stage={stage},peer={MemberCommands.IdOf(transfer.Peer)},index={transfer.Index},bytes={transfer.Bytes},"
+                + $"total_bytes={transfer.TotalBytes},percent={transfer.Percent},seconds_left={transfer.SecondsLeft}"));
+        }
+    }
+
+    private static string NameOf(RaftRole role) => role switch
+    {
+        RaftRole.Leader => "leader",
+        RaftRole.Follower => "follower",
+        RaftRole.Candidate => "candidate",
+        _ => "shutdown",
+    };
+}

@@ -1,0 +1,91 @@
+using System.Globalization;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>INFO's section Replication: the leader is the master, and the other members are its replicas.</summary>
+internal static class ReplicationInfo
+{
+    public static void Write(InfoFields to, INodeControl node)
+    {
+        var status = node.Status;
+        var leads = status.Role == RaftRole.Leader;
+        to.Add("role", leads ? "master" : "slave");
+        var stream = node.State.Sink?.Status;
+        if (leads)
+        {
+            Replicas(to, node);
+        }
+        else
+        {
+            var (host, port) = ClusterCommands.Split(status.LeaderAddress ?? "");
+            to.Add("master_host", host);
+            to.Add("master_port", port);
+            to.Add("master_link_status", status.LeaderAddress is null ? "down" : "up");
+            to.Add("master_last_io_seconds_ago", status.LastContact is { } contact ? (long)contact.TotalSeconds : -1);
+            to.Add("slave_repl_offset", stream?.End ?? (long)status.AppliedIndex);
+            to.Add("slave_read_only", 1);
+            to.Add("connected_slaves", node.Replicas.All.Count);
+            PlainReplicas(to, node, number: 0);
+        }
+
+        to.Add("master_failover_state", "no-failover");
+        to.Add("master_replid", ReplicaList.ReplicationId(status.ClusterId, stream?.History ?? 0, from: 0));
+        to.Add("master_replid2", new string('0', 40));
+        if (stream is { } backlog)
+        {
+            to.Add("master_repl_offset", backlog.End);
+            to.Add("second_repl_offset", -1);
+            to.Add("repl_backlog_active", 1);
+            to.Add("repl_backlog_size", backlog.BytesMax);
+            to.Add("repl_backlog_first_byte_offset", backlog.First + 1);
+            to.Add("repl_backlog_histlen", backlog.End - backlog.First);
+            return;
+        }
+
+        // Without plain replicas there is no stream whose bytes could be counted. Here it is the log's entries.
+        to.Add("master_repl_offset", status.CommitIndex);
+        to.Add("second_repl_offset", -1);
+        to.Add("repl_backlog_active", 1);
+        to.Add("repl_backlog_first_byte_offset", status.FirstLogIndex);
+        to.Add("repl_backlog_histlen", status.LastLog.Index + 1 - Math.Min(status.FirstLogIndex, status.LastLog.Index + 1));
+    }
+
+    /// <summary>How far another member is, in the unit of <c>master_repl_offset</c>.</summary>
+    public static long OffsetOf(INodeControl node, RaftMember member)
+    {
+        var match = member.Match ?? 0;
+        return node.State.Sink?.Status is { } stream ? stream.End - (long)RaftInfo.LagOf(node.Status, match) : (long)match;
+    }
+
+    public static string HostOf(ReplicaInfo replica) => replica.Host.Length > 0 ? replica.Host : ClusterCommands.Split(replica.RemoteAddress).Host;
+
+    private static void PlainReplicas(InfoFields to, INodeControl node, int number)
+    {
+        foreach (var replica in node.Replicas.All)
+        {
+            var state = replica.IsOnline ? "online" : "send_bulk";
+            to.Add($"slave{number++}", string.Create(
+                CultureInfo.InvariantCulture,
+                $"ip={InfoFields.InList(HostOf(replica))},port={replica.Port},state={state},offset={replica.Offset},lag={replica.LagSeconds}"));
+        }
+    }
+
+    private static void Replicas(InfoFields to, INodeControl node)
+    {
+        var status = node.Status;
+        var replicas = new List<RaftMember>(status.Members);
+        _ = replicas.RemoveAll(member => member.Id == status.NodeId);
+        to.Add("connected_slaves", replicas.Count(static member => member.Role is not null) + node.Replicas.All.Count);
+        for (var i = 0; i < replicas.Count; i++)
+        {
+            var (host, port) = ClusterCommands.Split(replicas[i].Address);
+            var state = replicas[i].Role is null ? "offline" : "online";
+            var behind = RaftInfo.LagOf(status, replicas[i].Match ?? 0);
+            to.Add($"slave{i}", string.Create(
+                CultureInfo.InvariantCulture, $"ip={InfoFields.InList(host)},port={port},state={state},offset={OffsetOf(node, replicas[i])},entries_behind={behind}"));
+        }
+
+        PlainReplicas(to, node, replicas.Count);
+    }
+}

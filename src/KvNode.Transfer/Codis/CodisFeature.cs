@@ -1,0 +1,33 @@
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Codis;
+
+/// <summary>Keys move to other servers: by MIGRATE, and by the commands for Codis's slots.</summary>
+internal sealed class CodisFeature : IFeature
+{
+    public static CommandSpec[] Commands =>
+    [
+        .. SlotCommands.Table, .. SlotRestoreCommands.Table, .. SlotPieceCommands.Table, .. SyncMoveCommands.Table, MigrateCommand.Row,
+        .. AsyncMoveCommands.Table, .. WrapperCommands.Table,
+    ];
+
+    public static CommandSpec[] NodeCommands => SlotLogCommands.Table;
+
+    public SlotIndexer Indexer { get; } = new();
+
+    public SlotMoves Moves { get; } = new();
+
+    public IKeyIndex KeyIndex => Indexer;
+
+    public void Load(KeyspaceView view) => Indexer.Load(view);
+}
+
+internal static class CodisFeatureAccess
+{
+    extension(ClusterState state)
+    {
+        public SlotIndexer Slots => state.Feature<CodisFeature>().Indexer;
+
+        public SlotMoves Moves => state.Feature<CodisFeature>().Moves;
+    }
+}

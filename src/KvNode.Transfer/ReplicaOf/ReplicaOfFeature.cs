@@ -1,0 +1,115 @@
+using KvNode.Storage;
+
+namespace KvNode.Transfer.ReplicaOf;
+
+/// <summary>The cluster is a replica of another Redis. The leader has the link.</summary>
+internal sealed class ReplicaOfFeature : IFeature
+{
+    private const string JobName = "source";
+    private const int SentinelPauseMilliseconds = 600_000;
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(250);
+
+    private LeaderJobs<SourceOrder, SourceLink>? _links;
+    private string _directory = "";
+    private long _sentinelQuietUntilMs;
+
+    // The source to which this node had a link last.
+    private volatile string? _followed;
+
+    public static CommandSpec[] Commands => [.. ReplicaOfCommands.Table, .. SourceCommands.Table];
+
+    public static CommandSpec[] NodeCommands => SourceCommands.OfNodes;
+
+    public SourceState State { get; } = new();
+
+    public InfoSection[] InfoSections => State.Current is { } source ? [new("Replication", (to, host) => WriteInfo(to, host, source))] : [];
+
+    public void Attach(ClusterState state) => State.Attach(state);
+
+    public void Load(KeyspaceView view) => State.Load(view);
+
+    public void Open(string dataDirectory) => _directory = dataDirectory;
+
+    public void Start(IFeatureHost host, TimeProvider time) => _links = new(
+        host, time, PollPeriod, () => SourceLink.OrderOf(host) is { } order ? new(StringComparer.Ordinal) { [JobName] = order } : [], order =>
+        {
+            _followed = order.Address;
+            return new SourceLink(host, time, order, _directory);
+        });
+
+    public void Poll(IFeatureHost host)
+    {
+        if (_followed is { } left && State.Current is null)
+        {
+            _followed = null;
+            Log.SourceLeft(host.Logger, left);
+        }
+
+        // A Sentinel repeats its order every ten seconds.
+        if (State.RefusedSentinel is { } sentinel && Environment.TickCount64 >= _sentinelQuietUntilMs)
+        {
+            _sentinelQuietUntilMs = Environment.TickCount64 + SentinelPauseMilliseconds;
+            Log.SentinelRefused(host.Logger, sentinel);
+        }
+
+        State.RefusedSentinel = null;
+    }
+
+    public void Stop() => _links?.Dispose();
+
+    private static void WriteInfo(InfoFields to, IFeatureHost host, Source source)
+    {
+        var progress = host.State.Source.Progress;
+        var leader = host.IsLeader ? null : host.LeaderAddress ?? "not known";
+
+        // Only the leader has the connection. The others know that all keys are there.
+        var isUp = source.Phase == SourcePhase.Follow && (leader is not null || progress.IsConnected);
+        var problem = leader is null ? progress.Problem : "";
+        to.Add("role", "slave");
+        to.Add("master_host", source.Host);
+        to.Add("master_port", source.Port);
+        to.Add("master_link_status", isUp ? "up" : "down");
+        to.Add("master_sync_in_progress", source.Phase == SourcePhase.Copy ? 1 : 0);
+        if (progress.Copy is { } copy)
+        {
+            to.Add("master_sync_total_bytes", copy.BytesInAll);
+            to.Add("master_sync_read_bytes", copy.Bytes);
+            to.Add("master_sync_left_bytes", Math.Max(0, copy.BytesInAll - copy.Bytes));
+            to.Add("master_sync_keys", copy.Keys);
+        }
+
+        if (progress.Skipped > 0)
+        {
+            to.Add("master_skipped", progress.Skipped);
+        }
+
+        if (problem.Length > 0)
+        {
+            to.Add("master_link_problem", problem);
+        }
+        else if (!isUp && leader is not null)
+        {
+            // It shows how far the copy is, and what is in its way.
+            to.Add("master_link_leader", leader);
+        }
+
+        to.Add("slave_repl_offset", source.Offset);
+
+        // The source's Sentinels neither promote this node nor send readers to it.
+        to.Add("slave_priority", 0);
+        to.Add("replica_announced", 0);
+        to.Add("slave_read_only", 1);
+        to.Add("connected_slaves", 0);
+        to.Add("master_failover_state", "no-failover");
+        to.Add("master_replid", source.Id);
+        to.Add("master_repl_offset", source.Offset);
+    }
+}
+
+internal static class ReplicaOfFeatureAccess
+{
+    extension(ClusterState state)
+    {
+        public SourceState Source => state.Feature<ReplicaOfFeature>().State;
+    }
+}

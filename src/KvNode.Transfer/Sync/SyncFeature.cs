@@ -1,0 +1,29 @@
+namespace KvNode.Transfer.Sync;
+
+/// <summary>The leader keeps the syncs of the setting <c>sync-pairs</c> up to date.</summary>
+internal sealed class SyncFeature : IFeature, IHttpRoutes
+{
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(250);
+
+    private LeaderJobs<WantedSync, SyncRun>? _runs;
+    private string _directory = "";
+
+    public void Open(string dataDirectory) => _directory = dataDirectory;
+
+    public void Start(IFeatureHost host, TimeProvider time) => _runs = new(
+        host, time, PollPeriod, () => Wanted(ClusterSettings.Of(host.Store)), sync => new SyncRun(sync, _directory, text => Log.SyncNote(host.Logger, sync.Source, text)));
+
+    public void Stop() => _runs?.Dispose();
+
+    public Task AnswerAsync(IFeatureHost host, IHttpRequest request) => new SyncRoutes(host, _runs!.Find, request).AnswerAsync();
+
+    private static Dictionary<string, WantedSync> Wanted(ClusterSettings settings)
+    {
+        _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
+        var orders = settings.SyncOrders;
+        return (from pair in pairs
+                let source = ServerAddress.Parse(pair.Source)!.ToString()
+                where !orders.Of(source).IsPaused
+                select new WantedSync(source, pair, orders.Of(source), orders.Restarts)).ToDictionary(static sync => sync.Source, StringComparer.Ordinal);
+    }
+}
