@@ -43,7 +43,7 @@ internal enum MirrorWalk
 /// <summary>A prefix that the cluster shares with another one, and how far both are. It never changes.</summary>
 /// <remarks>
 /// <para>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>: 'w' 'm' prefix -> <see cref="Text"/>. <see cref="MirrorChanges"/> has the rest.</para>
-/// <para>A place is the number of a change, and each site counts its own.</para></remarks>
+/// <para>An offset is the number of a change, and each site counts its own.</para></remarks>
 internal sealed record Mirror(byte[] Prefix)
 {
     private const int Fields = 21;
@@ -72,10 +72,10 @@ internal sealed record Mirror(byte[] Prefix)
     /// <summary>No value is on its way that was written without knowing the changes up to here. So they can be forgotten.</summary>
     public long Settled { get; init; }
 
-    /// <summary>The place at which all keys were deleted here, the last time; 0: never.</summary>
+    /// <summary>The offset at which all keys were deleted here, the last time; 0: never.</summary>
     public long ClearedAt { get; init; }
 
-    /// <summary>The other site's place that was known here then.</summary>
+    /// <summary>The other site's offset that was known here then.</summary>
     public long ClearedSeen { get; init; }
 
     public MirrorWalk Walk { get; init; }
@@ -139,7 +139,7 @@ internal sealed record Mirror(byte[] Prefix)
     public bool IsNews(KeyspaceView view, MirrorHeader header, int words)
     {
         var changes = new MirrorChanges(Prefix);
-        if (changes.Places(view).Known != header.From)
+        if (changes.Offsets(view).Known != header.From)
         {
             // Another node has noted more meanwhile, or less.
             return false;
@@ -147,7 +147,7 @@ internal sealed record Mirror(byte[] Prefix)
 
         using var first = changes.Scan(view, after: 0);
         return words > 2 || header.To > header.From || OtherSite.Length == 0 || There != header.Counts
-            || (header.IsWhole && first.MoveNext() && first.Place <= header.Known);
+            || (header.IsWhole && first.MoveNext() && first.Offset <= header.Known);
     }
 
     /// <summary>Why the two sites cannot go on: one of them has gone back to an older state.</summary>
@@ -155,8 +155,8 @@ internal sealed record Mirror(byte[] Prefix)
     public MirrorLoss LossIn(KeyspaceView view, MirrorHeader header)
     {
         var changes = new MirrorChanges(Prefix);
-        var places = changes.Places(view);
-        return header.Known > places.Last || header.KnownMark != changes.MarkOf(view, header.Known) || header.Confirmed > places.Known ? MirrorLoss.Here
+        var offsets = changes.Offsets(view);
+        return header.Known > offsets.Last || header.KnownMark != changes.MarkOf(view, header.Known) || header.Confirmed > offsets.Known ? MirrorLoss.Here
             : header.Known < Confirmed ? MirrorLoss.There
             : MirrorLoss.None;
     }

@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Mirrors;
 
 /// <summary>Notes which keys with a mirrored prefix are written here. Without a mirror, the store's writer does not know it.</summary>
-/// <remarks>When a command has run, the keeper looks at what has become of the keys. So the notes follow from the state, whatever the command
+/// <remarks>When a command has run, the tracker looks at what has become of the keys. So the notes follow from the state, whatever the command
 /// was. The apply thread's.</remarks>
 internal sealed class MirrorChangeTracker : IKeyIndex
 {
@@ -25,13 +25,13 @@ internal sealed class MirrorChangeTracker : IKeyIndex
     /// <summary>Looks which mirrors there are.</summary>
     public void Load(KeyspaceView view) => _mirrors = [.. Mirror.All(view).Select(static mirror => new MirrorChanges(mirror.Prefix))];
 
-    /// <summary>The cluster has a new leader. The places of further changes get another mark.</summary>
+    /// <summary>The cluster has a new leader. The offsets of further changes get another mark.</summary>
     public void BeginTerm(WriteView view)
     {
         foreach (var changes in _mirrors)
         {
             view.BeginCommand();
-            changes.SetPlaces(view, changes.Places(view) with { HasNewLeader = true });
+            changes.SetOffsets(view, changes.Offsets(view) with { HasNewLeader = true });
         }
     }
 
@@ -104,7 +104,7 @@ internal sealed class MirrorChangeTracker : IKeyIndex
     }
 
     /// <summary>All keys go. One note stands for all of them.</summary>
-    /// <param name="walk">Others come in their place.</param>
+    /// <param name="walk">Others replace them.</param>
     private void Clear(int database, MirrorWalk walk)
     {
         if (database != Database)
@@ -116,8 +116,8 @@ internal sealed class MirrorChangeTracker : IKeyIndex
         foreach (var changes in _mirrors)
         {
             changes.Clear(_view);
-            var places = changes.Next(_view);
-            (Mirror.Find(_view, changes.Prefix)! with { ClearedAt = places.Last, ClearedSeen = places.Known, Walk = walk, WalkNext = [] }).Save(_view);
+            var offsets = changes.Next(_view);
+            (Mirror.Find(_view, changes.Prefix)! with { ClearedAt = offsets.Last, ClearedSeen = offsets.Known, Walk = walk, WalkNext = [] }).Save(_view);
         }
     }
 }

@@ -4,16 +4,16 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Mirrors;
 
 /// <summary>A change of a key that the other site may not know.</summary>
-/// <param name="Place">Its number here.</param>
+/// <param name="Offset">Its number here.</param>
 /// <param name="TimeMs">The state's clock at the write.</param>
 /// <param name="Seen">The other site's changes up to here were known when the key was written.</param>
-internal readonly record struct MirrorChange(long Place, long TimeMs, long Seen)
+internal readonly record struct MirrorChange(long Offset, long TimeMs, long Seen)
 {
     public const int Bytes = 3 * sizeof(long);
 
     public void Write(Span<byte> target)
     {
-        BinaryPrimitives.WriteInt64BigEndian(target, Place);
+        BinaryPrimitives.WriteInt64BigEndian(target, Offset);
         BinaryPrimitives.WriteInt64BigEndian(target[8..], TimeMs);
         BinaryPrimitives.WriteInt64BigEndian(target[16..], Seen);
     }
@@ -23,8 +23,8 @@ internal readonly record struct MirrorChange(long Place, long TimeMs, long Seen)
 }
 
 /// <summary>How far a site is.</summary>
-/// <param name="Last">The last place here.</param>
-/// <param name="Known">The last place of the other site that is known here.</param>
+/// <param name="Last">The last offset here.</param>
+/// <param name="Known">The last offset of the other site that is known here.</param>
 /// <param name="KnownMark">Its <see cref="MirrorChanges.MarkOf"/>.</param>
 /// <param name="HasNewLeader">There was no change since the cluster has its leader.</param>
 internal readonly record struct MirrorOffsets(long Last, long Known, long KnownMark, bool HasNewLeader)
@@ -50,59 +50,59 @@ internal readonly record struct MirrorOffsets(long Last, long Known, long KnownM
 /// <para>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>, big-endian:</para>
 /// <code>
 /// 'w' 'p' prefix  -> <see cref="MirrorOffsets"/> 32
-/// 'w' 't' prefix  -> *( place 8, mark 8 )                           the places after this one have the mark
+/// 'w' 't' prefix  -> *( offset 8, mark 8 )                          the offsets after this one have the mark
 /// 'w' 'k' prefix  -> hash: key -> <see cref="MirrorChange"/> 24
-/// 'w' 'o' prefix  -> hash: place 8 -> key
+/// 'w' 'o' prefix  -> hash: offset 8 -> key
 /// </code></remarks>
 internal sealed class MirrorChanges(byte[] prefix)
 {
     private const int MarkBytes = 2 * sizeof(long);
 
-    private readonly byte[] _places = [.. "wp"u8, .. prefix];
+    private readonly byte[] _offsets = [.. "wp"u8, .. prefix];
     private readonly byte[] _marks = [.. "wt"u8, .. prefix];
     private readonly byte[] _keys = [.. "wk"u8, .. prefix];
     private readonly byte[] _order = [.. "wo"u8, .. prefix];
 
     public byte[] Prefix => prefix;
 
-    public MirrorOffsets Places(KeyspaceView view)
+    public MirrorOffsets Offsets(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        return view.TryGet(_places, out var places, out _) ? MirrorOffsets.Read(places) : default;
+        return view.TryGet(_offsets, out var offsets, out _) ? MirrorOffsets.Read(offsets) : default;
     }
 
-    public void SetPlaces(WriteView view, in MirrorOffsets places)
+    public void SetOffsets(WriteView view, in MirrorOffsets offsets)
     {
         using var system = new SystemDatabase(view);
         Span<byte> stored = stackalloc byte[MirrorOffsets.Bytes];
-        places.Write(stored);
-        view.SetString(_places, stored);
+        offsets.Write(stored);
+        view.SetString(_offsets, stored);
     }
 
-    /// <summary>Gives the next place to a change.</summary>
+    /// <summary>Gives the next offset to a change.</summary>
     public MirrorOffsets Next(WriteView view)
     {
-        var places = Places(view);
-        if (places.Last == 0 || places.HasNewLeader)
+        var offsets = Offsets(view);
+        if (offsets.Last == 0 || offsets.HasNewLeader)
         {
-            AddMark(view, places.Last);
+            AddMark(view, offsets.Last);
         }
 
-        places = places with { Last = places.Last + 1, HasNewLeader = false };
-        SetPlaces(view, places);
-        return places;
+        offsets = offsets with { Last = offsets.Last + 1, HasNewLeader = false };
+        SetOffsets(view, offsets);
+        return offsets;
     }
 
-    /// <summary>The time of the first change under the leader that gave this place; 0: nobody did, or nobody knows it any more.</summary>
-    /// <remarks>A site that has lost its last changes gives their places again, but under another leader. So the mark tells which change a place
+    /// <summary>The time of the first change under the leader that gave this offset; 0: nobody did, or nobody knows it any more.</summary>
+    /// <remarks>A site that has lost its last changes gives their offsets again, but under another leader. So the mark tells which change an offset
     /// means.</remarks>
-    public long MarkOf(KeyspaceView view, long place)
+    public long MarkOf(KeyspaceView view, long offset)
     {
         using var system = new SystemDatabase(view);
         var marks = view.TryGet(_marks, out var stored, out _) ? stored : default;
         for (var at = marks.Length - MarkBytes; at >= 0; at -= MarkBytes)
         {
-            if (BinaryPrimitives.ReadInt64BigEndian(marks[at..]) < place)
+            if (BinaryPrimitives.ReadInt64BigEndian(marks[at..]) < offset)
             {
                 return BinaryPrimitives.ReadInt64BigEndian(marks[(at + sizeof(long))..]);
             }
@@ -123,9 +123,9 @@ internal sealed class MirrorChanges(byte[] prefix)
     public void Add(WriteView view, ReadOnlySpan<byte> key, long timeMs)
     {
         using var system = new SystemDatabase(view);
-        var places = Next(view);
-        var (last, seen) = (places.Last, places.Known);
-        Span<byte> place = stackalloc byte[sizeof(long)];
+        var offsets = Next(view);
+        var (last, seen) = (offsets.Last, offsets.Known);
+        Span<byte> offset = stackalloc byte[sizeof(long)];
         Span<byte> stored = stackalloc byte[MirrorChange.Bytes];
         using var keys = view.Hash(_keys);
         using var order = view.Hash(_order);
@@ -133,14 +133,14 @@ internal sealed class MirrorChanges(byte[] prefix)
         {
             var before = MirrorChange.Read(known);
             seen = Math.Max(seen, before.Seen);
-            BinaryPrimitives.WriteInt64BigEndian(place, before.Place);
-            _ = order.Remove(place);
+            BinaryPrimitives.WriteInt64BigEndian(offset, before.Offset);
+            _ = order.Remove(offset);
         }
 
         new MirrorChange(last, timeMs, seen).Write(stored);
         _ = keys.Set(key, stored);
-        BinaryPrimitives.WriteInt64BigEndian(place, last);
-        _ = order.Set(place, key);
+        BinaryPrimitives.WriteInt64BigEndian(offset, last);
+        _ = order.Set(offset, key);
     }
 
     /// <summary>The change was made with the knowledge of more.</summary>
@@ -157,35 +157,35 @@ internal sealed class MirrorChanges(byte[] prefix)
     public void Remove(WriteView view, ReadOnlySpan<byte> key, in MirrorChange change)
     {
         using var system = new SystemDatabase(view);
-        Span<byte> place = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(place, change.Place);
+        Span<byte> offset = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64BigEndian(offset, change.Offset);
         using var keys = view.Hash(_keys);
         using var order = view.Hash(_order);
         _ = keys.Remove(key);
-        _ = order.Remove(place);
+        _ = order.Remove(offset);
     }
 
     /// <summary>Forgets the first changes in the order.</summary>
-    /// <param name="last">The place of the last one that may go.</param>
+    /// <param name="last">The offset of the last one that may go.</param>
     /// <param name="most">So many at most.</param>
     public void RemoveFirst(WriteView view, long last, int most)
     {
-        var keys = new List<(byte[] Key, long Place)>();
+        var keys = new List<(byte[] Key, long Offset)>();
         using (var changes = Scan(view, after: 0))
         {
-            while (keys.Count < most && changes.MoveNext() && changes.Place <= last)
+            while (keys.Count < most && changes.MoveNext() && changes.Offset <= last)
             {
-                keys.Add((changes.Key.ToArray(), changes.Place));
+                keys.Add((changes.Key.ToArray(), changes.Offset));
             }
         }
 
-        foreach (var (key, place) in keys)
+        foreach (var (key, offset) in keys)
         {
-            Remove(view, key, new MirrorChange(place, 0, 0));
+            Remove(view, key, new MirrorChange(offset, 0, 0));
         }
     }
 
-    /// <summary>Forgets all changes, and no place.</summary>
+    /// <summary>Forgets all changes, and no offset.</summary>
     public void Clear(WriteView view)
     {
         using var system = new SystemDatabase(view);
@@ -198,7 +198,7 @@ internal sealed class MirrorChanges(byte[] prefix)
     {
         Clear(view);
         using var system = new SystemDatabase(view);
-        _ = view.Remove(_places);
+        _ = view.Remove(_offsets);
         _ = view.Remove(_marks);
     }
 
@@ -208,7 +208,7 @@ internal sealed class MirrorChanges(byte[] prefix)
         return view.Hash(_order).Count;
     }
 
-    /// <summary>Walks the changes after a place, in order.</summary>
+    /// <summary>Walks the changes after an offset, in order.</summary>
     public MirrorWalkOfChanges Scan(KeyspaceView view, long after)
     {
         using var system = new SystemDatabase(view);
@@ -219,7 +219,7 @@ internal sealed class MirrorChanges(byte[] prefix)
 
     private void AddMark(WriteView view, long after)
     {
-        // The other site names the last place that it knows. However many leaders there were since, the place still has its mark.
+        // The other site names the last offset that it knows. However many leaders there were since, the offset still has its mark.
         var known = Mirror.Find(view, prefix) is { IsRedis: false } mirror ? mirror.Confirmed : long.MaxValue;
         using var system = new SystemDatabase(view);
         var before = view.TryGet(_marks, out var stored, out _) ? stored : default;
@@ -239,7 +239,7 @@ internal sealed class MirrorChanges(byte[] prefix)
 /// <summary>A walk over changes. Dispose it before the view.</summary>
 internal readonly ref struct MirrorWalkOfChanges(ItemCursor items)
 {
-    public long Place => BinaryPrimitives.ReadInt64BigEndian(items.Name);
+    public long Offset => BinaryPrimitives.ReadInt64BigEndian(items.Name);
 
     public ReadOnlySpan<byte> Key => items.Value;
 

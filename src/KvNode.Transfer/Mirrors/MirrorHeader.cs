@@ -38,7 +38,7 @@ internal sealed record MirrorHeader
 
     public MirrorWinner Winner { get; init; }
 
-    /// <summary>The message has the sender's changes after this place.</summary>
+    /// <summary>The message has the sender's changes after this offset.</summary>
     public long From { get; init; }
 
     /// <summary>It has those up to here.</summary>
@@ -50,10 +50,10 @@ internal sealed record MirrorHeader
     /// <summary>The sender has the receiver's changes up to here.</summary>
     public long Known { get; init; }
 
-    /// <summary>The sender's mark of the last place in the message.</summary>
+    /// <summary>The sender's mark of the last offset in the message.</summary>
     public long ToMark { get; init; }
 
-    /// <summary>The receiver's mark of the place up to which the sender has its changes.</summary>
+    /// <summary>The receiver's mark of the offset up to which the sender has its changes.</summary>
     public long KnownMark { get; init; }
 
     /// <inheritdoc cref="Mirror.Confirmed"/>

@@ -20,7 +20,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
     protected MirrorLink(IFeatureHost host, Mirror mirror)
     {
         (Host, _mirror, _conflicts) = (host, mirror, mirror.Here.Conflicts + mirror.There.Conflicts);
-        Line = new MirrorHttpClient(MirrorAddress.Parse(mirror.Url)!, host.Tls, mirror.IsRedis ? StoreLimits.ValueBytesMax : host.ValueBytesMax);
+        Client = new MirrorHttpClient(MirrorAddress.Parse(mirror.Url)!, host.Tls, mirror.IsRedis ? StoreLimits.ValueBytesMax : host.ValueBytesMax);
     }
 
     public MirrorProgress Progress => _progress;
@@ -29,7 +29,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 
     protected IFeatureHost Host { get; }
 
-    protected MirrorHttpClient Line { get; }
+    protected MirrorHttpClient Client { get; }
 
     protected byte[] Prefix => _mirror.Prefix;
 
@@ -64,7 +64,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 
     public void Dispose()
     {
-        Line.Dispose();
+        Client.Dispose();
         _stopping.Dispose();
     }
 
@@ -111,7 +111,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
         {
             await Task.Delay(LookMilliseconds, Stopping);
             using var view = Host.OpenView();
-            if (changes.Places(view).Last > after)
+            if (changes.Offsets(view).Last > after)
             {
                 return;
             }
@@ -164,7 +164,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
                 }
 
                 _progress = _progress with { IsConnected = false, Problem = e.Message, Retries = _progress.Retries + 1 };
-                Line.TakeNextTarget();
+                Client.TakeNextTarget();
                 await Task.Delay(_backoff.Next(), Stopping).ContinueWith(static _ => { }, TaskScheduler.Default);
             }
         }

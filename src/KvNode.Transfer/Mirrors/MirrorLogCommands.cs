@@ -176,7 +176,7 @@ internal static class MirrorLogCommands
         var isChanged = changes.TryFind(view, key, out var change);
         if (mirror.Walk != MirrorWalk.Delete)
         {
-            if (!isChanged || change.Place <= mirror.WalkSeen)
+            if (!isChanged || change.Offset <= mirror.WalkSeen)
             {
                 // The other site had the change, and has lost it.
                 changes.Add(view, key, mirror.Walk == MirrorWalk.Old ? mirror.OldMs : view.ClockMs);
@@ -185,7 +185,7 @@ internal static class MirrorLogCommands
             return;
         }
 
-        if (isChanged && change.Place > mirror.WalkSeen)
+        if (isChanged && change.Offset > mirror.WalkSeen)
         {
             // The other site did not know this value when it deleted its keys.
             return;
@@ -208,7 +208,7 @@ internal static class MirrorLogCommands
         }
 
         if (Mirror.Find(cx.Db, cx.Args[1]) is not { Walk: MirrorWalk.None } mirror || mirror.Pair != header.Pair
-            || new MirrorChanges(mirror.Prefix).Places(cx.Db).Known != header.From)
+            || new MirrorChanges(mirror.Prefix).Offsets(cx.Db).Known != header.From)
         {
             // Another leader has been here meanwhile.
             cx.Reply.Integer(0);

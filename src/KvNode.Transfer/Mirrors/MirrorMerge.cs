@@ -29,9 +29,9 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
             }
         }
 
-        var places = _changes.Places(view);
-        var last = places.Last;
-        _changes.SetPlaces(view, places with { Known = header.To, KnownMark = header.To > header.From ? header.ToMark : places.KnownMark });
+        var offsets = _changes.Offsets(view);
+        var last = offsets.Last;
+        _changes.SetOffsets(view, offsets with { Known = header.To, KnownMark = header.To > header.From ? header.ToMark : offsets.KnownMark });
         var confirmed = Math.Max(mirror.Confirmed, Math.Min(header.Known, last));
 
         // The message is about one moment, and only what was known then counts.
@@ -93,14 +93,14 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
     /// <summary>The other site must have this one's value: it is sent again.</summary>
     private void Insist(ReadOnlySpan<byte> key, in MirrorChange change)
     {
-        if (!_changes.TryFind(view, key, out var own) || change.Seen >= own.Place)
+        if (!_changes.TryFind(view, key, out var own) || change.Seen >= own.Offset)
         {
             // Otherwise this site's change is still on its way.
             _changes.Add(view, key, view.ClockMs);
             _ = _changes.TryFind(view, key, out own);
         }
 
-        _changes.Raise(view, key, own, change.Place);
+        _changes.Raise(view, key, own, change.Offset);
     }
 
     private void Take(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, ReadOnlySpan<byte> value)
@@ -109,10 +109,10 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
         var expireAtMs = MirrorMessage.ReadExpiry(stored);
         if (_changes.TryFind(view, key, out var own))
         {
-            if (mirror.Direction == MirrorDirection.Both && change.Seen < own.Place && !Yields(key, own, change, value, expireAtMs))
+            if (mirror.Direction == MirrorDirection.Both && change.Seen < own.Offset && !Yields(key, own, change, value, expireAtMs))
             {
                 // The other site hears that this is decided.
-                _changes.Raise(view, key, own, change.Place);
+                _changes.Raise(view, key, own, change.Offset);
                 return;
             }
 
@@ -125,7 +125,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
             // The writer did not know that all keys were deleted here. Its site may delete the key when it hears of that.
             _changes.Add(view, key, change.TimeMs);
             _ = _changes.TryFind(view, key, out own);
-            _changes.Raise(view, key, own, change.Place);
+            _changes.Raise(view, key, own, change.Offset);
         }
     }
 

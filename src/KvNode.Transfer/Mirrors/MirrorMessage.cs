@@ -18,7 +18,7 @@ internal static class MirrorMessage
 
     public static ReadOnlySpan<byte> TooLong => "!"u8;
 
-    /// <summary>Writes the changes after a place, as many as a message may have.</summary>
+    /// <summary>Writes the changes after an offset, as many as a message may have.</summary>
     /// <param name="from">The other site has all before.</param>
     /// <param name="valueBytesMax">The other site can store no longer value.</param>
     /// <param name="header">The sender's own limit, and its clock.</param>
@@ -27,7 +27,7 @@ internal static class MirrorMessage
         RespWriter message, KeyspaceView view, Mirror mirror, long from, int valueBytesMax, MirrorHeader header, int keysMax = Limits.MirrorKeysMax)
     {
         var changes = new MirrorChanges(mirror.Prefix);
-        var places = changes.Places(view);
+        var offsets = changes.Offsets(view);
         header = header with
         {
             Readiness = mirror.Walk == MirrorWalk.None ? MirrorReadiness.Ready : MirrorReadiness.Busy,
@@ -39,8 +39,8 @@ internal static class MirrorMessage
             From = from,
             To = from,
             ToMark = changes.MarkOf(view, from),
-            Known = places.Known,
-            KnownMark = places.KnownMark,
+            Known = offsets.Known,
+            KnownMark = offsets.KnownMark,
             Confirmed = mirror.Confirmed,
             Counts = mirror.Here,
         };
@@ -52,7 +52,7 @@ internal static class MirrorMessage
         {
             using var body = new RespWriter { BytesMax = int.MaxValue };
             var (count, to) = WriteChanges(body, view, changes, from, keysMax, mirror.Direction == MirrorDirection.In ? -1 : Math.Min(valueBytesMax, header.ValueBytesMax));
-            var end = to ?? places.Last;
+            var end = to ?? offsets.Last;
             Begin(message, mirror.Prefix, header with { To = end, ToMark = changes.MarkOf(view, end), IsWhole = to is null }, count);
             message.Raw(body.Written);
             return;
@@ -144,7 +144,7 @@ internal static class MirrorMessage
     }
 
     /// <param name="valueBytesMax">-1: the other site wants to know only which keys have changed.</param>
-    /// <returns>The number of changes, and the place of the last one; null: there are no further ones.</returns>
+    /// <returns>The number of changes, and the offset of the last one; null: there are no further ones.</returns>
     private static (int Count, long? To) WriteChanges(RespWriter body, KeyspaceView view, MirrorChanges changes, long from, int keysMax, int valueBytesMax)
     {
         using var payload = new RespWriter { BytesMax = Math.Max(0, valueBytesMax) };
@@ -161,9 +161,9 @@ internal static class MirrorMessage
                 return (count, to);
             }
 
-            to = walk.Place;
+            to = walk.Offset;
             var isKnown = changes.TryFind(view, walk.Key, out var change);
-            Invariant.Check(isKnown, "each place in the order of changes has its change");
+            Invariant.Check(isKnown, "each offset in the order of changes has its change");
             change.Write(stored);
             BinaryPrimitives.WriteInt64BigEndian(stored[MirrorChange.Bytes..], expireAtMs);
             body.Bulk(walk.Key);

@@ -6,8 +6,8 @@ namespace KvNode.Transfer.Mirrors;
 /// <summary>A mirror as people and monitoring see it.</summary>
 internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
 {
-    /// <summary>The last place here.</summary>
-    public long Place { get; private init; }
+    /// <summary>The last offset here.</summary>
+    public long Offset { get; private init; }
 
     /// <summary>Changes that the other site has not confirmed.</summary>
     public long KeysBehind { get; private init; }
@@ -33,7 +33,7 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
         ("direction", Mirror.Direction.ToString().ToLowerInvariant()),
         ("wins", Mirror.Winner.ToString().ToLowerInvariant()),
         ("state", State),
-        ("place", Text(Place)),
+        ("place", Text(Offset)),
         ("keys_behind", Text(KeysBehind)),
         ("seconds_behind", SecondsBehind.ToString("0.###", CultureInfo.InvariantCulture)),
         ("keys_sent", Text(KeysSent)),
@@ -65,7 +65,7 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
         using (var confirmed = changes.Scan(view, after: 0))
         {
             // Changes that are confirmed are soon forgotten. There are many only while the other site has much to send.
-            for (var most = Limits.MirrorKeysMax; most > 0 && confirmed.MoveNext() && confirmed.Place <= mirror.Confirmed; most--)
+            for (var most = Limits.MirrorKeysMax; most > 0 && confirmed.MoveNext() && confirmed.Offset <= mirror.Confirmed; most--)
             {
                 behind--;
             }
@@ -76,7 +76,7 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
         var since = open.MoveNext() && changes.TryFind(view, open.Key, out var first) && first.TimeMs > mirror.OldMs ? first.TimeMs : now;
         return new MirrorReport(mirror, node.State.Feature<MirrorsFeature>().Find(mirror.Prefix))
         {
-            Place = changes.Places(view).Last,
+            Offset = changes.Offsets(view).Last,
             KeysBehind = behind,
             SecondsBehind = Math.Max(0, now - since) / 1000.0,
         };

@@ -35,7 +35,7 @@ internal sealed class MirrorsFeature : IFeature
     {
         var mirrors = MirrorReport.All(host);
         Write("up", "gauge", "1 while this node is connected with the other site.", static mirror => mirror.Progress is { IsConnected: true } ? 1 : 0);
-        Write("place", "gauge", "Changes made here since the mirror began.", static mirror => mirror.Place);
+        Write("place", "gauge", "Changes made here since the mirror began.", static mirror => mirror.Offset);
         Write("behind_keys", "gauge", "Changes that the other site does not have yet.", static mirror => mirror.KeysBehind);
         Write("behind_seconds", "gauge", "Age of the oldest of them.", static mirror => mirror.SecondsBehind);
         Write("sent_keys_total", "counter", "Changes that the other site has taken.", static mirror => mirror.KeysSent);

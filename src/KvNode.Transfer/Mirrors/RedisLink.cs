@@ -4,7 +4,7 @@ using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
 
-/// <summary>The connection with a plain Redis behind Webdis. It knows neither times nor places, so the keys there are compared again and again.</summary>
+/// <summary>The connection with a plain Redis behind Webdis. It knows neither times nor offsets, so the keys there are compared again and again.</summary>
 /// <remarks>Each step compares before it writes. So a step that was interrupted can be taken again.</remarks>
 internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(host, first)
 {
@@ -21,7 +21,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
     private readonly RedisStates _states = new(first.Prefix);
     private readonly MirrorChanges _changes = new(first.Prefix);
 
-    // The run_id of the Redis since this conversation began.
+    // The run_id of the Redis since this connection began.
     private byte[]? _run;
 
     protected override async Task RunConnectionAsync()
@@ -58,7 +58,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
     }
 
     /// <summary>Sends changes until there are none.</summary>
-    /// <returns>The last place that was seen.</returns>
+    /// <returns>The last offset that was seen.</returns>
     private async Task<long> SendAllAsync()
     {
         while (true)
@@ -70,7 +70,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
             using (var view = Host.OpenView())
             {
                 var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
-                (isWalking, last) = (mirror.Walk != MirrorWalk.None, _changes.Places(view).Last);
+                (isWalking, last) = (mirror.Walk != MirrorWalk.None, _changes.Offsets(view).Last);
                 changes = isWalking ? [] : Next(view);
                 SayConflicts(mirror);
             }
@@ -104,7 +104,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
 
             // A payload that could crash the Redis is set aside, like one that is too long.
             var payload = value.Written.SequenceEqual(MirrorMessage.TooLong) || ValueDump.RefusalOf(view, key) is null ? value.Written : MirrorMessage.TooLong;
-            changes.Add(new Change(key, walk.Place, _states.Of(view, key).ToArray(), payload.ToArray(), expireAtMs));
+            changes.Add(new Change(key, walk.Offset, _states.Of(view, key).ToArray(), payload.ToArray(), expireAtMs));
             bytes += value.Length;
         }
 
@@ -131,7 +131,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
             }
             else
             {
-                agreed.AddRange([change.Key, CommandNumbers.Text(change.Place), state]);
+                agreed.AddRange([change.Key, CommandNumbers.Text(change.Offset), state]);
             }
         }
 
@@ -238,7 +238,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
 
     private async Task<byte[][]> AskAsync(string script, byte[][] arguments)
     {
-        var answer = await Line.AskRedisAsync(["EVAL"u8.ToArray(), Encoding.ASCII.GetBytes(script), "0"u8.ToArray(), .. arguments], Stopping);
+        var answer = await Client.AskRedisAsync(["EVAL"u8.ToArray(), Encoding.ASCII.GetBytes(script), "0"u8.ToArray(), .. arguments], Stopping);
         _run ??= answer[0];
         if (!_run.AsSpan().SequenceEqual(answer[0]))
         {
@@ -254,7 +254,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         [.. prefix.SelectMany(static letter => "*?[]^\\"u8.Contains(letter) ? (byte[])[(byte)'\\', letter] : [letter]), (byte)'*'];
 
     /// <param name="State">The key's state there, as both sites know it.</param>
-    private sealed record Change(byte[] Key, long Place, byte[] State, byte[] Value, long ExpireAtMs)
+    private sealed record Change(byte[] Key, long Offset, byte[] State, byte[] Value, long ExpireAtMs)
     {
         public bool IsTooLong => Value.AsSpan().SequenceEqual(MirrorMessage.TooLong);
     }

@@ -49,7 +49,7 @@ internal static class RedisMirrorCommands
                 counts = counts with { Keys = counts.Keys + 1 };
             }
 
-            if (changes.TryFind(cx.Db, key, out var own) && CommandNumbers.TryParse(cx.Args[i + 1], out var place) && own.Place == place)
+            if (changes.TryFind(cx.Db, key, out var own) && CommandNumbers.TryParse(cx.Args[i + 1], out var offset) && own.Offset == offset)
             {
                 changes.Remove(cx.Db, key, own);
             }

@@ -45,7 +45,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
     {
         try
         {
-            return await Line.SendAsync(message, Stopping);
+            return await Client.SendAsync(message, Stopping);
         }
         catch (MirrorRefusedException e) when (e.IsOfRedis && !HasMet)
         {
@@ -68,7 +68,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
             if (!isOther && mirror.Walk == MirrorWalk.None)
             {
                 // The first message has no changes: nobody knows which ones the other site lacks.
-                var last = new MirrorChanges(Prefix).Places(view).Last;
+                var last = new MirrorChanges(Prefix).Offsets(view).Last;
                 using var message = new RespWriter { BytesMax = int.MaxValue };
                 MirrorMessage.Write(
                     message, view, mirror, _confirmed < 0 ? last : _confirmed, _valueBytesMax,
@@ -116,7 +116,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
         {
             var mirror = Mirror.Find(view, Prefix) ?? throw new OperationCanceledException();
             isNews = header.Readiness == MirrorReadiness.Ready && mirror.IsNews(view, header, words.Length);
-            isBehind = header.Readiness == MirrorReadiness.Busy || new MirrorChanges(Prefix).Places(view).Last > header.Known;
+            isBehind = header.Readiness == MirrorReadiness.Busy || new MirrorChanges(Prefix).Offsets(view).Last > header.Known;
             SayConflicts(mirror);
         }
 

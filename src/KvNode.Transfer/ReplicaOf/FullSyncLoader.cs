@@ -3,11 +3,11 @@ using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;
 
-/// <summary>All keys of a source, on their way into the log. They take the place of the cluster's own when all are there.</summary>
-/// <param name="skipped">Null: what cannot be stored ends the copy.</param>
-internal sealed class FullSyncLoader(PsyncConnection line, SourceLog log, SkippedData? skipped) : ISourceCopy
+/// <summary>All keys of a source, on their way into the log. They replace the cluster's own when all are there.</summary>
+/// <param name="skipped">Null: what cannot be stored ends the full sync.</param>
+internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped) : ISourceCopy
 {
-    private readonly SourceFile _input = new(line);
+    private readonly SourceFile _input = new(connection);
     private readonly List<byte[]> _libraries = [];
 
     public long Keys { get; private set; }
@@ -18,15 +18,15 @@ internal sealed class FullSyncLoader(PsyncConnection line, SourceLog log, Skippe
 
     /// <summary>Stores what the source sends after +FULLRESYNC.</summary>
     /// <param name="id">The name of its history.</param>
-    /// <param name="offset">The place in its stream.</param>
+    /// <param name="offset">The offset in its stream.</param>
     /// <exception cref="RdbFormatException">The source sent what cannot be stored.</exception>
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(line.Input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
+        using var file = new RdbFile(connection.Input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
         file.Open();
-        var place = log.Place with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Place.Copies + 1 };
-        log.Commit(place);
+        var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
+        log.Commit(position);
         while (file.MoveNext())
         {
             if (Problem(file) is not { } problem)
@@ -56,7 +56,7 @@ internal sealed class FullSyncLoader(PsyncConnection line, SourceLog log, Skippe
             log.Add(0, CommandArgs.Encode("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), library));
         }
 
-        log.Commit(place with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
+        log.Commit(position with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
     }
 
     private static string? Problem(RdbFile file) =>

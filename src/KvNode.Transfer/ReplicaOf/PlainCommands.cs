@@ -9,7 +9,7 @@ internal static class PlainCommands
     /// <returns>The command that has the same effect at the target. Most are their own.</returns>
     public static CommandArgs Of(CommandArgs args, bool hasFieldTimes)
     {
-        // It has brought a key from another node of the source's cluster. The copy of that node may have brought it already.
+        // It has brought a key from another node of the source's cluster. The sync of that node may have brought it already.
         if (Ascii.EqualsIgnoreCase(args[0], "RESTORE-ASKING"u8))
         {
             return CommandReader.Parse(CommandArgs.Encode(["RESTORE"u8.ToArray(), .. args.CopyFrom(1), "REPLACE"u8.ToArray()]));

@@ -92,11 +92,11 @@ internal sealed class PsyncConnection : IDisposable
         }
     }
 
-    /// <summary>Asks for all that the source has written since a place, or for all of its keys.</summary>
-    /// <param name="id">The name of the source's history; null: there is no place.</param>
-    /// <returns>Whether all keys come first, and the place at which the stream goes on.</returns>
+    /// <summary>Asks for all that the source has written since an offset, or for all of its keys.</summary>
+    /// <param name="id">The name of the source's history; null: there is no offset.</param>
+    /// <returns>Whether all keys come first, and the offset at which the stream goes on.</returns>
     /// <exception cref="IOException">The source accepts no replica now.</exception>
-    public (bool IsCopy, string Id, long Offset) Follow(string? id, long offset)
+    public (bool IsFullSync, string Id, long Offset) Follow(string? id, long offset)
     {
         new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
         Send("PSYNC", id ?? "?", id is null ? "-1" : (offset + 1).ToString(CultureInfo.InvariantCulture));
@@ -110,7 +110,7 @@ internal sealed class PsyncConnection : IDisposable
         };
     }
 
-    /// <summary>Says up to which place all is stored.</summary>
+    /// <summary>Says up to which offset all is stored.</summary>
     public void Acknowledge(long offset) => Send("REPLCONF", "ACK", offset.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>Reads a line, and passes over the line feeds before it: a source sends them while it prepares.</summary>

@@ -5,7 +5,7 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <summary>Redis before 6.2 tells its replicas how long a key will live, and not until when. The time counts from its arrival.</summary>
 internal static class RelativeTimes
 {
-    /// <summary>Writes the command with the moment in place of the time that is left.</summary>
+    /// <summary>Writes the command with the moment instead of the time that is left.</summary>
     /// <returns>False: there is no such time in it.</returns>
     public static bool TryReplace(CommandArgs args, long nowMs, RespWriter target)
     {

@@ -89,7 +89,7 @@ internal sealed class ReplicaOfFeature : IFeature
         }
         else if (!isUp && leader is not null)
         {
-            // It shows how far the copy is, and what is in its way.
+            // It shows how far the full sync is, and what is in its way.
             to.Add("master_link_leader", leader);
         }
 

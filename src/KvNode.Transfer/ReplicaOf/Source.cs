@@ -10,21 +10,21 @@ internal enum SourcePhase
     /// <summary>Nothing has been copied. The cluster's own keys are still there.</summary>
     Connect,
 
-    /// <summary>The source's keys are being stored, in the place of the cluster's own.</summary>
+    /// <summary>The source's keys are being stored, to replace the cluster's own.</summary>
     Copy,
 
     /// <summary>All keys are there, and the source's writes follow.</summary>
     Follow,
 }
 
-/// <summary>The Redis that the cluster follows, and the place of its stream up to which all is stored. It never changes.</summary>
+/// <summary>The Redis that the cluster follows, and the offset of its stream up to which all is stored. It never changes.</summary>
 internal sealed record Source(string Host, int Port)
 {
     private const int Fields = 7;
 
     public SourcePhase Phase { get; init; }
 
-    /// <summary>Before the first copy.</summary>
+    /// <summary>Before the first full sync.</summary>
     public const string NoId = "?";
 
     /// <summary>The name of the source's history: 40 hexadecimal digits, or <see cref="NoId"/>.</summary>
@@ -33,10 +33,10 @@ internal sealed record Source(string Host, int Port)
     /// <summary>Bytes of the stream since that history began.</summary>
     public long Offset { get; init; }
 
-    /// <summary>The database that the stream speaks of at this place.</summary>
+    /// <summary>The database that the stream speaks of at this offset.</summary>
     public int Database { get; init; }
 
-    /// <summary>Copies begun so far. The remains of one that did not end cannot be mistaken for a part of the next.</summary>
+    /// <summary>Full syncs begun so far. The remains of one that did not end cannot be mistaken for a part of the next.</summary>
     public int Copies { get; init; }
 
     /// <summary>The write that brought this record: another write has another one.</summary>

@@ -34,7 +34,7 @@ internal static class SourceCommands
     public static CommandSpec[] OfNodes { get; } =
     [
         new WriteCommand("SOURCE", -2, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "server",
-            "Begins a transaction of what comes from the source, and notes the place up to which all is stored.", NotePlace)
+            "Begins a transaction of what comes from the source, and notes the place up to which all is stored.", NotePosition)
         {
             Syntax = "place [SKIP]",
             HiddenFlags = CommandFlags.Write,
@@ -73,7 +73,7 @@ internal static class SourceCommands
             var source = new Source(Encoding.UTF8.GetString(host), port);
             if (isAgain || cx.State.Source.Current?.Address != source.Address)
             {
-                // A copy of another source may have been under way. Nobody would remove its remains.
+                // A full sync from another source may have been under way. Nobody would remove its remains.
                 cx.Db.ClearAside();
                 cx.State.Source.Change(cx.Db, source.Text);
             }
@@ -89,7 +89,7 @@ internal static class SourceCommands
         cx.Reply.Ok();
     }
 
-    private static void NotePlace(ref WriteContext cx)
+    private static void NotePosition(ref WriteContext cx)
     {
         var state = cx.State.Source;
         state.BeginReplay(skips: cx.Args.Count > 2);

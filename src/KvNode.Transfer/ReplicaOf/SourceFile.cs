@@ -5,7 +5,7 @@ namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>The frame around the file of all keys that a source sends after +FULLRESYNC.</summary>
 /// <remarks><c>$LENGTH</c> and the file; or <c>$EOF:</c> and a mark, the file, and the mark again.</remarks>
-internal sealed class SourceFile(PsyncConnection line)
+internal sealed class SourceFile(PsyncConnection connection)
 {
     private const string OpenLength = "$EOF:";
 
@@ -15,12 +15,12 @@ internal sealed class SourceFile(PsyncConnection line)
     /// <summary>0: the source does not say it.</summary>
     public long BytesInAll { get; private set; }
 
-    public long Bytes => line.Input.Taken - _began;
+    public long Bytes => connection.Input.Taken - _began;
 
     /// <exception cref="IOException">The source sends no keys.</exception>
     public void Open()
     {
-        var length = line.ReadLine();
+        var length = connection.ReadLine();
         if (length.StartsWith(OpenLength, StringComparison.Ordinal))
         {
             _mark = Encoding.Latin1.GetBytes(length[OpenLength.Length..]);
@@ -31,7 +31,7 @@ internal sealed class SourceFile(PsyncConnection line)
                 : throw new IOException($"it sends no keys: {length}");
         }
 
-        _began = line.Input.Taken;
+        _began = connection.Input.Taken;
     }
 
     /// <summary>Takes the end of the frame, behind the last key.</summary>
@@ -39,7 +39,7 @@ internal sealed class SourceFile(PsyncConnection line)
     public void Close()
     {
         var mark = new byte[_mark.Length];
-        line.Input.Read(mark);
+        connection.Input.Read(mark);
         if (_mark.Length > 0 ? !mark.AsSpan().SequenceEqual(_mark) : Bytes != BytesInAll)
         {
             throw new RdbFormatException("their file does not end where the source has announced it");

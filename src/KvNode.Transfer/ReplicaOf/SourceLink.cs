@@ -152,23 +152,23 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         _connection = connection;
         connection.Greet(int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture));
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;
-        using var log = new SourceLog(_host) { Place = source, Skipped = skipped };
-        var (isCopy, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
+        using var log = new SourceLog(_host) { Position = source, Skipped = skipped };
+        var (isFullSync, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);
         _isReplica = true;
-        if (isCopy)
+        if (isFullSync)
         {
             Copy(connection, log, skipped, id, offset);
         }
         else
         {
             Log.SourceContinues(_log, source.Address, offset);
-            log.Place = source with { Id = id };
+            log.Position = source with { Id = id };
         }
 
         _backoff.Reset();
-        _state.Progress = new SourceProgress { IsConnected = true, Skipped = isCopy ? _state.Progress.Skipped : 0 };
+        _state.Progress = new SourceProgress { IsConnected = true, Skipped = isFullSync ? _state.Progress.Skipped : 0 };
         using var writes = new SourceWrites(log, skipped, () => _host.TimeMs);
-        using var stream = new SourceStream(connection, log.Place.Offset, log.Place.Database, writes, () => _host.TimeMs);
+        using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs);
         stream.Run();
     }
 
@@ -176,8 +176,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     {
         var copy = new FullSyncLoader(connection, log, skipped);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
-        Log.SourceCopyBegins(_log, log.Place.Address);
+        Log.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);
-        Log.SourceCopied(_log, copy.Keys, copy.Bytes, log.Place.Address);
+        Log.SourceCopied(_log, copy.Keys, copy.Bytes, log.Position.Address);
     }
 }

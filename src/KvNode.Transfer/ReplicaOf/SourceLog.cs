@@ -4,23 +4,23 @@ using KvNode.Storage;
 namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>
-/// Brings what a source has sent into the log: transactions that count only if nothing else has changed the cluster's place in the stream. So
+/// Brings what a source has sent into the log: transactions that count only if nothing else has changed the cluster's position in the stream. So
 /// nothing is stored twice, and a leader that has been replaced cannot store anything.
 /// </summary>
 internal sealed class SourceLog(IFeatureHost host) : IDisposable
 {
     // With the header of the transaction.
-    private const int PlaceBytesMax = 1024;
+    private const int PositionBytesMax = 1024;
 
     private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
     private readonly Queue<(Outcome Outcome, Task<byte[]> LastPart)> _open = new();
     private int _count;
     private int _database;
 
-    /// <summary>The place as the log has it, with everything that this has sent.</summary>
-    public required Source Place { get; set; }
+    /// <summary>The position as the log has it, with everything that this has sent.</summary>
+    public required Source Position { get; set; }
 
-    /// <summary>Hears of values and writes that the log has refused. Null: the first one ends the conversation.</summary>
+    /// <summary>Hears of values and writes that the log has refused. Null: the first one ends the connection.</summary>
     public SkippedData? Skipped { get; init; }
 
     public int Bytes => _commands.Length;
@@ -54,25 +54,25 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         _count++;
     }
 
-    /// <summary>Stores what was added, and the place that it leads to. Waits until a majority has it.</summary>
-    public void Commit(Source place)
+    /// <summary>Stores what was added, and the position that it leads to. Waits until a majority has it.</summary>
+    public void Commit(Source position)
     {
-        // A long transaction has an entry of its own, and its place among others is not certain.
+        // A long transaction has an entry of its own, and its order among others is not certain.
         WaitUntil(open: 0);
-        Send(place);
-        Place = place with { Revision = Take() };
+        Send(position);
+        Position = position with { Revision = Take() };
     }
 
-    /// <summary>Stores what was added, without a new place. It does not wait unless many transactions are on their way.</summary>
+    /// <summary>Stores what was added, without a new position. It does not wait unless many transactions are on their way.</summary>
     public void Send()
     {
-        if (_commands.Length >= Limits.LargeCommandBytes - PlaceBytesMax)
+        if (_commands.Length >= Limits.LargeCommandBytes - PositionBytesMax)
         {
-            Commit(Place);
+            Commit(Position);
             return;
         }
 
-        Send(Place);
+        Send(Position);
         WaitUntil(Limits.SourceEntriesMax);
     }
 
@@ -85,7 +85,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
     }
 
     /// <summary>Waits for the oldest transaction.</summary>
-    /// <returns>The revision of the place.</returns>
+    /// <returns>The revision of the position.</returns>
     /// <exception cref="SourceException">The log has not taken it, or not all of it.</exception>
     private long Take()
     {
@@ -95,7 +95,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         {
             if (Skipped is null)
             {
-                // The log has forgotten the cluster's place, so the next conversation begins with a copy.
+                // The log has forgotten the cluster's position, so the next connection begins with a full sync.
                 throw new SourceException(refusal);
             }
 
@@ -105,13 +105,13 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         return revision;
     }
 
-    private void Send(Source place)
+    private void Send(Source position)
     {
         using var watch = new RespWriter();
-        TransactionHeader.WriteWatch(watch, KeyspaceView.SystemDatabase, SourceState.Key, Place.Revision);
+        TransactionHeader.WriteWatch(watch, KeyspaceView.SystemDatabase, SourceState.Key, Position.Revision);
         using var transaction = new RespWriter { BytesMax = int.MaxValue };
         var countAt = TransactionHeader.Write(transaction, watchedKeys: 1, watch.Written);
-        transaction.Command(Skipped is null ? ["SOURCE"u8.ToArray(), place.Text] : ["SOURCE"u8.ToArray(), place.Text, "SKIP"u8.ToArray()]);
+        transaction.Command(Skipped is null ? ["SOURCE"u8.ToArray(), position.Text] : ["SOURCE"u8.ToArray(), position.Text, "SKIP"u8.ToArray()]);
         transaction.Raw(_commands.Written);
         var raw = transaction.Written.ToArray();
         TransactionHeader.WriteCount(raw.AsSpan(countAt), _count + 1);
@@ -132,7 +132,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         private string? _beginning;
         private ArgRange[] _ranges = [];
 
-        // The commands behind the header that have their replies, and the place of the next one.
+        // The commands behind the header that have their replies, and the position of the next one.
         private int _replies;
         private int _named = -1;
         private int _at;
@@ -161,7 +161,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
             }
         }
 
-        /// <returns>The revision of the place.</returns>
+        /// <returns>The revision of the position.</returns>
         /// <exception cref="SourceException">The log has not taken it.</exception>
         public long End(ReadOnlySpan<byte> lastPart)
         {
@@ -207,7 +207,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
 /// <summary>The cluster cannot go on with its source now.</summary>
 internal sealed class SourceException(string message) : Exception(message)
 {
-    /// <summary>Says why a conversation with another server has ended.</summary>
+    /// <summary>Says why a connection with another server has ended.</summary>
     /// <remarks>Any exception may end one: the bytes come from outside, and the next leader would get the same ones.</remarks>
     public static string TextOf(Exception e) => e is IOException or RdbFormatException or SourceException or ObjectDisposedException
         ? e.Message

@@ -10,11 +10,11 @@ internal interface IStreamTarget
 
     /// <summary>Adds a command.</summary>
     /// <param name="spec">Null: KvNode has no such command.</param>
-    /// <param name="offset">The place before the command, or before the transaction in which it is.</param>
+    /// <param name="offset">The offset before the command, or before the transaction in which it is.</param>
     /// <exception cref="SourceException">It cannot be stored.</exception>
     void Add(CommandSpec? spec, CommandArgs args, int database, long offset);
 
-    /// <summary>Stores what was added, and the place behind it. While the source is silent, it is called once a second.</summary>
+    /// <summary>Stores what was added, and the offset behind it. While the source is silent, it is called once a second.</summary>
     /// <param name="database">The one that the stream speaks of there.</param>
     /// <param name="waits">Returns when it is stored.</param>
     /// <returns>False: that was enough.</returns>
@@ -22,9 +22,9 @@ internal interface IStreamTarget
 }
 
 /// <summary>The writes of a source, as it sends them to its replicas.</summary>
-/// <param name="offset">The place at which they begin.</param>
+/// <param name="offset">The offset at which they begin.</param>
 /// <param name="database">The one that the stream speaks of there.</param>
-internal sealed class SourceStream(PsyncConnection line, long offset, int database, IStreamTarget target, Func<long> timeMs) : IDisposable
+internal sealed class SourceStream(PsyncConnection connection, long offset, int database, IStreamTarget target, Func<long> timeMs) : IDisposable
 {
     private static readonly TimeSpan IdlePause = TimeSpan.FromSeconds(1);
 
@@ -52,19 +52,19 @@ internal sealed class SourceStream(PsyncConnection line, long offset, int databa
     {
         while (true)
         {
-            var isIdle = line.IsIdle;
+            var isIdle = connection.IsIdle;
             if (!_isWithinTransaction && (isIdle || target.IsFull) && !target.Commit(_offset, _database, waits: isIdle))
             {
                 return;
             }
 
-            if (isIdle && !line.WaitForInput(IdlePause))
+            if (isIdle && !connection.WaitForInput(IdlePause))
             {
                 continue;
             }
 
-            line.Input.Fill();
-            var status = _reader.TryRead(line.Input.Buffered, out var taken, out var args);
+            connection.Input.Fill();
+            var status = _reader.TryRead(connection.Input.Buffered, out var taken, out var args);
             _taken += taken;
             if (status == ReadStatus.Command)
             {
@@ -76,7 +76,7 @@ internal sealed class SourceStream(PsyncConnection line, long offset, int databa
                 throw new SourceException($"its stream is damaged: {Encoding.Latin1.GetString(_reader.Error)}");
             }
 
-            line.Input.Take(taken);
+            connection.Input.Take(taken);
         }
     }
 
@@ -104,7 +104,7 @@ internal sealed class SourceStream(PsyncConnection line, long offset, int databa
             case "REPLCONF":
                 // It asks how far this is, without this question.
                 _ = target.Commit(_offset, _database, waits: true);
-                line.Acknowledge(_offset);
+                connection.Acknowledge(_offset);
                 break;
             default:
                 _rewritten.Reset();

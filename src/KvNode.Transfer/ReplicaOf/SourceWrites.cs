@@ -4,7 +4,7 @@ using KvNode.Storage;
 namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>Brings the writes of a source into the log.</summary>
-/// <param name="skipped">Null: what cannot be stored ends the conversation.</param>
+/// <param name="skipped">Null: what cannot be stored ends the connection.</param>
 internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<long> timeMs) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _refusal = new();
@@ -37,9 +37,9 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<lon
 
     public bool Commit(long offset, int database, bool waits)
     {
-        if (offset != log.Place.Offset)
+        if (offset != log.Position.Offset)
         {
-            log.Commit(log.Place with { Offset = offset, Database = database });
+            log.Commit(log.Position with { Offset = offset, Database = database });
         }
 
         return true;

@@ -162,7 +162,7 @@ internal sealed class Spool(string directory) : IDisposable
         /// <summary>Holds the bytes; null: they are in memory.</summary>
         public SpoolFile? File { get; set; }
 
-        public long Place { get; set; }
+        public long Offset { get; set; }
     }
 
     /// <summary>A file of many blocks. It has no name, so it is gone when all of them are taken, and with the process.</summary>
@@ -189,7 +189,7 @@ internal sealed class Spool(string directory) : IDisposable
         public void Write(Block block)
         {
             _writer.Append(block.Bytes);
-            (block.File, block.Place, block.Bytes) = (this, _writer.Length - BlockBytes, []);
+            (block.File, block.Offset, block.Bytes) = (this, _writer.Length - BlockBytes, []);
             _users++;
         }
 
@@ -198,7 +198,7 @@ internal sealed class Spool(string directory) : IDisposable
             var bytes = new byte[BlockBytes];
             for (var read = 0; read < BlockBytes;)
             {
-                var count = RandomAccess.Read(_stream.SafeFileHandle, bytes.AsSpan(read), block.Place + read);
+                var count = RandomAccess.Read(_stream.SafeFileHandle, bytes.AsSpan(read), block.Offset + read);
                 Invariant.Check(count > 0, "a file of the spool holds what was written to it");
                 read += count;
             }

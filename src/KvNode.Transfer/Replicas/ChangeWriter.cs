@@ -287,7 +287,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     /// <summary>False when nothing more is written.</summary>
     private bool HasRoom(long bytes)
     {
-        // A copy keeps nothing, and must have everything.
+        // A full sync keeps nothing, and must have everything.
         if (!IsBroken && Sent is null && _written.Length + bytes > Limits.ReplicaEntryBytesMax)
         {
             Break();

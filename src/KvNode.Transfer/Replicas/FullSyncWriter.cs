@@ -4,7 +4,7 @@ using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
 
-/// <summary>Takes the next bytes of a copy, and may wait until the replica has taken them.</summary>
+/// <summary>Takes the next bytes of a full sync, and may wait until the replica has taken them.</summary>
 internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 
 /// <summary>The data of a view as an RDB file. Every Redis reads it unless it has functions or newer types, such as streams.

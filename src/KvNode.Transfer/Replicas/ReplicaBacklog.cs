@@ -87,7 +87,7 @@ internal sealed class ReplicaBacklog(uint history, long first)
         news?.SetResult();
     }
 
-    /// <summary>The stream has ended. Its replicas need a new copy.</summary>
+    /// <summary>The stream has ended. Its replicas need a new full sync.</summary>
     public void Close()
     {
         TaskCompletionSource? news;
@@ -186,7 +186,7 @@ internal sealed class ReplicaBacklog(uint history, long first)
     }
 }
 
-/// <summary>A replica's place in the stream.</summary>
+/// <summary>A replica's position in the stream.</summary>
 internal sealed class ReplicaCursor(ReplicaBacklog backlog) : IDisposable
 {
     /// <summary>Of the next byte. The backlog changes it.</summary>

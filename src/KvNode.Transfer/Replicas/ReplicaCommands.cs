@@ -2,10 +2,10 @@ using System.Text;
 
 namespace KvNode.Transfer.Replicas;
 
-/// <summary>The place from which a replica wants to go on.</summary>
+/// <summary>The position from which a replica wants to go on.</summary>
 /// <param name="Id">The history that it knows; "?": none.</param>
 /// <param name="Offset">The number of the first byte that it lacks.</param>
-/// <param name="IsOld">It asked with SYNC: it gets the keys and the stream, and no names of places.</param>
+/// <param name="IsOld">It asked with SYNC: it gets the keys and the stream, and no replication ids or offsets.</param>
 internal sealed record ReplicaRequest(string Id, long Offset, bool IsOld = false);
 
 /// <summary>The commands by which a plain Redis becomes a replica of a node.</summary>

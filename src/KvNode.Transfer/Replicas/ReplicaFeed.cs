@@ -53,8 +53,8 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         }
     }
 
-    /// <summary>Waits for a place, and makes the copy on a thread of its own.</summary>
-    /// <returns>The place where the stream goes on; null when that is not known any more, or there is no copy.</returns>
+    /// <summary>Waits for its turn, and runs the full sync on a thread of its own.</summary>
+    /// <returns>The position where the stream goes on; null when that is not known any more, or there is no full sync.</returns>
     private async Task<ReplicaCursor?> CopyAsync(ReplicaRequest request)
     {
         while (!await feeds.Copies.WaitAsync(HeartbeatMilliseconds, gone))
@@ -75,8 +75,8 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
     private ReplicaCursor? Copy(ReplicaRequest request)
     {
         using var view = feeds.OpenView();
-        var place = ReplicationPosition.In(view);
-        if (feeds.Backlog is not { } backlog || backlog.History != place.History || backlog.Open(place.Offset) is not { } cursor)
+        var position = ReplicationPosition.In(view);
+        if (feeds.Backlog is not { } backlog || backlog.History != position.History || backlog.Open(position.Offset) is not { } cursor)
         {
             connection.CutOff("the stream for replicas has begun anew");
             return null;
@@ -84,7 +84,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
 
         try
         {
-            if (TrySendCopy(view, place, request))
+            if (TrySendFullSync(view, position, request))
             {
                 return cursor;
             }
@@ -100,7 +100,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
     }
 
     /// <returns>False: the replica has got an error.</returns>
-    private bool TrySendCopy(StoreReadView view, in ReplicationPosition place, ReplicaRequest request)
+    private bool TrySendFullSync(StoreReadView view, in ReplicationPosition position, ReplicaRequest request)
     {
         // A server names its port or its abilities, and may be too old for streams and functions in a file. Other clients keep only the file:
         // redis-cli --rdb before 6.2 does not say so.
@@ -120,7 +120,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         var commandBytes = isServer ? counted.WriteCommands() : 0;
         if (!request.IsOld)
         {
-            Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(place.History, commandBytes == 0 ? 0 : place.Offset)} {place.Offset - commandBytes}\r\n"));
+            Send(Encoding.ASCII.GetBytes($"+FULLRESYNC {feeds.IdOf(position.History, commandBytes == 0 ? 0 : position.Offset)} {position.Offset - commandBytes}\r\n"));
         }
 
         Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
@@ -133,7 +133,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
 
     private async Task FollowAsync(ReplicaCursor cursor)
     {
-        // It says nothing while it takes the copy, and that is no silence.
+        // It says nothing while it takes the full sync, and that is no silence.
         replica.HeardAtMs = Environment.TickCount64;
         replica.IsOnline = true;
         var buffer = new byte[Limits.ReplyChunkBytes];
@@ -156,7 +156,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         }
     }
 
-    /// <summary>The copy is only counted. The replica hears that somebody is there.</summary>
+    /// <summary>The full sync is only counted. The replica hears that somebody is there.</summary>
     private void Beat(ReadOnlySpan<byte> bytes)
     {
         gone.ThrowIfCancellationRequested();

@@ -18,7 +18,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
 
     public ServerStats Stats => host.Stats;
 
-    /// <summary>The places of those that make a copy.</summary>
+    /// <summary>Limits the full syncs that run at one time.</summary>
     public SemaphoreSlim Copies { get; } = new(Limits.ReplicaCopiesMax);
 
     /// <summary>After PSYNC the connection is a plain Redis replica's. It gets keys and writes, and an answer to nothing.</summary>
@@ -59,7 +59,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     /// <inheritdoc cref="ReplicaList.ReplicationId"/>
     public string IdOf(uint history, long from) => ReplicaList.ReplicationId(host.ClusterId, history, from);
 
-    /// <summary>The place where a replica can go on without a copy.</summary>
+    /// <summary>The position where a replica can go on without a full sync.</summary>
     public ReplicaCursor? Find(ReplicaBacklog backlog, ReplicaRequest request)
     {
         if (request.Id.Length != IdDigits || !request.Id.StartsWith(IdOf(backlog.History, 0)[..(ClusterDigits + HistoryDigits)], StringComparison.OrdinalIgnoreCase)

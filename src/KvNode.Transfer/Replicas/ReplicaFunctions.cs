@@ -15,7 +15,7 @@ internal sealed class ReplicaFunctions
     {
     }
 
-    /// <summary>The libraries of a replica that has just loaded its copy.</summary>
+    /// <summary>The libraries of a replica that has just loaded its full sync.</summary>
     public static ReplicaFunctions None { get; } = new();
 
     public static ReplicaFunctions In(KeyspaceView view)

@@ -12,7 +12,7 @@ internal sealed class ReplicaStream : IChangeSink
     private readonly ChangeWriter _changes;
     private ClusterState _state = null!;
     private volatile ReplicaBacklog? _backlog;
-    private ReplicationPosition _place;
+    private ReplicationPosition _position;
     private bool _isChanged;
 
     // As they were before the present entry; null: it has not touched them.
@@ -42,7 +42,7 @@ internal sealed class ReplicaStream : IChangeSink
     /// <summary>Takes a state that this node has not made itself.</summary>
     public void Load(KeyspaceView view)
     {
-        _place = ReplicationPosition.In(view);
+        _position = ReplicationPosition.In(view);
         _functions = null;
         _changes.Reset();
         Begin();
@@ -52,8 +52,8 @@ internal sealed class ReplicaStream : IChangeSink
     /// <param name="first">The offset of its first byte.</param>
     public void Resume(uint history, long first, ReadOnlySpan<byte> bytes)
     {
-        var count = _place.Offset - first;
-        if (_place.IsOn && history == _place.History && count >= 0 && count <= bytes.Length)
+        var count = _position.Offset - first;
+        if (_position.IsOn && history == _position.History && count >= 0 && count <= bytes.Length)
         {
             _backlog = new ReplicaBacklog(history, first);
             _backlog.Write(bytes[..(int)count]);
@@ -65,17 +65,17 @@ internal sealed class ReplicaStream : IChangeSink
     public void Want(WriteView view)
     {
         _isChanged = true;
-        if (!_place.IsOn)
+        if (!_position.IsOn)
         {
-            _place = new ReplicationPosition(_place.History + 1, IsOn: true, ReplicationPosition.FirstOffset, TimeMs, TimeMs);
+            _position = new ReplicationPosition(_position.History + 1, IsOn: true, ReplicationPosition.FirstOffset, TimeMs, TimeMs);
             _changes.Reset();
             view.ValueWatcher = _changes;
             Begin();
             return;
         }
 
-        _place = _place with { WantedMs = TimeMs };
-        if (TimeMs - _place.WrittenMs >= Limits.ReplicaSilenceMilliseconds / 2)
+        _position = _position with { WantedMs = TimeMs };
+        if (TimeMs - _position.WrittenMs >= Limits.ReplicaSilenceMilliseconds / 2)
         {
             _changes.Ping();
         }
@@ -85,7 +85,7 @@ internal sealed class ReplicaStream : IChangeSink
     public void Expire(WriteView view, ReadOnlySpan<byte> key)
     {
         Expired.Remove(view.Database, key);
-        if (_place.IsOn && !view.Exists(key))
+        if (_position.IsOn && !view.Exists(key))
         {
             _changes.Remove(view.Database, key);
         }
@@ -102,7 +102,7 @@ internal sealed class ReplicaStream : IChangeSink
         var isSeveral = _changes.End();
         if (_changes.IsBroken)
         {
-            _place = _place with { History = _place.History + 1 };
+            _position = _position with { History = _position.History + 1 };
             _isChanged = true;
             Begin();
         }
@@ -119,9 +119,9 @@ internal sealed class ReplicaStream : IChangeSink
         }
 
         _functions = null;
-        if (TimeMs - _place.WantedMs > Limits.ReplicaLingerMilliseconds)
+        if (TimeMs - _position.WantedMs > Limits.ReplicaLingerMilliseconds)
         {
-            _place = _place with { IsOn = false };
+            _position = _position with { IsOn = false };
             _isChanged = true;
             view.ValueWatcher = null;
             Begin();
@@ -130,7 +130,7 @@ internal sealed class ReplicaStream : IChangeSink
         if (_isChanged)
         {
             _isChanged = false;
-            _place.Save(view);
+            _position.Save(view);
         }
     }
 
@@ -149,22 +149,22 @@ internal sealed class ReplicaStream : IChangeSink
             Write("*1\r\n$4\r\nEXEC\r\n"u8);
         }
 
-        _place = _place with { WrittenMs = TimeMs };
+        _position = _position with { WrittenMs = TimeMs };
         _isChanged = true;
     }
 
     private void Write(ReadOnlySpan<byte> bytes)
     {
         _backlog!.Write(bytes);
-        _place = _place with { Offset = _place.Offset + bytes.Length };
+        _position = _position with { Offset = _position.Offset + bytes.Length };
     }
 
     private void Begin()
     {
         var before = _backlog;
         Expired.Clear();
-        _backlog = _place.IsOn ? new ReplicaBacklog(_place.History, _place.Offset) : null;
-        _state.Sink = _place.IsOn ? this : null;
+        _backlog = _position.IsOn ? new ReplicaBacklog(_position.History, _position.Offset) : null;
+        _state.Sink = _position.IsOn ? this : null;
         before?.Close();
     }
 }

@@ -5,7 +5,7 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>The newest part of the stream for replicas, from the end of one run of a node to the beginning of the next. Without it the replicas
-/// would need a new copy, because the writes are in the store and are not applied again.</summary>
+/// would need a new full sync, because the writes are in the store and are not applied again.</summary>
 /// <remarks>PERSISTED, big-endian. A file that does not fit is ignored. The second file names expired keys that the replicas still have,
 /// because the store finds each only once.
 /// <code>
@@ -48,7 +48,7 @@ internal static class ReplicaTail
         }
         catch (IOException)
         {
-            // The disk is full, say. The node stops all the same, and the replicas get a new copy.
+            // The disk is full, say. The node stops all the same, and the replicas get a new full sync.
         }
     }
 

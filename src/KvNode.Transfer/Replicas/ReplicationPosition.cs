@@ -15,7 +15,7 @@ namespace KvNode.Transfer.Replicas;
 /// <param name="WantedMs">The same of the entry in which a node last said that it has replicas.</param>
 internal readonly record struct ReplicationPosition(uint History, bool IsOn, long Offset, long WrittenMs, long WantedMs)
 {
-    /// <summary>A copy may have to be followed by commands that stand before the stream. So there are numbers before its first one.</summary>
+    /// <summary>A full sync may have to be followed by commands that stand before the stream. So there are numbers before its first one.</summary>
     public const long FirstOffset = 1L << 40;
 
     private const int Bytes = 29;
