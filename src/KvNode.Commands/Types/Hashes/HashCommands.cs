@@ -1,5 +1,4 @@
 using System.Globalization;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Hashes;
 

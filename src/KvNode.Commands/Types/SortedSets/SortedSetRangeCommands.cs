@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>Ranges of members by rank, score or name: returned, counted, removed or stored.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 

@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The entries of a stream in a payload, one after the other. <see cref="RdbStreamWriter"/> describes their nodes.</summary>

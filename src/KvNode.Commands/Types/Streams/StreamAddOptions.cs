@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The options of XADD and XTRIM.</summary>

@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The fields and values of a command, as <see cref="StreamFields"/> holds them.</summary>

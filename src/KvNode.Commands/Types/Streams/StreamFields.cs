@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 

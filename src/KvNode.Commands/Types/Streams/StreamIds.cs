@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 

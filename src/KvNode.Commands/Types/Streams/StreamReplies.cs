@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>Entries of streams as clients see them.</summary>

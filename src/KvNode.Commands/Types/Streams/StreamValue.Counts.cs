@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.Streams;
 
 // How far a group has read, as Redis reckons it: exact as long as no entry in the middle was deleted.

@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
 /// <summary>The members that a search has found, in the order that the client wants.</summary>

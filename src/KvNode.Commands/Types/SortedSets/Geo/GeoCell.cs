@@ -1,5 +1,3 @@
-using KvNode.Storage;
-
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
 /// <summary>A cell of a map with <c>2^Steps</c> rows and as many columns.</summary>
