@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.IO.Hashing;
 
 namespace KvNode.Storage.Snapshots;
 
@@ -49,7 +50,7 @@ internal static class StoreDigests
             var (index, term, clockMs) = (view.Index, view.Term, view.ClockMs);
             using var source = new StoreRecordSource(view);
             var records = new RecordEncoder(source);
-            var hash = new Hash64();
+            var hash = new XxHash64();
             var piece = new byte[PieceBytes];
             int length;
             do
@@ -66,8 +67,8 @@ internal static class StoreDigests
                 Term = term,
                 ClockMs = clockMs,
                 Count = records.Count,
-                Content = hash.Finish(),
-                Engine = Hash64.Of(engineState),
+                Content = hash.GetCurrentHashAsUInt64(),
+                Engine = XxHash64.HashToUInt64(engineState),
             };
         }
     }
