@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
 
 namespace KvNode.Storage.Snapshots;
@@ -34,11 +36,16 @@ public sealed class StoreInstall : IDisposable
     // Most bytes that a record takes beside key and value.
     private const int RecordSlackBytes = 128;
 
+    // Both ends block a thread of their own, so neither needs the thread pool to go on.
+    private static readonly PipeOptions s_pipeOptions = new(
+        readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 1 << 20, resumeWriterThreshold: 1 << 19,
+        minimumSegmentSize: 64 << 10, useSynchronizationContext: false);
+
     private readonly Store _store;
     private readonly InstallManifest _manifest;
     private readonly string _directory;
     private readonly DiskOptions _diskOptions;
-    private readonly BytePipe _pipe = new();
+    private readonly Pipe _pipe = new(s_pipeOptions);
     private readonly Thread _loader;
     private byte[] _value = [];
 
@@ -102,7 +109,8 @@ public sealed class StoreInstall : IDisposable
             throw new InvalidOperationException("the snapshot has been completed");
         }
 
-        if (!_pipe.TryWrite(chunk))
+        _pipe.Writer.Write(chunk);
+        if (_pipe.Writer.FlushAsync().AsTask().GetAwaiter().GetResult().IsCompleted)
         {
             _loader.Join();
             ThrowIfFailed();
@@ -116,7 +124,7 @@ public sealed class StoreInstall : IDisposable
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         _completed = true;
-        _pipe.End();
+        _pipe.Writer.Complete();
         _loader.Join();
         ThrowIfFailed();
     }
@@ -150,7 +158,7 @@ public sealed class StoreInstall : IDisposable
         }
 
         _disposed = true;
-        _pipe.Abandon();
+        _pipe.Writer.Complete(new IOException("the sender of the bytes gave up"));
         _loader.Join();
         if (!_committed)
         {
@@ -184,14 +192,14 @@ public sealed class StoreInstall : IDisposable
         }
         finally
         {
-            _pipe.Close();
+            _pipe.Reader.Complete();
             _value = [];
         }
     }
 
     private void Load()
     {
-        using var reader = new SnapshotReader(_pipe, _store.Layouts);
+        using var reader = new SnapshotReader(_pipe.Reader.AsStream(), _store.Layouts);
         CheckHeader(reader.Header);
         _disk = DiskKeyspace.Open(_directory, _diskOptions);
         var writer = _disk.BeginWrite();
