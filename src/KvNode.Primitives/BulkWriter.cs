@@ -16,7 +16,6 @@ public sealed class BulkWriter(SafeFileHandle file, long cachedBytes = 0)
     public const long DropBytes = 8 << 20;
 
     private readonly WriteBack _pace = new(file);
-    private long _cleanBytes;
     private long _droppedBytes;
 
     public long Length { get; private set; }
@@ -33,29 +32,31 @@ public sealed class BulkWriter(SafeFileHandle file, long cachedBytes = 0)
     {
         while (!bytes.IsEmpty)
         {
-            var piece = bytes[..(int)Math.Min(bytes.Length, WriteBack.StepBytes)];
+            var piece = bytes[..(int)Math.Min(bytes.Length, WriteBack.StepBytesAt(Urgency))];
             RandomAccess.Write(file, piece, Length);
             Length += piece.Length;
             bytes = bytes[piece.Length..];
-            if (Length - _cleanBytes >= WriteBack.StepBytes)
+            if (Pace(piece.Length))
             {
-                Step();
+                DropCleanPages();
             }
         }
     }
 
-    private void Step()
+    private bool Pace(int bytes)
     {
         try
         {
-            _pace.Step();
+            return _pace.Wrote(bytes);
         }
         catch (SyncFailedException e)
         {
             throw new IOException(e.Message, e.Error);
         }
+    }
 
-        _cleanBytes = Length;
+    private void DropCleanPages()
+    {
         if ((Length - cachedBytes - _droppedBytes) / DropBytes * DropBytes is > 0 and var bytes)
         {
             PageCache.Drop(file, _droppedBytes, bytes);

@@ -99,24 +99,26 @@ public sealed class WriteBack(SafeFileHandle file)
 
     private long _dirtyBytes;
 
-    /// <summary>A step follows after so many bytes.</summary>
-    public static long StepBytes => StepBytesAt(urgency: 0);
-
     /// <inheritdoc cref="DiskShare.Step" path="/param[@name='urgency']"/>
     public double Urgency { get; set; }
 
+    /// <summary>A step follows after so many bytes.</summary>
     public static long StepBytesAt(double urgency) =>
         (long)double.Lerp(StepBytesBesideLog, StepBytesAlone, DiskShare.IsLogActive ? Math.Pow(Math.Clamp(urgency - 1, 0, 1), 2) / 2 : 1);
 
     /// <summary>The job has written so many more bytes to the file.</summary>
+    /// <returns>True after a step: the file has no dirty pages.</returns>
     /// <exception cref="SyncFailedException">As for <see cref="Step"/>.</exception>
-    public void Wrote(long bytes)
+    public bool Wrote(long bytes)
     {
         _dirtyBytes += bytes;
-        if (_dirtyBytes >= StepBytesAt(Urgency))
+        if (_dirtyBytes < StepBytesAt(Urgency))
         {
-            Step();
+            return false;
         }
+
+        Step();
+        return true;
     }
 
     /// <summary>Writes the file's dirty pages now.</summary>

@@ -109,7 +109,7 @@ internal sealed class ChangedKeys(string path) : IDisposable
             }
 
             RandomAccess.Write(_file, _block.AsSpan(0, length), _fileBytes);
-            _pace!.Wrote(length);
+            _ = _pace!.Wrote(length);
             _fileBytes += length;
             _blocksInFile.Add((length, bytes));
         }
