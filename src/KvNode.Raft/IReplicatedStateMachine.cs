@@ -32,7 +32,7 @@ public interface IReplicatedStateMachine
     /// entry that has nothing to execute comes as one part of another kind than Normal.
     /// </param>
     /// <param name="engineState">
-    /// The engine's own bytes as of this entry, at most <see cref="EngineStateBytesMax"/>; copied. They
+    /// The engine's own bytes as of this entry, at most 48 KiB; copied. They
     /// become durable together with its effect, never before or after it.
     /// </param>
     void Apply(ReadOnlySpan<CommittedEntry> entries, ReadOnlySpan<byte> engineState);
@@ -110,9 +110,6 @@ public interface IReplicatedStateMachine
 
     /// <summary>About how much disk the state takes, in bytes. Any thread; not for every entry.</summary>
     long StateBytes { get; }
-
-    /// <summary>Most bytes of engine state, so that a snapshot's header stays small.</summary>
-    const int EngineStateBytesMax = 48 * 1024;
 }
 
 /// <param name="Position">The state is exactly what the log gives up to here.</param>

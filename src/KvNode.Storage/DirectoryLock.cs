@@ -9,16 +9,10 @@ using static KvNode.Native.Linux;
 namespace KvNode.Storage;
 
 /// <summary>Another process uses the directory.</summary>
+/// <param name="processId">The holder, as it wrote it into the lock file; null when that could not be read.</param>
 public sealed class DirectoryLockedException(string directory, int? processId)
     : IOException($"'{directory}' is in use by another process{(processId is { } pid ? $" (pid {pid})" : "")}; " +
-        "two nodes must not share a data directory")
-{
-    /// <summary>The directory asked for.</summary>
-    public string Directory { get; } = directory;
-
-    /// <summary>The holder, as it wrote it into the lock file; null when that could not be read.</summary>
-    public int? ProcessId { get; } = processId;
-}
+        "two nodes must not share a data directory");
 
 /// <summary>The exclusive right to a data directory, held until disposed or until the process ends, however it ends.</summary>
 /// <remarks>

@@ -11,8 +11,6 @@ public sealed class DirectoryLockTests
         using var directory = new DiskTestDirectory();
         using var held = DirectoryLock.Acquire(directory.Path);
         var refused = Assert.Throws<DirectoryLockedException>(() => DirectoryLock.Acquire(directory.Path));
-        Assert.Equal(Environment.ProcessId, refused.ProcessId);
-        Assert.Equal(directory.Path, refused.Directory);
         Assert.Contains($"'{directory.Path}'", refused.Message, StringComparison.Ordinal);
         Assert.Contains($"pid {Environment.ProcessId}", refused.Message, StringComparison.Ordinal);
     }
@@ -47,7 +45,7 @@ public sealed class DirectoryLockTests
         {
             Assert.Equal("locked", other.StandardOutput.ReadLine());
             var refused = Assert.Throws<DirectoryLockedException>(() => DirectoryLock.Acquire(directory.Path));
-            Assert.Equal(shown, refused.ProcessId);
+            Assert.Contains(shown is null ? "another process;" : $"another process (pid {shown});", refused.Message, StringComparison.Ordinal);
         }
         finally
         {

@@ -5,14 +5,7 @@ namespace KvNode.Storage;
 /// <summary>A C library that KvNode needs is not on this machine. The message names the package to install.</summary>
 public sealed class NativeLibraryMissingException(string library, string package, string? detail)
     : Exception($"the C library {library} was not found{(detail is null ? "" : $" ({detail})")}: install Debian's package " +
-        $"{package} (apt-get install {package})")
-{
-    /// <summary>File name as the dynamic linker knows it.</summary>
-    public string Library { get; } = library;
-
-    /// <summary>Debian package that holds it.</summary>
-    public string Package { get; } = package;
-}
+        $"{package} (apt-get install {package})");
 
 /// <summary>The C library KvNode stands on, and the check that it is there.</summary>
 public static class NativeLibraries

@@ -83,7 +83,7 @@ public sealed class WalReadTests
             }
 
             log.Sync();
-            Assert.Equal([new EntryId(1, 1), new EntryId(3, 2), new EntryId(4, 3)], WalRecovery.Inspect(disk).TermRuns);
+            Assert.Equal([new EntryId(1, 1), new EntryId(3, 2), new EntryId(4, 3)], WalRecovery.Inspect(disk).Map.TermRuns);
         }
     }
 

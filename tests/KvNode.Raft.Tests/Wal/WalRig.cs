@@ -170,7 +170,7 @@ internal sealed class WalRig(SimDisk disk, WalOptions options)
         var image = WalRecovery.Inspect(Disk);
         Assert.Equal(Log!.FirstIndex, image.FirstIndex);
         Assert.Equal(Log.BeforeFirst, image.BeforeFirst);
-        Assert.Equal(Log.CopyTermRuns(), image.TermRuns);
+        Assert.Equal(Log.CopyTermRuns(), image.Map.TermRuns);
         CheckImage(image);
     }
 
@@ -248,7 +248,7 @@ internal sealed class WalRig(SimDisk disk, WalOptions options)
         var before = image.BeforeFirst;
         Assert.InRange(before.Index, _model.BeforeFirst.Index, Math.Max(_model.BeforeFirst.Index, _retired));
         Assert.Equal(_model.TermOf(before.Index), before.Term);
-        Assert.Equal(_model.TermRuns(before.Index), image.TermRuns);
+        Assert.Equal(_model.TermRuns(before.Index), image.Map.TermRuns);
         CheckReplay(image, before.Index, ulong.MaxValue);
         CheckReplay(image, (before.Index + image.Last.Index) / 2, ulong.MaxValue);
         CheckReplay(image, before.Index, (before.Index + image.Last.Index) / 2);

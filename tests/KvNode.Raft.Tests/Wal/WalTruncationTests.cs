@@ -18,7 +18,7 @@ public sealed class WalTruncationTests
         Assert.Equal(new EntryId(2, 4), rig.Log.Last);
         rig.Restart(rig.Disk.AfterPowerLoss(new Random(1)));
         rig.Open();
-        Assert.Equal([new EntryId(1, 1), new EntryId(2, 4)], rig.Log.Image.TermRuns);
+        Assert.Equal([new EntryId(1, 1), new EntryId(2, 4)], rig.Log.Image.Map.TermRuns);
         Assert.Equal(3UL, rig.Log.Image.Commit);
         rig.Close();
     }
@@ -34,7 +34,7 @@ public sealed class WalTruncationTests
         rig.Sync();
         rig.Restart(rig.Disk.AfterKill());
         rig.Open();
-        Assert.Equal([new EntryId(3, 1)], rig.Log.Image.TermRuns);
+        Assert.Equal([new EntryId(3, 1)], rig.Log.Image.Map.TermRuns);
         rig.Close();
     }
 
@@ -112,7 +112,7 @@ public sealed class WalTruncationTests
         _ = Assert.Single(image.Used);
         rig.Append(Entry(8, 5));
         rig.Sync();
-        Assert.Equal([new EntryId(5, 8)], WalRecovery.Inspect(rig.Disk).TermRuns);
+        Assert.Equal([new EntryId(5, 8)], WalRecovery.Inspect(rig.Disk).Map.TermRuns);
         rig.Close();
     }
 

@@ -334,7 +334,7 @@ public sealed class DiskKeyspaceTests
         NativeLibraries.Require();
         var missing = Assert.Throws<NativeLibraryMissingException>(
             () => NativeLibraries.Require(() => throw new DllNotFoundException()));
-        Assert.Equal(("liblmdb.so.0", "liblmdb0"), (missing.Library, missing.Package));
+        Assert.Contains("liblmdb.so.0", missing.Message, StringComparison.Ordinal);
         Assert.Contains("apt-get install liblmdb0", missing.Message, StringComparison.Ordinal);
     }
 

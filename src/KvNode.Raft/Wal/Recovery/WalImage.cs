@@ -87,9 +87,6 @@ internal sealed class WalImage
     /// <summary>The last entry that is not there any more: given up, or a received snapshot's.</summary>
     public EntryId BeforeFirst => Map.BeforeFirst;
 
-    /// <summary>The first entry of each run of equal terms that is still there, in order.</summary>
-    public IReadOnlyList<EntryId> TermRuns => Map.TermRuns;
-
     /// <summary>Whether the log has exactly this entry, or begins right after it.</summary>
     public bool Contains(EntryId entry) => Map.Contains(entry);
 }
