@@ -423,7 +423,7 @@ internal sealed partial class Simulation
         node.Mailbox.Post(new KvNode.Raft.Engine.Event
         {
             Kind = KvNode.Raft.Engine.EventKind.Fetched,
-            A = request.Peer,
+            Peer = request.Peer,
             State = entries.ToArray(),
         });
         node.HasMail = true;

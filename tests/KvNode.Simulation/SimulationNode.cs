@@ -232,13 +232,13 @@ internal sealed class SimulationNode : IEntryFetcher
 
     private void OnApplied(ulong index)
     {
-        Mailbox.Post(EventKind.Applied, index);
+        Mailbox.Post(Raft.Engine.Event.Applied(index));
         HasMail = true;
     }
 
     private void OnPersisted(ulong sequence)
     {
-        Mailbox.Post(EventKind.Persisted, sequence);
+        Mailbox.Post(Raft.Engine.Event.Persisted(sequence));
         HasMail = true;
     }
 

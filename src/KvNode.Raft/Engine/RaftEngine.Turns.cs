@@ -134,7 +134,7 @@ public sealed partial class RaftEngine
 
     private void OnPersisted(ulong sequence)
     {
-        _mailbox.Add(new Event { Kind = EventKind.Persisted, A = sequence });
+        _mailbox.Add(Event.Persisted(sequence));
         if (TryTurnAfterPass())
         {
             return;

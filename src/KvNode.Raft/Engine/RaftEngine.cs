@@ -256,7 +256,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         var start = new NodeStart(identity.NodeId, identity.Incarnation, _options.Level);
         LevelTooLowException.ThrowIfBelow(state.Membership.Level, _options.Level);
         var apply = new ApplyStage(
-            machine, _pending, state, machine.Durable.Index, start, index => _mailbox.Post(EventKind.Applied, index));
+            machine, _pending, state, machine.Durable.Index, start, index => _mailbox.Post(Event.Applied(index)));
         _apply = apply;
         if (log.Last.Index == 0 && machine.Durable.Index == 0 && identity.ClusterId == 0)
         {

@@ -32,10 +32,10 @@ public sealed class DriverFollowerTests : IDisposable
         _log = WriteAheadLog.Open(_disk, WalRig.SmallSegments, newLogId: 1);
         _log.Append([WalRecord.Of(new HardState(1, 0)), WalRecord.SnapshotMarker(Position)]);
         _persist = new PersistStage(
-            _log, new PersistOptions(), sequence => _mailbox.Post(new Event { Kind = EventKind.Persisted, A = sequence }));
+            _log, new PersistOptions(), sequence => _mailbox.Post(Event.Persisted(sequence)));
         _apply = new ApplyStage(
             machine, _pending, EngineState.Decode(default), Position.Index, start,
-            index => _mailbox.Post(new Event { Kind = EventKind.Applied, A = index }));
+            index => _mailbox.Post(Event.Applied(index)));
         var members = Membership.OfVoters((1UL, "a"), (Leader, "b"), (3UL, "c"));
         _driver = new RaftDriver(
             Options,
@@ -252,16 +252,16 @@ public sealed class DriverFollowerTests : IDisposable
         Turn();
         foreach (var from in (ulong[])[3, Leader])
         {
-            _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, A = from });
+            _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, Peer = from });
             Turn();
         }
 
         Assert.Equal([1UL, 1UL], _forwarded);
     }
 
-    private void Refuse(ulong reason)
+    private void Refuse(byte reason)
     {
-        _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, A = 3, B = 1, C = 1, D = reason, State = "no" });
+        _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, Peer = 3, Incarnation = 1, Sequence = 1, Reason = reason, State = "no" });
         Turn();
     }
 

@@ -35,9 +35,9 @@ public sealed class DriverLeaderTests : IDisposable
     public DriverLeaderTests()
     {
         _log.Append([WalRecord.Of(new HardState(1, 0)), WalRecord.SnapshotMarker(Position)]);
-        _persist = new PersistStage(_log, new PersistOptions(), sequence => _mailbox.Post(EventKind.Persisted, sequence));
+        _persist = new PersistStage(_log, new PersistOptions(), sequence => _mailbox.Post(Event.Persisted(sequence)));
         _apply = new ApplyStage(
-            _machine, _pending, EngineState.Decode(default), Position.Index, Start, index => _mailbox.Post(EventKind.Applied, index));
+            _machine, _pending, EngineState.Decode(default), Position.Index, Start, index => _mailbox.Post(Event.Applied(index)));
         _core = new RaftCore(
             new CoreOptions { NodeId = 1, ElectionTicks = 50, HeartbeatTicks = 5, LeaseNanoseconds = 800 * Millisecond },
             EngineStart.State(_log, Position.Index, Membership.OfVoters((1UL, "a"), (2UL, "b"), (3UL, "c"))));
@@ -234,7 +234,7 @@ public sealed class DriverLeaderTests : IDisposable
         Lead();
         _machine.Flaw = "not a proposal";
         var last = _core.Log.Last.Index;
-        _mailbox.Post(new Event { Kind = EventKind.Forward, A = 2, B = 9, C = 4, D = _core.Term, Payload = "garbage"u8.ToArray() });
+        _mailbox.Post(new Event { Kind = EventKind.Forward, Peer = 2, Incarnation = 9, Sequence = 4, Term = _core.Term, Payload = "garbage"u8.ToArray() });
         Turn(1);
         Assert.Equal([(2UL, 9UL, 4UL, "not a proposal")], _refused);
         Assert.Equal(last, _core.Log.Last.Index);
@@ -245,7 +245,7 @@ public sealed class DriverLeaderTests : IDisposable
     public void APeerGivesItsProposalsAgainWhenTheWayToItIsNew()
     {
         Lead();
-        _mailbox.Post(new Event { Kind = EventKind.Connected, A = 2, B = 1 });
+        _mailbox.Post(new Event { Kind = EventKind.Connected, Peer = 2, Level = 1 });
         Turn(1);
         Assert.Equal([(2UL, 0UL, 0UL, null)], _refused);
     }
@@ -257,7 +257,7 @@ public sealed class DriverLeaderTests : IDisposable
         Lead();
         Assert.True(_mailbox.TryPropose(proposal));
         Turn(1);
-        _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, A = 2, B = 2, C = 1, State = "an earlier start's" });
+        _mailbox.Post(new Event { Kind = EventKind.ForwardRefused, Peer = 2, Incarnation = 2, Sequence = 1, State = "an earlier start's" });
         Turn(1);
         Assert.False(proposal.Outcome.IsCompleted);
         AckAll();
@@ -482,7 +482,7 @@ public sealed class DriverLeaderTests : IDisposable
     /// <summary>The state machine is slow: this far, and no further.</summary>
     private void ApplyThrough(ulong index)
     {
-        _mailbox.Post(EventKind.Applied, index);
+        _mailbox.Post(Event.Applied(index));
         _driver.Turn(_now);
     }
 

@@ -35,8 +35,8 @@ public sealed class DriverLearnerTests : IDisposable
         var start = new NodeStart(1, 1);
         _log = WriteAheadLog.Open(_disk, WalRig.SmallSegments, newLogId: 1);
         _log.Append([WalRecord.Of(new HardState(1, 0)), WalRecord.SnapshotMarker(Position)]);
-        _apply = new ApplyStage(_machine, _pending, EngineState.Decode(default), Position.Index, start, index => _mailbox.Post(EventKind.Applied, index));
-        _persist = new PersistStage(_log, new PersistOptions(), sequence => _mailbox.Post(EventKind.Persisted, sequence));
+        _apply = new ApplyStage(_machine, _pending, EngineState.Decode(default), Position.Index, start, index => _mailbox.Post(Event.Applied(index)));
+        _persist = new PersistStage(_log, new PersistOptions(), sequence => _mailbox.Post(Event.Persisted(sequence)));
         _core = new RaftCore(
             new CoreOptions { NodeId = 1, ElectionTicks = 50, HeartbeatTicks = 5 },
             EngineStart.State(_log, Position.Index, Members()));

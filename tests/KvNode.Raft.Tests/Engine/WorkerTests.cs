@@ -62,7 +62,7 @@ public sealed class WorkerTests
             {
                 start.SignalAndWait();
                 Thread.SpinWait(round * (number + 1) % 50);
-                mailbox.Post(EventKind.Applied, 1);
+                mailbox.Post(Event.Applied(1));
                 if (number == 0)
                 {
                     worker.Wake();
@@ -97,7 +97,7 @@ public sealed class WorkerTests
     private static void WakeUntilOver(Mailbox mailbox, Worker worker, Thread owner) => Assert.True(SpinWait.SpinUntil(
         () =>
         {
-            mailbox.Post(EventKind.Applied, 1);
+            mailbox.Post(Event.Applied(1));
             worker.Wake();
             return owner.Join(TimeSpan.FromMilliseconds(10));
         },

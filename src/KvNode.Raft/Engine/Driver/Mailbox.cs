@@ -9,50 +9,61 @@ internal enum EventKind : byte
     /// <summary>From a peer.</summary>
     Message,
 
-    /// <summary>A peer's proposal for this leader. A: from, B: incarnation, C: sequence, D: the term it is meant for.</summary>
+    /// <summary>A peer's proposal for this leader. Peer, Incarnation, Sequence, Term and Payload.</summary>
     Forward,
 
-    /// <summary>A: from, B: incarnation, C: sequence, D: the reason; State: its text.</summary>
+    /// <summary>Peer, Incarnation, Sequence and Reason. State: the reason's text.</summary>
     ForwardRefused,
 
-    /// <summary>A: peer.</summary>
+    /// <summary>Peer.</summary>
     Unreachable,
 
-    /// <summary>A: peer; B: the cluster level of its program.</summary>
+    /// <summary>Peer and Level.</summary>
     Connected,
 
     /// <summary>A proposal that may be overtaken, sealed. Payload: its bytes, in memory that the log can keep; State: the proposal.</summary>
     Large,
 
-    /// <summary>A large payload may have got to where it is needed. A: the peer that has it.</summary>
+    /// <summary>A large payload may have got to where it is needed. Peer: the one that has it.</summary>
     PayloadHeld,
 
-    /// <summary>A: sequence.</summary>
+    /// <summary>Sequence.</summary>
     Persisted,
 
-    /// <summary>A: index.</summary>
+    /// <summary>Index.</summary>
     Applied,
 
-    /// <summary>A: peer; State: the entries, LogEntry[].</summary>
+    /// <summary>Peer. State: the entries, LogEntry[].</summary>
     Fetched,
 
     /// <summary>State: what to do within a turn.</summary>
     Action,
 }
 
-/// <summary>Something for the driver to deal with.</summary>
+/// <summary>Something for the driver to deal with. Its kind says which fields it has.</summary>
 internal struct Event
 {
     public EventKind Kind;
-    public ulong A;
-    public ulong B;
-    public ulong C;
-    public ulong D;
+    public byte Reason;
+
+    /// <summary>The cluster level of the peer's program.</summary>
+    public int Level;
+    public ulong Peer;
+    public ulong Incarnation;
+    public ulong Sequence;
+
+    /// <summary>The term that a proposal is meant for.</summary>
+    public ulong Term;
+    public ulong Index;
     public Message Message;
     public LogEntry[]? Rented;
     public ReadOnlyMemory<byte> Payload;
     public FrameBuffer? Buffer;
     public object? State;
+
+    public static Event Persisted(ulong sequence) => new() { Kind = EventKind.Persisted, Sequence = sequence };
+
+    public static Event Applied(ulong index) => new() { Kind = EventKind.Applied, Index = index };
 }
 
 /// <summary>
@@ -85,8 +96,6 @@ internal sealed class Mailbox(Action? wake = null)
         Add(item);
         wake?.Invoke();
     }
-
-    public void Post(EventKind kind, ulong a) => Post(new Event { Kind = kind, A = a });
 
     public void Post(Action action) => Post(new Event { Kind = EventKind.Action, State = action });
 
@@ -189,21 +198,21 @@ internal abstract class MailboxSink(Mailbox mailbox)
         mailbox.Add(new Event
         {
             Kind = EventKind.Forward,
-            A = from,
-            B = incarnation,
-            C = sequence,
-            D = term,
+            Peer = from,
+            Incarnation = incarnation,
+            Sequence = sequence,
+            Term = term,
             Payload = payload,
             Buffer = buffer,
         });
 
     public void OnForwardRefused(ulong from, ulong incarnation, ulong sequence, byte reason, string text) =>
-        mailbox.Add(new Event { Kind = EventKind.ForwardRefused, A = from, B = incarnation, C = sequence, D = reason, State = text });
+        mailbox.Add(new Event { Kind = EventKind.ForwardRefused, Peer = from, Incarnation = incarnation, Sequence = sequence, Reason = reason, State = text });
 
-    public void OnPayloadHeld(ulong peer) => mailbox.Add(new Event { Kind = EventKind.PayloadHeld, A = peer });
+    public void OnPayloadHeld(ulong peer) => mailbox.Add(new Event { Kind = EventKind.PayloadHeld, Peer = peer });
 
-    public virtual void OnUnreachable(ulong peer) => mailbox.Post(EventKind.Unreachable, peer);
+    public virtual void OnUnreachable(ulong peer) => mailbox.Post(new Event { Kind = EventKind.Unreachable, Peer = peer });
 
     public virtual void OnConnected(ulong peer, string address, int level) =>
-        mailbox.Post(new Event { Kind = EventKind.Connected, A = peer, B = (ulong)level });
+        mailbox.Post(new Event { Kind = EventKind.Connected, Peer = peer, Level = level });
 }

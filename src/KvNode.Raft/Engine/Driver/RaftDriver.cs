@@ -153,20 +153,20 @@ internal sealed partial class RaftDriver
             case EventKind.Forward:
                 AcceptForward(item);
                 break;
-            case EventKind.ForwardRefused when item.B == _parts.Start.Incarnation:
-                OnForwardRefused(item.C, item.D, (string)item.State!);
+            case EventKind.ForwardRefused when item.Incarnation == _parts.Start.Incarnation:
+                OnForwardRefused(item.Sequence, item.Reason, (string)item.State!);
                 break;
-            case EventKind.ForwardRefused when item.C == 0 && item.A == _core.Leader:
+            case EventKind.ForwardRefused when item.Sequence == 0 && item.Peer == _core.Leader:
                 ResendAll();
                 break;
             case EventKind.ForwardRefused:
                 // Said to an earlier start of this node, of a proposal that had the same number.
                 break;
             case EventKind.Unreachable:
-                _core.ReportUnreachable(item.A);
+                _core.ReportUnreachable(item.Peer);
                 break;
             case EventKind.Connected:
-                OnConnected(item.A, (int)item.B);
+                OnConnected(item.Peer, item.Level);
                 break;
             case EventKind.Large:
                 AddAhead((Proposal)item.State!, item.Payload);
@@ -175,13 +175,13 @@ internal sealed partial class RaftDriver
                 // The turn looks at the proposals that wait for it.
                 break;
             case EventKind.Persisted:
-                OnPersisted(item.A);
+                OnPersisted(item.Sequence);
                 break;
             case EventKind.Applied:
-                OnApplied(item.A);
+                OnApplied(item.Index);
                 break;
             case EventKind.Fetched:
-                _core.OnFetched(item.A, (LogEntry[])item.State!);
+                _core.OnFetched(item.Peer, (LogEntry[])item.State!);
                 break;
             default:
                 ((Action)item.State!)();

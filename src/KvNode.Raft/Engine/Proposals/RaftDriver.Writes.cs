@@ -191,7 +191,7 @@ internal sealed partial class RaftDriver
 
     /// <summary>The leader did not take a proposal. One that only this leader was given is answered; one that may be in a log
     /// from another time is offered again at the next tick, unless it would be refused for ever or has waited long enough.</summary>
-    private void OnForwardRefused(ulong sequence, ulong kind, string reason)
+    private void OnForwardRefused(ulong sequence, byte kind, string reason)
     {
         var outcome = new ProposalOutcome(kind == RefusedAsStranger ? ProposalStatus.NoLeader : ProposalStatus.Dropped, Reason: reason);
         var expired = kind == RefusedForGood ? _now : _now - LeaderWaitNs;
@@ -221,7 +221,7 @@ internal sealed partial class RaftDriver
     /// in order, and this one might come before an older one.</summary>
     private void AcceptForward(in Event item)
     {
-        if (!IsLeader || item.D != _core.Term)
+        if (!IsLeader || item.Term != _core.Term)
         {
             item.Buffer?.Release();
             return;
@@ -231,16 +231,16 @@ internal sealed partial class RaftDriver
         // And what one node cannot apply none can: it must not get into the log.
         var flaw = item.Payload.Length > EntryBytesMax ? TooLarge(item.Payload.Length) : _parts.Machine.Check(item.Payload.Span);
         var (kind, refusal) = flaw is not null ? (RefusedForGood, flaw)
-            : !_membership.Contains(item.A) ? (RefusedAsStranger, "the leader does not know this node as a member")
+            : !_membership.Contains(item.Peer) ? (RefusedAsStranger, "the leader does not know this node as a member")
             : (RefusedNow, _parts.Machine.WriteRefusal);
         if (refusal is not null)
         {
-            _links.SendForwardRefused(item.A, item.B, item.C, kind, refusal);
+            _links.SendForwardRefused(item.Peer, item.Incarnation, item.Sequence, kind, refusal);
             item.Buffer?.Release();
             return;
         }
 
-        _forwards.Add((new EntryPart(item.A, item.B, item.C, item.Payload), item.Buffer));
+        _forwards.Add((new EntryPart(item.Peer, item.Incarnation, item.Sequence, item.Payload), item.Buffer));
     }
 
     /// <summary>Makes one entry of what waits: this node's proposals in order, then the forwarded ones.</summary>
