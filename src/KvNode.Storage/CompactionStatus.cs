@@ -23,15 +23,6 @@ public enum CompactionOutcome
     Failed,
 }
 
-/// <param name="CopiedBytes">The part of <paramref name="TotalBytes"/> that the copy has.</param>
-/// <param name="TotalBytes">The store's live bytes.</param>
-/// <param name="TimeLeft">Null while it is unknown.</param>
-public readonly record struct CompactionProgress(long CopiedBytes, long TotalBytes, TimeSpan? TimeLeft)
-{
-    /// <summary>From 0 to 100.</summary>
-    public int Percent => (int)(100 * CopiedBytes / Math.Max(1, TotalBytes));
-}
-
 /// <summary>The running compaction of a store, and the last one that ended.</summary>
 public sealed record CompactionStatus
 {
@@ -39,7 +30,8 @@ public sealed record CompactionStatus
 
     public bool IsInProgress => Phase != CompactionPhase.None;
 
-    public CompactionProgress Progress { get; init; }
+    /// <summary>The part of the store's live bytes that the copy has.</summary>
+    public ByteProgress Progress { get; init; }
 
     /// <summary>Bytes of the store's file when the compaction began.</summary>
     public long OldFileBytes { get; init; }

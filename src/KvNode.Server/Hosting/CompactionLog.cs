@@ -25,7 +25,7 @@ internal sealed class CompactionLog(ILogger log)
                 _loggedAt = Stopwatch.GetTimestamp();
                 var progress = status.Progress;
                 var left = progress.TimeLeft is { } time ? $"{(long)time.TotalSeconds} s" : "unknown";
-                Log.Compacting(log, progress.CopiedBytes, progress.TotalBytes, progress.Percent, left);
+                Log.Compacting(log, progress.Bytes, progress.TotalBytes, progress.Percent, left);
                 break;
             case CompactionPhase.None:
                 NoteEnd(status);

@@ -122,7 +122,7 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
         {
             _clock.Seconds += seconds;
             await ExpectAsync(call, index * MiB, MiB);
-            Assert.Equal(25 * (index + 1), Assert.Single(_transfers.Progress).Percent);
+            Assert.Equal(25 * (index + 1), Assert.Single(_transfers.Progress).Done.Percent);
         }
 
         Assert.Equal(
@@ -140,7 +140,7 @@ public sealed class SharedSnapshotTests : IAsyncDisposable
         _clock.Seconds += 5;
         receiver.Expect(400);
         await receiver.WriteAsync(0, new byte[100], default);
-        Assert.Equal(new TransferProgress(TransferStage.Receive, 1, 7, 100, 400, TimeSpan.FromSeconds(15)), Assert.Single(_transfers.Progress));
+        Assert.Equal(new TransferProgress(TransferStage.Receive, 1, 7, new ByteProgress(100, 400, TimeSpan.FromSeconds(15))), Assert.Single(_transfers.Progress));
         Assert.Equal("receiving the snapshot of entry 7 from node 0000000000000001: 100 of about 400 bytes, 25%, about 15 s left", Assert.Single(_lines));
         await receiver.DisposeAsync();
         Assert.Empty(_transfers.Progress);

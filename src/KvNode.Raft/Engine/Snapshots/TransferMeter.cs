@@ -18,8 +18,7 @@ internal sealed class TransferMeter(TransferStage stage, ulong peer, ulong index
         {
             lock (_gate)
             {
-                var left = _bytes == 0 ? (TimeSpan?)null : TimeSpan.FromSeconds(Math.Min(int.MaxValue, Elapsed.TotalSeconds * (_totalBytes - _bytes) / _bytes));
-                return new TransferProgress(stage, peer, index, _bytes, _totalBytes, left);
+                return new TransferProgress(stage, peer, index, ByteProgress.After(Elapsed, _bytes, _totalBytes));
             }
         }
     }
@@ -48,6 +47,6 @@ internal sealed class TransferMeter(TransferStage stage, ulong peer, ulong index
             _ => $"receiving the snapshot of entry {index} from node {peer:x16}",
         };
         var left = progress.SecondsLeft < 0 ? "" : $", about {progress.SecondsLeft} s left";
-        log($"{what}: {progress.Bytes} of about {progress.TotalBytes} bytes, {progress.Percent}%{left}");
+        log($"{what}: {progress.Done.Bytes} of about {progress.Done.TotalBytes} bytes, {progress.Done.Percent}%{left}");
     }
 }

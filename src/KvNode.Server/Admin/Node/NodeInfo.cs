@@ -148,7 +148,7 @@ internal static class NodeInfo
             CompactionPhase.Freeing => "freeing",
             _ => "none",
         });
-        to.Add("store_compact_copied_bytes", status.Progress.CopiedBytes);
+        to.Add("store_compact_copied_bytes", status.Progress.Bytes);
         to.Add("store_compact_total_bytes", status.Progress.TotalBytes);
         to.Add("store_compact_percent", status.Progress.Percent);
         to.Add("store_compact_eta_sec", status.Progress.TimeLeft is { } left ? (long)left.TotalSeconds : -1);

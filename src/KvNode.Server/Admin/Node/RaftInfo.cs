@@ -66,8 +66,8 @@ internal static class RaftInfo
             };
             to.Add($"raft_transfer{number}", string.Create(
                 CultureInfo.InvariantCulture,
-                $"stage={stage},peer={MemberCommands.IdOf(transfer.Peer)},index={transfer.Index},bytes={transfer.Bytes},"
-                + $"total_bytes={transfer.TotalBytes},percent={transfer.Percent},seconds_left={transfer.SecondsLeft}"));
+                $"stage={stage},peer={MemberCommands.IdOf(transfer.Peer)},index={transfer.Index},bytes={transfer.Done.Bytes},"
+                + $"total_bytes={transfer.Done.TotalBytes},percent={transfer.Done.Percent},seconds_left={transfer.SecondsLeft}"));
         }
     }
 

@@ -36,7 +36,7 @@ internal sealed class CompactionRun : IDisposable
     private const double LastFlushShare = 0.5;
 
     private readonly Store _store;
-    private readonly Action<CompactionPhase, CompactionProgress> _report;
+    private readonly Action<CompactionPhase, ByteProgress> _report;
     private readonly DiskKeyspace _source;
     private readonly ChangeBacklog _backlog;
     private readonly long _stepBytes;
@@ -51,13 +51,13 @@ internal sealed class CompactionRun : IDisposable
     private DiskKeyspace? _target;
     private long _owedBytes;
     private long _copyBeganAt;
-    private CompactionProgress _progress;
+    private ByteProgress _progress;
 
     // The backlog when flushes were paused; 0 before that.
     private long _lastChangesBytes;
 
     /// <param name="report">Called after each step, on the running thread.</param>
-    public CompactionRun(Store store, Action<CompactionPhase, CompactionProgress> report)
+    public CompactionRun(Store store, Action<CompactionPhase, ByteProgress> report)
     {
         _store = store;
         _report = report;
@@ -328,8 +328,7 @@ internal sealed class CompactionRun : IDisposable
     private void Report(KeyspaceCopy copy)
     {
         var (copied, total) = copy.Measure();
-        var left = copied == 0 ? (TimeSpan?)null : Stopwatch.GetElapsedTime(_copyBeganAt) * ((double)(total - copied) / copied);
-        _progress = new CompactionProgress(copied, total, left);
+        _progress = ByteProgress.After(Stopwatch.GetElapsedTime(_copyBeganAt), copied, total);
         _report(copy.IsComplete ? CompactionPhase.Swapping : CompactionPhase.Copying, _progress);
     }
 }

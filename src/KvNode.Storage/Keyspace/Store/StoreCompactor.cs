@@ -112,7 +112,7 @@ public sealed class StoreCompactor
         }
     }
 
-    private void Report(CompactionPhase phase, CompactionProgress progress)
+    private void Report(CompactionPhase phase, ByteProgress progress)
     {
         _status = _status with { Phase = phase, Progress = progress };
         Changed?.Invoke(_status);
