@@ -121,7 +121,7 @@ internal static class KeyMessages
     private static IEnumerable<bool> WritePieces(RespWriter target, KeyspaceView view, byte[] key, PieceForm form, PieceSize size)
     {
         // As from codis-server, a sorted set comes from its greatest score down.
-        using var members = form.HasScores ? view.SortedSet(key).Scan(ScoreRange.All, descending: true) : default;
+        using var members = form.Type.ScanScoresDown(view, key);
         using var items = form.HasScores ? null : form.Type.Scan(view, key);
         using var words = new RespWriter();
         var (total, width) = (form.Type.CountOf(view, key), form.Type.Width);

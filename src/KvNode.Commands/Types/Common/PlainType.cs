@@ -21,7 +21,7 @@ internal enum OwnOrder
     /// <summary>That of the items.</summary>
     Items,
 
-    /// <summary>That of <see cref="PlainType.ScoreOf"/>.</summary>
+    /// <summary>That of the items' values, which are <see cref="ScoreBytes"/>.</summary>
     Score,
 }
 
@@ -46,8 +46,8 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
     /// <summary>The cluster level that brought the type. Below it a payload is refused, as the older nodes refuse it.</summary>
     protected virtual int Level => ClusterLevel.First;
 
-    /// <summary>The score in an item's value, for <see cref="OwnOrder.Score"/>.</summary>
-    public virtual double ScoreOf(ReadOnlySpan<byte> value) => 0;
+    /// <summary>Walks the members from the greatest score down; none, if the type has no scores.</summary>
+    public virtual ScoreCursor ScanScoresDown(KeyspaceView db, ReadOnlySpan<byte> key) => default;
 
     /// <summary>The number of items of the first kind.</summary>
     public virtual long CountOf(KeyspaceView db, ReadOnlySpan<byte> key) => new Collection(db, key, Layout.Tag).Items;

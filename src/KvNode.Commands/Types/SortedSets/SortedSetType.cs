@@ -37,7 +37,7 @@ internal sealed class SortedSetType() : PlainType(
 
     public static void AnswerScore(RespWriter reply, ReadOnlySpan<byte> stored) => reply.Double(ScoreBytes.Read(stored));
 
-    public override double ScoreOf(ReadOnlySpan<byte> value) => ScoreBytes.Read(value);
+    public override ScoreCursor ScanScoresDown(KeyspaceView db, ReadOnlySpan<byte> key) => db.SortedSet(key).Scan(ScoreRange.All, descending: true);
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key)
     {

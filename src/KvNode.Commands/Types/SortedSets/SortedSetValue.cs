@@ -188,25 +188,6 @@ internal ref struct SortedSetValue : ICollectionValue
     }
 }
 
-/// <summary>Walks members of a sorted set by their scores, as they were when the walk was opened. One thread at a time; dispose
-/// before the view.</summary>
-internal readonly struct ScoreCursor : IDisposable
-{
-    private readonly ItemCursor? _items;
-
-    public ScoreCursor(ItemCursor items) => _items = items;
-
-    /// <summary>Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Member => _items!.Name[ScoreBytes.Length..];
-
-    public double Score => ScoreBytes.Read(_items!.Name);
-
-    /// <summary>Goes to the next member; false at the end. The first call goes to the first.</summary>
-    public bool MoveNext() => _items is not null && _items.MoveNext();
-
-    public void Dispose() => _items?.Dispose();
-}
-
 /// <summary>Opens a sorted set. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
 internal static class SortedSetAccess
 {

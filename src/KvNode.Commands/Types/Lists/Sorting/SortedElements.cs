@@ -66,7 +66,7 @@ internal sealed class SortedElements
             var text = element;
             var hasText = by.IsEmpty || SortPattern.TryFind(db, by, element, out text);
             texts?.Add(text, hasText ? 1 : 0);
-            var score = options.KeepsOrder ? type.ScoreOf(items.Value) : 0;
+            var score = options.KeepsOrder && ownOrder == OwnOrder.Score ? ScoreBytes.Read(items.Value) : 0;
             if (!options.IsAlpha && !options.KeepsOrder && hasText && !TryReadScore(text, out score))
             {
                 reply.Error("ERR One or more scores can't be converted into double"u8);
