@@ -55,7 +55,7 @@ case $name in
         ;;
 esac
 export KVNODE_BIN=${KVNODE_BIN:-$quick/bin/KvNode.Server/release/kvnode}
-if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis ]]; then
+if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis|DataType ]]; then
     compile "$server" "$quick/next" "${without_analyzers[@]}" -p:NextClusterLevel=true
     export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server/release/kvnode
 fi

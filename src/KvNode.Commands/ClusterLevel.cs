@@ -9,7 +9,7 @@ namespace KvNode.Commands;
 internal static class ClusterLevel
 {
 #if NEXT_CLUSTER_LEVEL
-    /// <summary>A build for tests: one level higher, and with one command more.</summary>
+    /// <summary>A build for tests: one level higher, and with a command and a type of value more.</summary>
     public const int OfThisProgram = Newest + 1;
 #else
     public const int OfThisProgram = Newest;

@@ -16,6 +16,9 @@ internal static class DataTypes
         new ListType(),
         new SortedSetType(),
         new StreamType(),
+#if NEXT_CLUSTER_LEVEL
+        new Bags.BagType(),
+#endif
     ];
 
     /// <summary>What a store and a reader of snapshots must know of them.</summary>
