@@ -43,6 +43,3 @@ internal readonly record struct DiskStatistics
     /// <summary>Readers rented now.</summary>
     public required int ReadersInUse { get; init; }
 }
-
-/// <summary>The directory holds something this program must not touch: another program's data or an unknown format.</summary>
-public sealed class DiskFormatException(string message) : IOException(message);
