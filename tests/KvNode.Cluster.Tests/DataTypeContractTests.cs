@@ -5,7 +5,7 @@ using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
 
-/// <summary>What every type of value must do, seen from outside. The nodes run the next version of the program, which has the example type
+/// <summary>The contract of every type of value, seen from outside. The nodes run the next version of the program, which has the example type
 /// in <c>tests/NextLevel/Bags</c> beside the real ones.</summary>
 public sealed partial class DataTypeContractTests(DataTypeContractTests.Nodes nodes) : IClassFixture<DataTypeContractTests.Nodes>
 {
@@ -234,7 +234,7 @@ public sealed partial class DataTypeContractTests(DataTypeContractTests.Nodes no
         }
     }
 
-    /// <param name="Name">What TYPE answers.</param>
+    /// <param name="Name">The answer of TYPE.</param>
     /// <param name="Make">Commands that make a value.</param>
     /// <param name="Change">Commands that change it.</param>
     /// <param name="Read">Commands whose replies show all of it.</param>

@@ -21,7 +21,7 @@ internal static class DataTypes
 #endif
     ];
 
-    /// <summary>What a store and a reader of snapshots must know of them.</summary>
+    /// <summary>For a store, and for a reader of snapshots.</summary>
     public static ValueLayouts Layouts { get; } = new(All.Select(static type => type.Layout));
 
     /// <summary>The rows of all types.</summary>

@@ -76,7 +76,7 @@ internal static class ValueHead
     /// <summary>Number of items of a collection.</summary>
     public static long ItemCount(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(Payload(stored)[8..]);
 
-    /// <summary>What the collection's type keeps beside the number of items.</summary>
+    /// <summary>The collection's type keeps these bytes beside the number of items.</summary>
     public static ReadOnlySpan<byte> Metadata(ReadOnlySpan<byte> stored) => Payload(stored)[IdAndCountBytes..];
 
     /// <summary>Writes the head.</summary>

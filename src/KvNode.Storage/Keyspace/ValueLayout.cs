@@ -1,6 +1,6 @@
 namespace KvNode.Storage;
 
-/// <summary>What the store knows of a type of value. Immutable; any thread.</summary>
+/// <summary>The form in which the store keeps a type of value. Immutable; any thread.</summary>
 /// <remarks>PERSISTED: the tag, the length of the metadata, the item kinds and <see cref="MayBeEmpty"/> of a type never change.</remarks>
 /// <param name="tag">See <see cref="Tag"/>.</param>
 public sealed class ValueLayout(ValueKind tag)

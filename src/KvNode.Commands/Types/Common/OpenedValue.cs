@@ -2,7 +2,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;
 
-/// <summary>What follows when a command opens a collection. On a key of another type the reply is WRONGTYPE, and the command ends when it
+/// <summary>A command has opened a collection. On a key of another type the reply is WRONGTYPE, and the command ends when it
 /// sees <see cref="ICollectionValue.IsWrongType"/>. The command disposes the value.</summary>
 internal static class OpenedValue
 {

@@ -69,7 +69,7 @@ public ref struct Collection
 
     public readonly int Database => _view.Database;
 
-    /// <summary>What the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
+    /// <summary>The bytes that the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
     [UnscopedRef]
     public Span<byte> Metadata => _metadata[.._layout.MetadataBytes];
 
