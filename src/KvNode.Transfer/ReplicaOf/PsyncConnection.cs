@@ -88,7 +88,7 @@ internal sealed class PsyncConnection : IDisposable
         }
         catch (IOException e) when (IsTimeout(e))
         {
-            throw new IOException(Silent);
+            throw new IOException(Silent, e);
         }
     }
 
