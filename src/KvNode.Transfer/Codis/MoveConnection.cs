@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 
-namespace KvNode.Transfer.Migrate;
+namespace KvNode.Transfer.Codis;
 
 /// <summary>Another server to which keys move, as a client gives it.</summary>
 internal sealed record MoveTarget(string Host, int Port, int TimeoutMs)

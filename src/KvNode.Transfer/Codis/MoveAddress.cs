@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Transfer.Migrate;
+namespace KvNode.Transfer.Codis;
 
 /// <summary>The name of a server to which keys move, and the login there.</summary>
 internal static class MoveAddress

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Storage;
 
-namespace KvNode.Server.Hosting;
+namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary>
 /// <c>kvnode compare A B</c>: finds the keys that differ between two running servers, KvNode or Redis, and says them, one a line. It asks

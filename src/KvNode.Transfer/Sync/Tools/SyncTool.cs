@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 
-namespace KvNode.Server.Hosting;
+namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary><c>kvnode sync SOURCE TARGET</c>: copies a running Redis, or its files, to another server, and then brings its writes
 /// there.</summary>

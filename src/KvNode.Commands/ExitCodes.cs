@@ -1,4 +1,4 @@
-namespace KvNode.Server.Hosting;
+namespace KvNode.Commands;
 
 /// <summary>
 /// The program's exit codes. The numbers 64 to 78 are those of sysexits.h; scripts depend on them, so a

@@ -1,6 +1,6 @@
 using System.CommandLine;
 
-namespace KvNode.Server.Hosting;
+namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary>The arguments of <c>kvnode sync</c>: those of a <see cref="SyncPair"/>.</summary>
 internal sealed class SyncCommand(Func<string, string?> environment)

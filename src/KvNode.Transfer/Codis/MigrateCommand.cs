@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace KvNode.Transfer.Migrate;
+namespace KvNode.Transfer.Codis;
 
 /// <summary>MIGRATE: moves keys to a Redis or another KvNode by RESTORE. Each key is deleted here after the other server has confirmed
 /// it.</summary>
