@@ -347,7 +347,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             // Skipping what another version wrote would let this node's state differ from the log's.
             throw new InvalidDataException(args.Count == 0
                 ? "a log entry holds a malformed command"
-                : "a log entry holds a command this program does not know; it is too old for this log");
+                : "a log entry holds a command this program does not know; it is too old for this log, or was built without a feature");
 
     private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies)
     {

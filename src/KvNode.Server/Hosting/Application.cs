@@ -34,16 +34,10 @@ internal static class Application
                 return CheckTool.Run(check.DataDirectory, check.LogDirectory, Console.Out);
             case Invocation.Recover recover:
                 return RecoverTool.Run(recover.DataDirectory, recover.LogDirectory, recover.Advertise, Console.Out);
-            case Invocation.Compare compare:
-                return CompareTool.Run(compare.First, compare.Second, Console.Out);
+            case Invocation.Tool other:
+                return other.Run();
             case Invocation.MoveSlots move:
                 using (var tool = new MoveTool(move.Source, move.Target, move.Password, Console.Out))
-                {
-                    return tool.Run();
-                }
-
-            case Invocation.Sync sync:
-                using (var tool = new SyncTool(sync.Options, Console.Out, isTerminal: !Console.IsOutputRedirected))
                 {
                     return tool.Run();
                 }

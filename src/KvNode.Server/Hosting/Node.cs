@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net;
 using System.Text;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -33,16 +32,11 @@ internal sealed class Node : IAsyncDisposable
     private readonly Timer _watch;
     private readonly MemoryWatch _memory;
     private readonly OutageWatch _outages;
-    private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private readonly TroubleWatch _troubles;
+    private readonly Listeners _listeners;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
-    private Listener? _listener;
-    private WebListener? _web;
-    private WebListener? _syncWeb;
-    private string? _refusal;
-    private long _rejectedLogged;
-    private EngineMetrics _measured;
 
     private Node(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log)
     {
@@ -82,36 +76,14 @@ internal sealed class Node : IAsyncDisposable
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options.Wanted, _store, _executor.State, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
-        _engine = new RaftEngine(
-            new RaftOptions
-            {
-                LogDirectory = options.LogDirectory,
-                DataDirectory = options.DataDirectory,
-                Address = options.Advertise,
-                Level = ClusterLevel.OfThisProgram,
-                Join = options.Join,
-                Durability = options.Durability,
-                Follower = options.Follower switch
-                {
-                    FollowerReply.Try => FollowerMode.Refuse,
-                    FollowerReply.Moved => FollowerMode.Redirect,
-                    _ => FollowerMode.Forward,
-                },
-                LeaderWait = TimeSpan.FromMilliseconds(options.LeaderWaitMs),
-                ElectionTimeout = TimeSpan.FromMilliseconds(options.ElectionMs),
-                SegmentBytes = options.WalSegmentBytes,
-                LogBytesMax = options.LogKeepBytes,
-                UncommittedBytesMax = options.Memory.QueueBytes,
-            },
-            _snapshots,
-            _security,
-            PeerLog.To(log),
-            fatal.End);
+        _engine = new RaftEngine(RaftOptionsOf(options), _snapshots, _security, PeerLog.To(log), fatal.End);
         var others = new OtherNodes(_executor.Channels, _engine);
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _sentinel = new SentinelNews(Announce);
         _engine.LeaderChanged += OnLeaderChanged;
+        _troubles = new TroubleWatch(_engine, _stats, _clients, log);
+        _listeners = new Listeners(options, _clients, log);
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients);
     }
@@ -169,6 +141,27 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
+    private static RaftOptions RaftOptionsOf(NodeOptions options) => new()
+    {
+        LogDirectory = options.LogDirectory,
+        DataDirectory = options.DataDirectory,
+        Address = options.Advertise,
+        Level = ClusterLevel.OfThisProgram,
+        Join = options.Join,
+        Durability = options.Durability,
+        Follower = options.Follower switch
+        {
+            FollowerReply.Try => FollowerMode.Refuse,
+            FollowerReply.Moved => FollowerMode.Redirect,
+            _ => FollowerMode.Forward,
+        },
+        LeaderWait = TimeSpan.FromMilliseconds(options.LeaderWaitMs),
+        ElectionTimeout = TimeSpan.FromMilliseconds(options.ElectionMs),
+        SegmentBytes = options.WalSegmentBytes,
+        LogBytesMax = options.LogKeepBytes,
+        UncommittedBytesMax = options.Memory.QueueBytes,
+    };
+
     private static void ConvertEarlierFiles(NodeOptions options, ILogger log)
     {
         var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
@@ -204,20 +197,7 @@ internal sealed class Node : IAsyncDisposable
         _alarm?.Dispose();
         EachFeature(static feature => feature.Stop());
         await _engine.HandOverAsync();
-        foreach (var web in (WebListener?[])[_web, _syncWeb])
-        {
-            if (web is not null)
-            {
-                _clients.StopAll();
-                await web.DisposeAsync();
-            }
-        }
-
-        if (_listener is not null)
-        {
-            await _listener.StopAsync();
-        }
-
+        await _listeners.StopAsync();
         var clients = clock.ElapsedMilliseconds;
         await _engine.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
@@ -235,7 +215,7 @@ internal sealed class Node : IAsyncDisposable
         var durable = _store.DurableIndex;
         await _engine.StartAsync(_machine, CancellationToken.None);
         _executor.Cursors.Node = _engine.Status.NodeId;
-        TakeSettings();
+        _stats.Apply(ClusterSettings.Of(_store));
         if (_engine.TornTail is { } torn)
         {
             Log.TornTail(_log, torn);
@@ -268,21 +248,22 @@ internal sealed class Node : IAsyncDisposable
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved));
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
         _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
+        _control = new NodeControl(
+            _engine, _store, _executor, proposer, _clients, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
+        {
+            Sentinel = _sentinel,
+            IsDebugAllowed = _options.IsDebugAllowed,
+            SizeLimit = _sizeLimit,
+            ValueBytesMax = _options.MaxValueBytes,
+            Parts = [_log, _security.Tls],
+        };
         var services = new SessionServices(
             CommandTable.Default,
             _store,
             _engine,
             proposer,
             _executor,
-            _control = new NodeControl(
-                _engine, _store, _executor, proposer, _clients, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
-            {
-                Sentinel = _sentinel,
-                IsDebugAllowed = _options.IsDebugAllowed,
-                SizeLimit = _sizeLimit,
-                ValueBytesMax = _options.MaxValueBytes,
-                Parts = [_log, _security.Tls],
-            },
+            _control,
             _stats,
             new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
             new SessionSettings(
@@ -296,65 +277,8 @@ internal sealed class Node : IAsyncDisposable
         }
 
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
-        var connections = new RespConnection(services, _clients, _log, _engine.Acceptor);
-        var tls = _security.Tls is { } material
-            ? new TlsConnections(material, _log, _engine.Acceptor) { MustShowCertificate = _options.Security.MustClientsShowCertificate }
-            : null;
-        _listener = await Listener.StartAsync(_options.Listen, connections, _clients, allowed, tls, _options.UnixSocketMode, await FurtherEndPointsAsync());
-        foreach (var address in _listener.Addresses)
-        {
-            Log.Listening(_log, address);
-        }
-
-        if (_options.Http is { } http)
-        {
-            _web = await WebListener.StartAsync(http, Callers(services, connections), Routes(http, services), _listener.Room, _log, tls);
-            Log.ListeningForHttp(_log, _web.Address);
-        }
-
-        if (_options.SyncHttp is { } syncHttp)
-        {
-            var gate = GateOf(syncHttp);
-            var routes = _executor.State.Features.OfType<IHttpRoutes>().Single();
-            _syncWeb = await WebListener.StartAsync(syncHttp, Callers(services, connections), context => routes.AnswerAsync(_control, new FeatureRequest(context, gate)), _listener.Room, _log, tls);
-            Log.ListeningForHttp(_log, _syncWeb.Address);
-        }
-
+        await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
-    }
-
-    private HttpCallers Callers(SessionServices services, RespConnection connections) => new(services, connections, _clients, _log)
-    {
-        RequestBytesMax = Math.Min(_options.HttpSettings.RequestBytesMax, _options.QueryBufferBytes),
-    };
-
-    private HttpGate GateOf(ListenAddress address)
-    {
-        _ = ListenAddress.TryParse(_options.Advertise, out var advertised);
-        return new HttpGate(new TrustedNames([address.Host, advertised.Host, Dns.GetHostName()], _options.HttpSettings.Origins), _options.HttpSettings.Rules);
-    }
-
-    private RequestDelegate Routes(ListenAddress http, SessionServices services)
-    {
-        var settings = _options.HttpSettings;
-        var gate = GateOf(http);
-        return new NodeRoutes(gate, services.Node, new WebdisRoutes(settings), new WebSocketRoutes(settings, gate)).AnswerAsync;
-    }
-
-    private async Task<EndPoint[]> FurtherEndPointsAsync()
-    {
-        var further = new List<EndPoint>();
-        foreach (var address in _options.ListenToo)
-        {
-            further.Add(await address.ResolveAsync());
-        }
-
-        if (_options.UnixSocket.Length > 0)
-        {
-            further.Add(Listener.FreeUnixSocket(_options.UnixSocket));
-        }
-
-        return [.. further];
     }
 
     private void EachFeature(Action<IFeature> action) => _executor.State.Features.ToList().ForEach(action);
@@ -368,34 +292,15 @@ internal sealed class Node : IAsyncDisposable
     private void Announce(string channel, string message) =>
         _executor.Channels.Announce(Encoding.ASCII.GetBytes(channel), Encoding.UTF8.GetBytes(message));
 
-    /// <summary>CONFIG SET applies them at once. A snapshot may bring others.</summary>
-    private void TakeSettings()
-    {
-        var settings = ClusterSettings.Of(_store);
-        _stats.Apply(settings);
-    }
-
-    /// <summary>Notes for LATENCY how long the log's syncs of the last second took on average.</summary>
-    private void MeasureLog()
-    {
-        var now = _engine.Metrics;
-        var syncs = now.Syncs - _measured.Syncs;
-        if (syncs > 0)
-        {
-            _stats.Latency.Offer(LatencyEventNames.LogSync, (now.SyncMicroseconds - _measured.SyncMicroseconds) / syncs / 1000);
-        }
-
-        _measured = now;
-    }
-
     // Once a second: clients that are idle or too slow, those turned away, and whether writes are being refused.
     private void Watch()
     {
         // The raft thread does so too, but it sleeps on a single node to which nobody writes.
         SocketLoop.ReplaceIfStuck();
         _stats.Measure();
-        MeasureLog();
-        TakeSettings();
+
+        // CONFIG SET applies them at once. A snapshot may bring others.
+        _stats.Apply(ClusterSettings.Of(_store));
         _sizeLimit?.Check();
         EachFeature(feature => feature.Poll(_control!));
         _clients.Sweep();
@@ -406,48 +311,7 @@ internal sealed class Node : IAsyncDisposable
         _settings.Compare(status);
         _sentinel.Poll(status);
         _executor.Channels.Others?.Notify();
-        WatchConnections();
-        WatchRefusals(status.WriteRefusal);
+        _troubles.Poll(status);
         _outages.Poll(status);
-    }
-
-    private void WatchConnections()
-    {
-        var denied = Interlocked.Exchange(ref _stats.ConnectionsDenied, 0);
-        var rejected = Interlocked.Read(ref _stats.ConnectionsRejected);
-        if (denied > 0)
-        {
-            Log.ConnectionsDenied(_log, denied);
-        }
-
-        if (rejected - _rejectedLogged > denied)
-        {
-            Log.ConnectionsRefused(_log, rejected - _rejectedLogged - denied, _clients.Count);
-        }
-
-        _rejectedLogged = rejected;
-    }
-
-    private void WatchRefusals(string? refusal)
-    {
-        if (_engine.TakeLastRefusal() is { } some && refusal is null && _refusal is null && _someRefused.TryLog(out _))
-        {
-            Log.SomeWritesRefused(_log, some);
-        }
-
-        if (refusal == _refusal)
-        {
-            return;
-        }
-
-        _refusal = refusal;
-        if (refusal is null)
-        {
-            Log.WritesResumed(_log);
-        }
-        else
-        {
-            Log.WritesRefused(_log, refusal);
-        }
     }
 }

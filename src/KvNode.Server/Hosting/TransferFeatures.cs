@@ -1,13 +1,9 @@
 namespace KvNode.Server.Hosting;
 
-/// <summary>All lines of the server that name the project Transfer.</summary>
+#if !WITHOUT_TRANSFER
+/// <summary>All lines of the server that name the project Transfer. There are two lists because of the order of COMMAND's rows.</summary>
 internal static class TransferFeatures
 {
-#if WITHOUT_TRANSFER
-    public static Feature[] Moves => [];
-
-    public static Feature[] Replication => [];
-#else
     public static Feature[] Moves => [Feature.Of<CodisFeature>()];
 
     public static Feature[] Replication =>
@@ -17,5 +13,41 @@ internal static class TransferFeatures
         Feature.Of<ReplicasFeature>(),
         Feature.Of<MirrorsFeature>(),
     ];
-#endif
+
+    public static Invocation Compare(string first, string second) => new Invocation.Tool(() => CompareTool.Run(first, second, Console.Out));
+
+    public static Invocation Sync(string[] words, Func<string, string?> environment) => new SyncCommand(environment).Read(words) switch
+    {
+        ({ } options, _) => new Invocation.Tool(() => SyncTool.Run(options)),
+        (_, var problem) => new Invocation.Refuse(problem),
+    };
 }
+#else
+/// <summary>Stands in for the project Transfer, and refuses a state that needs it.</summary>
+internal sealed class TransferFeatures : IFeature
+{
+    private const string Missing = "this program was built without Transfer";
+
+    public static Feature[] Moves => [];
+
+    public static Feature[] Replication => [Feature.Of<TransferFeatures>()];
+
+    public static Invocation Compare(string first, string second) => new Invocation.Refuse(Missing);
+
+    public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
+
+    /// <summary>Other nodes would keep these records up to date at each write, and this one would not.</summary>
+    public void Load(Storage.KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        foreach (var letter in "iprvw"u8)
+        {
+            using var keys = view.Scan(new Storage.KeyRange { Start = [letter], End = [(byte)(letter + 1)], HasEnd = true });
+            if (keys.MoveNext())
+            {
+                throw new InvalidDataException($"the cluster has used Codis's slots, REPLICAOF, replicas or mirrors, and {Missing}");
+            }
+        }
+    }
+}
+#endif

@@ -334,8 +334,9 @@ public sealed class CommandLineTests
     [Fact]
     public void CopiesHaveRulesAndLogins()
     {
-        var options = Assert.IsType<Invocation.Sync>(Parse(
-            "sync redis://u:p@a:1 b --only x --except=xy --rename x=y --database 1=2 --flush --once", ("KVNODE_TARGET_PASSWORD", "secret"))).Options;
+        var words = "redis://u:p@a:1 b --only x --except=xy --rename x=y --database 1=2 --flush --once";
+        Assert.IsType<Invocation.Tool>(Parse($"sync {words}"));
+        var options = new SyncCommand(static name => name == "KVNODE_TARGET_PASSWORD" ? "secret" : null).Read(words.Split(' ')).Options!;
         Assert.Equal((new ServerAddress("a", 1, "u", "p"), new ServerAddress("b", 6379, "", "secret")), (options.Source, options.Target));
         Assert.Equal((true, true, false), (options.Pair.Flushes, options.Pair.IsOnce, options.Pair.SkipsUnknown));
         Assert.StartsWith("a:1/", options.Name, StringComparison.Ordinal);

@@ -20,13 +20,13 @@ internal abstract record Invocation
     /// <param name="Advertise">The node's address from then on.</param>
     public sealed record Recover(string DataDirectory, string LogDirectory, string Advertise) : Invocation;
 
-    /// <summary>Addresses of two running servers.</summary>
-    public sealed record Compare(string First, string Second) : Invocation;
 
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
-    public sealed record Sync(SyncOptions Options) : Invocation;
+    /// <summary>A tool of a feature.</summary>
+    /// <param name="Run">Returns the exit code.</param>
+    public sealed record Tool(Func<int> Run) : Invocation;
 
     /// <summary>Text for standard output; exit code 0.</summary>
     public sealed record Say(string Text) : Invocation;
@@ -295,13 +295,12 @@ internal sealed class CommandLine
         _help.Recursive = true;
         _root.Options.Add(_help);
         _root.Options.Add(_version);
-        var sync = new SyncCommand(_environment);
         Subcommand(new Command("check") { new Argument<string>("DIR") }, Check);
         Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B") },
-            static result => new Invocation.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B")));
+            static result => TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B")));
         Subcommand(new Command("recover") { _forceNewCluster }, Recover);
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
-        Subcommand(sync.Command, sync.Read);
+        Subcommand(new Command("sync") { TreatUnmatchedTokensAsErrors = false }, result => TransferFeatures.Sync([.. result.UnmatchedTokens], _environment));
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
     }
 

@@ -1,5 +1,3 @@
-using System.CommandLine;
-
 namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary>The arguments of <c>kvnode sync</c>: those of a <see cref="SyncPair"/>.</summary>
@@ -7,28 +5,27 @@ internal sealed class SyncCommand(Func<string, string?> environment)
 {
     private const string NoAddress = "no address of a server: HOST:PORT or redis://USER:PASSWORD@HOST:PORT";
 
-    public Command Command { get; } = new("sync") { TreatUnmatchedTokensAsErrors = false };
-
-    public Invocation Read(ParseResult result)
+    /// <returns>The sync, or the reason why the arguments name none.</returns>
+    public (SyncOptions? Options, string Problem) Read(string[] words)
     {
-        if (SyncPair.TryParse([.. result.UnmatchedTokens], out var pair) is { } problem)
+        if (SyncPair.TryParse(words, out var pair) is { } problem)
         {
-            return new Invocation.Refuse(problem);
+            return (null, problem);
         }
 
         if (Login(pair.Target, "TARGET") is not { } target)
         {
-            return new Invocation.Refuse($"'{pair.Target}' is {NoAddress}");
+            return (null, $"'{pair.Target}' is {NoAddress}");
         }
 
         if (FileSet.Exists(pair.Source))
         {
-            return new Invocation.Sync(SyncOptions.Of(pair, source: null, target));
+            return (SyncOptions.Of(pair, source: null, target), "");
         }
 
-        return FileSet.IsPath(pair.Source) ? new Invocation.Refuse($"there is no such file: '{pair.Source}'; a server needs its port, as in HOST:PORT")
-            : Login(pair.Source, "SOURCE") is { } source ? new Invocation.Sync(SyncOptions.Of(pair, source, target))
-            : new Invocation.Refuse($"'{pair.Source}' is {NoAddress}; and there is no such file");
+        return FileSet.IsPath(pair.Source) ? (null, $"there is no such file: '{pair.Source}'; a server needs its port, as in HOST:PORT")
+            : Login(pair.Source, "SOURCE") is { } source ? (SyncOptions.Of(pair, source, target), "")
+            : (null, $"'{pair.Source}' is {NoAddress}; and there is no such file");
     }
 
     /// <summary>A login in a variable is not seen in the list of processes.</summary>

@@ -23,8 +23,15 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
 
     public void Dispose() => _stopping.Dispose();
 
+    /// <summary>Reports on the console.</summary>
     /// <returns>The process's exit code.</returns>
-    public int Run()
+    public static int Run(SyncOptions options)
+    {
+        using var tool = new SyncTool(options, Console.Out, isTerminal: !Console.IsOutputRedirected);
+        return tool.Run();
+    }
+
+    private int Run()
     {
         _progress = new SyncProgress(Say, _stopping.Token);
         var pause = isTerminal ? TerminalPause : ReportPause;
@@ -58,18 +65,19 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         }
     }
 
-    private Failure? Explain(Exception exception) => exception switch
+    private (int ExitCode, string Message)? Explain(Exception exception) => exception switch
     {
-        SyncException { IsTaken: var isTaken } => new(isTaken ? ExitCodes.InUse : ExitCodes.InputOutput, exception.Message),
-        RdbFormatException => new(ExitCodes.BadData, $"the keys of the source: {exception.Message}"),
-        InvalidDataException or TextFileException => new(ExitCodes.BadData, exception.Message),
-        FileNotFoundException or UnauthorizedAccessException => Failure.Of(exception),
+        SyncException { IsTaken: var isTaken } => (isTaken ? ExitCodes.InUse : ExitCodes.InputOutput, exception.Message),
+        RdbFormatException => (ExitCodes.BadData, $"the keys of the source: {exception.Message}"),
+        InvalidDataException or TextFileException => (ExitCodes.BadData, exception.Message),
+        FileNotFoundException => (ExitCodes.NoInput, exception.Message),
+        UnauthorizedAccessException => (ExitCodes.NoPermission, exception.Message),
 
         // A word without a port may be a mistyped file name.
         IOException when options.Source is { } source && !options.Pair.Source.Contains(':', StringComparison.Ordinal)
             && exception.Message.StartsWith($"{source}: ", StringComparison.Ordinal) =>
-            new(ExitCodes.InputOutput, $"there is no such file as '{options.Pair.Source}', and no such server: {exception.Message}"),
-        IOException => new(ExitCodes.InputOutput, exception.Message),
+            (ExitCodes.InputOutput, $"there is no such file as '{options.Pair.Source}', and no such server: {exception.Message}"),
+        IOException => (ExitCodes.InputOutput, exception.Message),
         _ => null,
     };
 

@@ -1,0 +1,81 @@
+using System.Net;
+using KvNode.Raft.Transport;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>All addresses of a node: those for RESP and peers, <c>--http</c> and <c>--sync-http</c>.</summary>
+internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
+{
+    private readonly List<WebListener> _webs = [];
+    private Listener? _listener;
+
+    public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
+    {
+        var connections = new RespConnection(services, clients, log, peers);
+        var tls = material is null ? null : new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate };
+        _listener = await Listener.StartAsync(
+            options.Listen, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync());
+        foreach (var address in _listener.Addresses)
+        {
+            Log.Listening(log, address);
+        }
+
+        var settings = options.HttpSettings;
+        if (options.Http is { } http)
+        {
+            var gate = GateOf(http);
+            await StartWebAsync(http, new NodeRoutes(gate, services.Node, new WebdisRoutes(settings), new WebSocketRoutes(settings, gate)).AnswerAsync);
+        }
+
+        if (options.SyncHttp is { } syncHttp)
+        {
+            var gate = GateOf(syncHttp);
+            var routes = services.Node.State.Features.OfType<IHttpRoutes>().SingleOrDefault()
+                ?? throw new IOException("this program has no feature that answers on --sync-http");
+            await StartWebAsync(syncHttp, context => routes.AnswerAsync(services.Node, new FeatureRequest(context, gate)));
+        }
+
+        async Task StartWebAsync(ListenAddress address, RequestDelegate answer)
+        {
+            var callers = new HttpCallers(services, connections, clients, log) { RequestBytesMax = Math.Min(settings.RequestBytesMax, options.QueryBufferBytes) };
+            _webs.Add(await WebListener.StartAsync(address, callers, answer, _listener.Room, log, tls));
+            Log.ListeningForHttp(log, _webs[^1].Address);
+        }
+    }
+
+    public async Task StopAsync()
+    {
+        foreach (var web in _webs)
+        {
+            clients.StopAll();
+            await web.DisposeAsync();
+        }
+
+        if (_listener is not null)
+        {
+            await _listener.StopAsync();
+        }
+    }
+
+    private HttpGate GateOf(ListenAddress address)
+    {
+        _ = ListenAddress.TryParse(options.Advertise, out var advertised);
+        return new HttpGate(new TrustedNames([address.Host, advertised.Host, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules);
+    }
+
+    private async Task<EndPoint[]> FurtherEndPointsAsync()
+    {
+        var further = new List<EndPoint>();
+        foreach (var address in options.ListenToo)
+        {
+            further.Add(await address.ResolveAsync());
+        }
+
+        if (options.UnixSocket.Length > 0)
+        {
+            further.Add(Listener.FreeUnixSocket(options.UnixSocket));
+        }
+
+        return [.. further];
+    }
+}

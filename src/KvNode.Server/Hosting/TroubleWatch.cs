@@ -1,0 +1,74 @@
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away, and of writes that were refused.</summary>
+internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientList clients, ILogger log)
+{
+    private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
+    private string? _refusal;
+    private long _rejectedLogged;
+    private EngineMetrics _measured;
+
+    /// <summary>Once a second.</summary>
+    public void Poll(NodeStatus status)
+    {
+        MeasureLog();
+        WatchConnections();
+        WatchRefusals(status.WriteRefusal);
+    }
+
+    /// <summary>Notes for LATENCY how long the log's syncs of the last second took on average.</summary>
+    private void MeasureLog()
+    {
+        var now = engine.Metrics;
+        var syncs = now.Syncs - _measured.Syncs;
+        if (syncs > 0)
+        {
+            stats.Latency.Offer(LatencyEventNames.LogSync, (now.SyncMicroseconds - _measured.SyncMicroseconds) / syncs / 1000);
+        }
+
+        _measured = now;
+    }
+
+    private void WatchConnections()
+    {
+        var denied = Interlocked.Exchange(ref stats.ConnectionsDenied, 0);
+        var rejected = Interlocked.Read(ref stats.ConnectionsRejected);
+        if (denied > 0)
+        {
+            Log.ConnectionsDenied(log, denied);
+        }
+
+        if (rejected - _rejectedLogged > denied)
+        {
+            Log.ConnectionsRefused(log, rejected - _rejectedLogged - denied, clients.Count);
+        }
+
+        _rejectedLogged = rejected;
+    }
+
+    private void WatchRefusals(string? refusal)
+    {
+        if (engine.TakeLastRefusal() is { } some && refusal is null && _refusal is null && _someRefused.TryLog(out _))
+        {
+            Log.SomeWritesRefused(log, some);
+        }
+
+        if (refusal == _refusal)
+        {
+            return;
+        }
+
+        _refusal = refusal;
+        if (refusal is null)
+        {
+            Log.WritesResumed(log);
+        }
+        else
+        {
+            Log.WritesRefused(log, refusal);
+        }
+    }
+}
