@@ -2,7 +2,7 @@ using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Testing;
 using Xunit;
-using ExitCodes = KvNode.Server.Hosting.ExitCodes;
+using ExitCodes = KvNode.Commands.ExitCodes;
 
 namespace KvNode.Server.Tests;
 

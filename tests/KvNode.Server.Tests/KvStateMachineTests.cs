@@ -44,7 +44,7 @@ public sealed class KvStateMachineTests : IDisposable
         CommittedEntry[] entries = [Part(7, 1, 5000, ["SET", "a", "1"]), Part(7, 2, 5000, ["SET", "b", "1"], ["SLOTS.DEL", "99999"]), Part(7, 3, 5000, ["SET", "c", "1"])];
         using var stuck = new MachineNode(_directory.Sub("stuck"));
         var failure = Failure.Of(Assert.Throws<EntryFailedException>(() => stuck.Machine.Apply(entries, "as of 3"u8)));
-        Assert.Equal(Hosting.ExitCodes.Internal, failure.ExitCode);
+        Assert.Equal(KvNode.Commands.ExitCodes.Internal, failure.ExitCode);
         Assert.Contains("--skip-entry 2@7:", failure.Message, StringComparison.Ordinal);
         Assert.Null(ValueParsers.Entry("2@7", out var skipped));
         using var node = new MachineNode(_directory.Sub("node"), skippedEntry: skipped);

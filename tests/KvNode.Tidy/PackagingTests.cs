@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Xunit;
-using ExitCodes = KvNode.Server.Hosting.ExitCodes;
+using ExitCodes = KvNode.Commands.ExitCodes;
 
 namespace KvNode.Tidy;
 

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using KvNode.Testing;
 using Xunit;
-using ExitCodes = KvNode.Server.Hosting.ExitCodes;
+using ExitCodes = KvNode.Commands.ExitCodes;
 
 namespace KvNode.Tidy;
 

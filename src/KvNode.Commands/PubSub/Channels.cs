@@ -36,11 +36,10 @@ internal sealed class Channels
     private long _published;
     private int _patternCost;
 
-    /// <param name="indexes">Hear of keys too.</param>
-    public Channels(params IKeyIndex[] indexes)
+    public Channels()
     {
         _dispatcher = new MessageDispatcher(this);
-        Events = new KeyEvents(this, Tracking, indexes);
+        Events = new KeyEvents(this, Tracking);
     }
 
     /// <summary>Client-side caching.</summary>

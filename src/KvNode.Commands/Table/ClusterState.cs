@@ -24,6 +24,7 @@ internal sealed class ClusterState
             feature.AddTo?.Invoke(this);
         }
 
+        Indexes = new KeyIndexes([.. _features.Select(static feature => feature.KeyIndex).OfType<IKeyIndex>()]);
         foreach (var feature in _features)
         {
             feature.Attach(this);
@@ -31,6 +32,8 @@ internal sealed class ClusterState
     }
 
     public CommandTable Table { get; }
+
+    public KeyIndexes Indexes { get; }
 
     /// <summary>In the order of the program's list.</summary>
     public IReadOnlyList<IFeature> Features => _features;

@@ -389,6 +389,7 @@ internal sealed class WriteCommand(
 
         var events = cx.Channels.Events;
         events.BeginCommand(cx.Db);
+        cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
         Run(ref cx);
         if (events.IsOn && errors == cx.Reply.Errors)
@@ -396,7 +397,7 @@ internal sealed class WriteCommand(
             Event?.Invoke(new CommandEvents(events, cx.Args, cx.Db, Group.Events));
         }
 
-        events.Indexes.EndCommand();
+        cx.State.Indexes.EndCommand();
     }
 }
 

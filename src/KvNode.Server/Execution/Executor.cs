@@ -28,7 +28,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public ScanCursors Cursors { get; } = new();
 
     /// <summary>Takes all that is published. The state machine releases it when clients can see the effect of the entry.</summary>
-    public Channels Channels => field ??= new Channels([.. State.Features.Select(static feature => feature.KeyIndex).OfType<IKeyIndex>()]);
+    public Channels Channels { get; } = new();
 
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
@@ -110,7 +110,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var header = EntryHeader.Read(payload);
         State.EntryTimeMs = stamp.TimeMs;
         MoveClock(view, stamp.TimeMs);
-        Channels.Events.Indexes.TakeExpired(view);
+        State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
         _writes.Begin();
         var rest = payload[EntryHeader.Bytes..];

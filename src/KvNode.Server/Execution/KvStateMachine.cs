@@ -75,7 +75,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         view.WrittenKeys = waiting;
         var tracking = executor.Channels.Tracking;
         tracking.BeginBatch();
-        view.KeyWatcher = executor.Channels.Events.Watcher;
+        executor.State.Indexes.Watch(view, executor.Channels.Events);
         view.ValueWatcher = executor.State.Sink?.Watcher;
         var hasWritten = false;
         foreach (ref readonly var entry in entries)

@@ -63,7 +63,7 @@ internal static class SlotBatchCommands
         if (chosen.Count > 0)
         {
             moving.Hold(cx.Db.Revision, cx.NowMs + holdMs);
-            cx.State.Slots.FollowBatch(cx.Db, cx.Channels);
+            cx.State.Slots.FollowBatch(cx);
         }
 
         cx.Reply.ArrayHeader(2);

@@ -50,18 +50,18 @@ internal sealed class SlotIndexer : IKeyIndex
     }
 
     /// <summary>There is a new index.</summary>
-    public void FollowIndex(WriteView view, Channels channels)
+    public void FollowIndex(in WriteContext cx)
     {
         _isFollowing = true;
         Array.Clear(_nextExpiryMs);
-        view.KeyWatcher = channels.Events.Indexes;
+        cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
     }
 
     /// <summary>There is a new batch.</summary>
-    public void FollowBatch(WriteView view, Channels channels)
+    public void FollowBatch(in WriteContext cx)
     {
         _hasBatches = true;
-        view.KeyWatcher = channels.Events.Indexes;
+        cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
     }
 
     public void TakeExpired(WriteView view)

@@ -36,7 +36,7 @@ internal static class SlotLogCommands
             first = index.NextToTakeIn;
         }
 
-        cx.State.Slots.FollowIndex(cx.Db, cx.Channels);
+        cx.State.Slots.FollowIndex(cx);
 
         // The walk is over the user's keys, so it is opened while the index is not.
         using var keys = cx.Db.Scan(new KeyRange { Start = first });

@@ -102,7 +102,7 @@ internal static class MirrorLogCommands
     private static void Follow(ref WriteContext cx)
     {
         cx.State.Mirrors.Load(cx.Db);
-        cx.Db.KeyWatcher = cx.Channels.Events.Watcher;
+        cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
     }
 
     /// <summary>Why there cannot be such a mirror.</summary>

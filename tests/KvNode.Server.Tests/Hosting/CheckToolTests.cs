@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
-using ExitCodes = KvNode.Server.Hosting.ExitCodes;
+using ExitCodes = KvNode.Commands.ExitCodes;
 
 namespace KvNode.Server.Tests;
 

@@ -12,7 +12,7 @@ internal readonly record struct ChangedKey(int Database, byte[] Key, bool Existe
 /// <summary>Keyspace notifications: tells this node's subscribers what each entry does to keys, in the order of the log.</summary>
 /// <remarks>The store says which keys a command writes. The table of commands says what Redis calls it. The apply thread's, but for
 /// <see cref="Miss"/>.</remarks>
-internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyIndex[] indexes) : IKeyWatcher
+internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyWatcher
 {
     private static readonly byte[][] KeyPrefixes = Prefixes("__keyspace@");
     private static readonly byte[][] EventPrefixes = Prefixes("__keyevent@");
@@ -35,12 +35,6 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyInd
     /// <summary>There are events, or a client caches.</summary>
     public bool IsWanted => IsOn || tracking.IsOn;
 
-    /// <summary>They hear of keys too.</summary>
-    public KeyIndexes Indexes => field ??= new KeyIndexes(this, indexes);
-
-    /// <summary>For the store's writer; null while nobody wants to know.</summary>
-    public IKeyWatcher? Watcher => Indexes.IsOn ? Indexes : IsWanted ? this : null;
-
     /// <summary>A key that expires is an event too.</summary>
     public bool WantsExpired => _kinds.HasFlag(KeyEventKinds.Expired);
 
@@ -55,7 +49,6 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking, IKeyInd
     {
         _changed.Clear();
         _view = view;
-        Indexes.BeginCommand(view);
     }
 
     /// <summary>The present command has no event of its own for what it has written until now.</summary>

@@ -104,7 +104,7 @@ internal static class ConfigCommands
             changed.Save(cx.Db);
             cx.Stats?.Apply(changed);
             cx.Channels.Events.Kinds = changed.KeyEvents;
-            cx.Db.KeyWatcher = cx.Channels.Events.Watcher;
+            cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
             if (cx.Level < ClusterLevel.Second)
             {
                 // Level 1 ignores a password for which the users have no room.

@@ -1,6 +1,6 @@
 using KvNode.Storage;
 
-namespace KvNode.Commands.PubSub.Events;
+namespace KvNode.Commands.Table;
 
 /// <summary>Follows what becomes of keys, and keeps that as replicated state. Apply thread.</summary>
 internal interface IKeyIndex : IKeyWatcher
@@ -18,24 +18,17 @@ internal interface IKeyIndex : IKeyWatcher
     void EndCommand();
 }
 
-/// <summary>All that follow keys, in the place of one: the store's writer knows one watcher. Apply thread.</summary>
-internal sealed class KeyIndexes(KeyEvents events, IKeyIndex[] all) : IKeyWatcher
+/// <summary>The features' indexes and the keyspace events, in the place of one: the store's writer knows one watcher. Apply thread.</summary>
+internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 {
-    /// <summary>One of them has something to follow.</summary>
-    public bool IsOn
-    {
-        get
-        {
-            foreach (var index in all)
-            {
-                if (index.IsOn)
-                {
-                    return true;
-                }
-            }
+    private KeyEvents _events = null!;
 
-            return false;
-        }
+    /// <summary>Sets the view's key watcher: at the beginning of a batch, and when an index or the events have been switched on. It has none
+    /// while nobody wants to know.</summary>
+    public void Watch(WriteView view, KeyEvents events)
+    {
+        _events = events;
+        view.KeyWatcher = Array.Exists(all, static index => index.IsOn) ? this : events.IsWanted ? events : null;
     }
 
     /// <inheritdoc cref="IKeyIndex.TakeExpired"/>
@@ -67,9 +60,9 @@ internal sealed class KeyIndexes(KeyEvents events, IKeyIndex[] all) : IKeyWatche
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        if (events.IsWanted)
+        if (_events.IsWanted)
         {
-            events.Changing(database, key);
+            _events.Changing(database, key);
         }
 
         foreach (var index in all)
@@ -83,7 +76,7 @@ internal sealed class KeyIndexes(KeyEvents events, IKeyIndex[] all) : IKeyWatche
 
     public void Clearing(int database)
     {
-        events.Clearing(database);
+        _events.Clearing(database);
         foreach (var index in all)
         {
             if (index.IsOn)
@@ -95,7 +88,7 @@ internal sealed class KeyIndexes(KeyEvents events, IKeyIndex[] all) : IKeyWatche
 
     public void Replacing(int database)
     {
-        events.Replacing(database);
+        _events.Replacing(database);
         foreach (var index in all)
         {
             if (index.IsOn)
@@ -107,7 +100,7 @@ internal sealed class KeyIndexes(KeyEvents events, IKeyIndex[] all) : IKeyWatche
 
     public void Swapping(int first, int second)
     {
-        events.Swapping(first, second);
+        _events.Swapping(first, second);
         foreach (var index in all)
         {
             if (index.IsOn)
