@@ -48,6 +48,9 @@ internal sealed class CommandTable
     /// <summary>Names the features of <see cref="Default"/>. The program calls it before anything else; later calls change nothing.</summary>
     public static void SetDefault(Func<Feature[]> features) => s_default ??= new(() => new CommandTable(features()));
 
+    /// <summary>The counters of <see cref="All"/>.</summary>
+    public IEnumerable<CommandStats> Stats => All.Select(static row => row.Stats);
+
     /// <summary>Finds a command by its name in any letter case. Subcommands are not found here.</summary>
     public bool TryFind(ReadOnlySpan<byte> name, [NotNullWhen(true)] out CommandSpec? spec) =>
         _names.TryFind(name, out spec);

@@ -190,7 +190,16 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     }
 
     /// <inheritdoc cref="Bulks(ReadOnlySpan{byte[]}, bool)"/>
-    public void Bulks(IEnumerable<string> texts, Encoding encoding, bool isSet = false) => Bulks([.. texts.Select(encoding.GetBytes)], isSet);
+    public void Bulks(IEnumerable<string> texts, Encoding encoding, bool isSet = false)
+    {
+        var items = new List<byte[]>();
+        foreach (var text in texts)
+        {
+            items.Add(encoding.GetBytes(text));
+        }
+
+        Bulks([.. items], isSet);
+    }
 
     /// <summary>Writes the header of an array whose replies are there already, because nobody knew their number.</summary>
     /// <param name="start">The length before the first of them.</param>

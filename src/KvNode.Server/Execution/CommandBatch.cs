@@ -52,7 +52,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
 
-    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.CommandCost"/>.</summary>
+    /// <summary>The cost of its writes beyond copying them, see <see cref="CommandCost"/>.</summary>
     public long Cost { get; private set; }
 
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>

@@ -18,7 +18,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     // The engine's.
     private ArgRange[] _checkRanges = new ArgRange[16];
 
-    public ServerStats Stats { get; } = stats.Counting(table.All.Select(static row => row.Stats));
+    public ServerStats Stats { get; } = stats.Counting(table.Stats);
 
     public CommandTable Table => table;
 

@@ -75,7 +75,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Adds a write. Within a turn.</summary>
     /// <param name="isLong">Applying it may take long.</param>
-    /// <param name="cost">Its cost beyond copying it, see <see cref="Commands.CommandCost"/>.</param>
+    /// <param name="cost">Its cost beyond copying it, see <see cref="CommandCost"/>.</param>
     public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
     {
         if (cost > 0)
