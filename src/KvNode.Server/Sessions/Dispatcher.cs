@@ -280,7 +280,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             Route.ReadForm => DispatchByRoute(ReadRowOf(spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
             Route.Read => Read((ReadCommand)spec, args),
             Route.Local => RunLocal((LocalCommand)spec, args),
-            Route.Alone or Route.Block => Defer(spec, args),
+            Route.Alone => Defer(spec, args),
             Route.Slow => Defer(spec, args, isSlow: true),
             _ => throw new UnreachableException(),
         };

@@ -27,11 +27,8 @@ internal enum Route
     /// <summary>It runs now, without the store.</summary>
     Local,
 
-    /// <summary>It is deferred until nothing is outstanding.</summary>
+    /// <summary>It is deferred until nothing is outstanding. A blocking command may then wait for its keys.</summary>
     Alone,
-
-    /// <summary>It is deferred, and may then wait for its keys.</summary>
-    Block,
 
     /// <summary>It is deferred, and gets a thread that keeps nobody waiting.</summary>
     Slow,
@@ -61,7 +58,7 @@ internal static class Router
         not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
         WriteCommand => OfWrite(spec, args, facts),
         ReadCommand or LocalCommand when IsSlow(spec, args, facts) => Route.Slow,
-        ReadCommand { Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Block,
+        ReadCommand { Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
         LocalCommand { IsAfterWrites: false, CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
         _ => Route.Alone,
@@ -80,7 +77,7 @@ internal static class Router
         }
 
         var isPlain = CommandCost.IsPlain(spec, args, facts.HoldsLongValues);
-        return !isPlain && spec.Wait is not null ? Route.Block
+        return !isPlain && spec.Wait is not null ? Route.Alone
             : spec.AppliesSlowly ? Route.Script
             : isPlain ? Route.Write
             : Route.EstimatedWrite;
