@@ -26,6 +26,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     private (long History, long End) _stream;
     private long _clockMs = FirstMs;
     private ulong _index;
+    private bool _isExpiryWatched;
 
     public Replay(string directory, int level)
     {
@@ -136,7 +137,11 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs));
         _node.Machine.Apply([entry], "reference"u8);
         batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
-        if (_index % EntriesPerCheckpoint == 0)
+
+        // The store finds no expired key until the write buffer from before the watch is on disk. That must not depend on the machine's speed.
+        var wasWatched = _isExpiryWatched;
+        _isExpiryWatched = _node.Executor.Channels.Events.WantsExpired || _node.State.Sink is not null;
+        if (_index % EntriesPerCheckpoint == 0 || _isExpiryWatched != wasWatched)
         {
             _node.Machine.Checkpoint();
         }
