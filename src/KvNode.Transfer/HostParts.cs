@@ -2,7 +2,7 @@ using KvNode.Raft.Transport;
 
 namespace KvNode.Transfer;
 
-/// <summary>What these features need of the node beyond the members of <see cref="IFeatureHost"/>.</summary>
+/// <summary>The parts of the node that <see cref="IFeatureHost"/> cannot name.</summary>
 internal static class HostParts
 {
     extension(IFeatureHost host)

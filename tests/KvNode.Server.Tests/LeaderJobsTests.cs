@@ -18,7 +18,7 @@ public sealed class LeaderJobsTests : IDisposable
 
     public void Dispose()
     {
-        _jobs.Dispose();
+        _jobs.Stop();
         _node.Keyspace.Dispose();
     }
 
@@ -71,7 +71,7 @@ public sealed class LeaderJobsTests : IDisposable
     public void TheEndStopsAllJobsBeforeItWaitsForOne()
     {
         _ = Poll();
-        _jobs.Dispose();
+        _jobs.Stop();
         _wanted["c"] = "c1";
         Assert.Equal("stop a1, stop b1, wait a1, wait b1", Poll());
     }

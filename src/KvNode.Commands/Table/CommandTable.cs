@@ -16,7 +16,8 @@ internal sealed class CommandTable
     public CommandTable(params Feature[] features)
     {
         Features = features;
-        var byContainer = features.SelectMany(static feature => feature.Commands).ToLookup(static row => row.Name.Split('|') is [var container, _] ? container : "");
+        var byContainer = features.SelectMany(static feature => feature.Commands)
+            .ToLookup(static row => row.Name.Split('|') is [var container, _] ? container : "", StringComparer.Ordinal);
         _rows = [.. byContainer[""]];
         foreach (var row in _rows.Where(row => byContainer.Contains(row.Name)))
         {

@@ -14,7 +14,7 @@ internal interface IFeature
     /// <summary>The rows that only nodes write to the log. They trust their arguments.</summary>
     static virtual CommandSpec[] NodeCommands => [];
 
-    /// <summary>Follows what becomes of keys; null: the feature does not.</summary>
+    /// <summary>Follows the changes of keys; null: the feature does not.</summary>
     IKeyIndex? KeyIndex => null;
 
     /// <summary>Its sections of INFO at this moment. One with a name that the server has takes that section's place. Any thread.</summary>

@@ -1,7 +1,7 @@
 namespace KvNode.Commands.Table;
 
 /// <summary>Work that runs while this node leads. It has started when it is created.</summary>
-/// <typeparam name="TOrder">What the replicated state asks for.</typeparam>
+/// <typeparam name="TOrder">The job as the replicated state describes it.</typeparam>
 internal interface ILeaderJob<in TOrder> : IDisposable
 {
     /// <summary>It has ended, and can be disposed.</summary>
@@ -20,7 +20,7 @@ internal interface ILeaderJob<in TOrder> : IDisposable
 }
 
 /// <summary>Starts the jobs that are wanted while this node leads, and stops the others. A name has one job at a time. Any thread.</summary>
-internal sealed class LeaderJobs<TOrder, TJob> : IDisposable
+internal sealed class LeaderJobs<TOrder, TJob>
     where TJob : class, ILeaderJob<TOrder>
 {
     private readonly Lock _lock = new();
@@ -30,7 +30,7 @@ internal sealed class LeaderJobs<TOrder, TJob> : IDisposable
     private readonly Func<Dictionary<string, TOrder>> _wanted;
     private readonly Func<TOrder, TJob> _start;
     private readonly ITimer _timer;
-    private bool _isDisposed;
+    private bool _isStopped;
 
     /// <param name="period">The time between two polls.</param>
     /// <param name="wanted">The orders by name. Only a leader is asked.</param>
@@ -49,12 +49,13 @@ internal sealed class LeaderJobs<TOrder, TJob> : IDisposable
         }
     }
 
-    public void Dispose()
+    /// <summary>Stops all jobs for good.</summary>
+    public void Stop()
     {
         _timer.Dispose();
         lock (_lock)
         {
-            _isDisposed = true;
+            _isStopped = true;
             foreach (var job in _jobs.Values)
             {
                 job.Stop();
@@ -71,7 +72,7 @@ internal sealed class LeaderJobs<TOrder, TJob> : IDisposable
     {
         lock (_lock)
         {
-            if (_isDisposed)
+            if (_isStopped)
             {
                 return;
             }

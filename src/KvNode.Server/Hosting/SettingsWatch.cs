@@ -8,7 +8,12 @@ namespace KvNode.Server.Hosting;
 /// <summary>The lines of <c>--config</c> that concern the whole cluster.</summary>
 /// <param name="Values">By name, as CONFIG GET would show them.</param>
 /// <param name="Source">The Redis of <c>replicaof</c>; null for none.</param>
-internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values, Source? Source);
+internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values, WantedSource? Source);
+
+internal sealed record WantedSource(string Host, int Port)
+{
+    public string Address => $"{Host}:{Port}";
+}
 
 /// <summary>Gives a cluster of one node each of the <see cref="WantedSettings"/> that is new, changed or gone, and logs those that differ.</summary>
 /// <remarks>A restart with the same file must not undo a CONFIG SET or a REPLICAOF NO ONE, because CONFIG REWRITE writes no file. So the node
@@ -30,6 +35,12 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, Cluster
         if (wanted is not var (values, source))
         {
             return;
+        }
+
+        if (source is not null && !state.Table.TryFindFull("RAFT|FOLLOW"u8, out _))
+        {
+            // The entry would stop this node at each start.
+            throw new IOException("this program has no feature for the setting replicaof");
         }
 
         var path = Path.Combine(dataDirectory, FileName);

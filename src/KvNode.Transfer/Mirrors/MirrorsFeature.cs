@@ -25,7 +25,7 @@ internal sealed class MirrorsFeature : IFeature
 
     public void Start(IFeatureHost host, TimeProvider time) => _links = new(host, time, PollPeriod, () => Wanted(host), mirror => MirrorLink.Start(host, mirror));
 
-    public void Stop() => _links?.Dispose();
+    public void Stop() => _links?.Stop();
 
     /// <summary>The state of a mirror's link.</summary>
     /// <returns>Null: another node has it, or the other site calls.</returns>

@@ -55,7 +55,7 @@ internal sealed class ReplicaOfFeature : IFeature
         State.RefusedSentinel = null;
     }
 
-    public void Stop() => _links?.Dispose();
+    public void Stop() => _links?.Stop();
 
     private static void WriteInfo(InfoFields to, IFeatureHost host, Source source)
     {

@@ -37,7 +37,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
 
     public bool IsOver => !_thread.IsAlive;
 
-    /// <summary>It is known here before the next poll of the jobs.</summary>
+    /// <summary>A link that fails because the node has just lost its leadership is no news for the log.</summary>
     private bool IsWanted => !_stopping.IsCancellationRequested && _host.IsLeader && OrderOf(_host) is not null;
 
     private (string User, string Password) Login => (ClusterSettings.Of(_host.Store).ForeignUser, ClusterSettings.Of(_host.Store).ForeignPassword);

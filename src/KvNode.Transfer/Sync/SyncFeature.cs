@@ -13,7 +13,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes
     public void Start(IFeatureHost host, TimeProvider time) => _runs = new(
         host, time, PollPeriod, () => Wanted(ClusterSettings.Of(host.Store)), sync => new SyncRun(sync, _directory, text => Log.SyncNote(host.Logger, sync.Source, text)));
 
-    public void Stop() => _runs?.Dispose();
+    public void Stop() => _runs?.Stop();
 
     public Task AnswerAsync(IFeatureHost host, IHttpRequest request) => new SyncRoutes(host, _runs!.Find, request).AnswerAsync();
 

@@ -79,12 +79,12 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         return own == "sync-orders" ? null : ClusterSettings.Rows.FirstOrDefault(row => row.Name == own);
     }
 
-    private static Source? SourceOf(ConfigLine? line) => line?.Values() switch
+    private static WantedSource? SourceOf(ConfigLine? line) => line?.Values() switch
     {
         null => null,
         [var no, var one] when Ascii.EqualsIgnoreCase(no, "no") && Ascii.EqualsIgnoreCase(one, "one") => null,
         [var host, var port] when Uri.CheckHostName(host) != UriHostNameType.Unknown && ListenAddress.TryParse($":{port}", out var address) is null
-            && address is { Host: "", Port: > 0 } => new Source(host, address.Port),
+            && address is { Host: "", Port: > 0 } => new WantedSource(host, address.Port),
         _ => throw line.Error($"{line.Name} needs a host and a port, with a blank between them"),
     };
 
