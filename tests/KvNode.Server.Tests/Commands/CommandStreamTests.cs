@@ -1,4 +1,3 @@
-using KvNode.Storage;
 using Xunit;
 
 namespace KvNode.Server.Tests;
