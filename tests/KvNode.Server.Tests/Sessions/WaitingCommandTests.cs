@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
