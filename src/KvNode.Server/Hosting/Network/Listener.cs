@@ -56,7 +56,7 @@ internal sealed class Listener : IAsyncDisposable
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
     public static async Task<Listener> StartAsync(
         ListenAddress address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null,
-        UnixFileMode socketMode = SocketTransport.OwnerAndGroup, params EndPoint[] further)
+        UnixFileMode socketMode = NodeOptions.OwnerAndGroup, params EndPoint[] further)
     {
         Listener? listener = null;
         await OrSayWhereAsync(

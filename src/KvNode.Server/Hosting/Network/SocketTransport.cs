@@ -6,11 +6,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace KvNode.Server.Hosting;
 
 /// <summary>Accepts connections for Kestrel and gives it <see cref="SocketConnection"/>s.</summary>
-internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socketMode = SocketTransport.OwnerAndGroup) : IConnectionListenerFactory
+internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socketMode = NodeOptions.OwnerAndGroup) : IConnectionListenerFactory
 {
-    /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
-    public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
-
     private const int BacklogMax = 1024;
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)

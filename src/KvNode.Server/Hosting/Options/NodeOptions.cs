@@ -30,6 +30,9 @@ internal enum FollowerReply
 /// <summary>Everything a node is started with: parsed, checked (<see cref="Problem"/>) and never changed again.</summary>
 internal sealed record NodeOptions
 {
+    /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
+    public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
+
     private const int UnixSocketBytesMax = 107;
 
     /// <summary><c>--addr</c>.</summary>
@@ -42,7 +45,7 @@ internal sealed record NodeOptions
     public string UnixSocket { get; init; } = "";
 
     /// <summary><c>unixsocketperm</c> of <c>--config</c>.</summary>
-    public UnixFileMode UnixSocketMode { get; init; } = SocketTransport.OwnerAndGroup;
+    public UnixFileMode UnixSocketMode { get; init; } = OwnerAndGroup;
 
     /// <summary><c>--http</c>; null: no web server.</summary>
     public ListenAddress? Http { get; init; }
