@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Text;
 using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Bench.DotNextPeer;
 

@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using DotNext.Net.Cluster.Consensus.Raft;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Bench.DotNextPeer;
 

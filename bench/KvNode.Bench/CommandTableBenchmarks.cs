@@ -1,4 +1,5 @@
 using BenchmarkDotNet.Attributes;
+using KvNode.Commands.Table;
 
 namespace KvNode.Bench;
 

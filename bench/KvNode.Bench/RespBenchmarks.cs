@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using BenchmarkDotNet.Attributes;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Bench;
 

@@ -1,4 +1,5 @@
 using BenchmarkDotNet.Attributes;
+using KvNode.Commands.Types;
 using KvNode.Storage;
 
 namespace KvNode.Bench;

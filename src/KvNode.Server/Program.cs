@@ -1,3 +1,5 @@
+using KvNode.Server.Hosting;
+
 // The log and the backups hold all values, and the hashes of passwords.
 KvNode.Native.Libc.CloseFilesToOthers();
 SocketEngine.Prepare();

@@ -1,4 +1,6 @@
+using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer;
 

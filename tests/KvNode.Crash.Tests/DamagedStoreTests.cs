@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

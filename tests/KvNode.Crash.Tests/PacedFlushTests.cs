@@ -1,3 +1,4 @@
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

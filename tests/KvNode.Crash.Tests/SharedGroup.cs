@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Protocol.Client;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Users;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 

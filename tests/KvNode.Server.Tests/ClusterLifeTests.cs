@@ -1,5 +1,7 @@
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

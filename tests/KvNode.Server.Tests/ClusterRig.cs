@@ -1,8 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Testing;
 

@@ -1,6 +1,17 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Hosting;
+using KvNode.Server.Http;
 using KvNode.Testing;
+using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.ReplicaOf;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -17,7 +28,7 @@ public sealed class DamagedInputTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         var samples = Bytes("+OK\r\n-ERR no\r\n:12\r\n$-1\r\n*-1\r\n", "*2\r\n$1\r\n0\r\n*2\r\n$3\r\nkey\r\n$0\r\n\r\n", "*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$1\r\nh\r\n:6379\r\n");
-        Fuzz.Feed(random, samples, Inputs, Read, bytesMax: Limits.ReplyBytesMax + (1L << 20));
+        Fuzz.Feed(random, samples, Inputs, Read, bytesMax: ProtocolLimits.ReplyBytesMax + (1L << 20));
 
         void Read(byte[] replies)
         {

@@ -1,4 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using Xunit;
 
 namespace KvNode.Server.Tests;

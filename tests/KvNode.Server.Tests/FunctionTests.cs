@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 

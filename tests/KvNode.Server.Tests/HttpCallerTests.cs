@@ -1,4 +1,6 @@
 using System.IO.Pipelines;
+using KvNode.Server.Http;
+using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

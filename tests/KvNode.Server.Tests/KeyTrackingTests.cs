@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

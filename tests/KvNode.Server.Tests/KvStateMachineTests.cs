@@ -1,8 +1,15 @@
 using System.Text;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
+using KvNode.Transfer.ReplicaOf;
 using Xunit;
 
 namespace KvNode.Server.Tests;

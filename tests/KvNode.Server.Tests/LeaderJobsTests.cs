@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using Microsoft.Extensions.Time.Testing;
 using Xunit;

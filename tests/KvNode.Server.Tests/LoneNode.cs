@@ -1,6 +1,14 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;

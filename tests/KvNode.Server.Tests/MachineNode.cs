@@ -1,6 +1,11 @@
 using System.Text;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
+using KvNode.Transfer.Replicas;
 
 namespace KvNode.Server.Tests;
 

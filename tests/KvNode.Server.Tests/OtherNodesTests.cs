@@ -1,4 +1,6 @@
+using KvNode.Commands.PubSub;
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using Xunit;
 
 namespace KvNode.Server.Tests;

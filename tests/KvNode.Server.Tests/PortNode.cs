@@ -1,6 +1,13 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging;

@@ -1,3 +1,9 @@
+using KvNode.Commands;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
@@ -132,7 +138,7 @@ public sealed class PubSubTests : IAsyncLifetime
         var channels = new Channels();
         using var stuck = new StuckSubscriber();
         Assert.True(new Subscriptions(channels, stuck).TryAdd(TopicKind.Channel, "c"u8));
-        var message = new byte[Limits.MessagesWaitingBytesMax / 8];
+        var message = new byte[CommandLimits.MessagesWaitingBytesMax / 8];
         for (var i = 0; i < 10; i++)
         {
             _ = channels.Publish(TopicKind.Channel, "c"u8, message);
@@ -157,7 +163,7 @@ public sealed class PubSubTests : IAsyncLifetime
             System.Buffers.Binary.BinaryPrimitives.WriteInt32LittleEndian(name, ++count);
         }
 
-        Assert.Equal(Limits.SubscribedBytesMax / (Limits.ChannelBytesMax + Limits.SubscriptionBytes), count);
+        Assert.Equal(CommandLimits.SubscribedBytesMax / (Limits.ChannelBytesMax + CommandLimits.SubscriptionBytes), count);
         one.Clear();
         Assert.Equal((0, 0), (one.Total, channels.Count(TopicKind.Channel)));
 
@@ -167,7 +173,7 @@ public sealed class PubSubTests : IAsyncLifetime
             other = count % 1000 == 0 ? new Subscriptions(channels, nobody) : other;
         }
 
-        Assert.Equal(Limits.ChannelPatternCostMax, count);
+        Assert.Equal(CommandLimits.ChannelPatternCostMax, count);
         Assert.True(new Subscriptions(channels, nobody).TryAdd(TopicKind.Pattern, BitConverter.GetBytes(7)));
         Assert.Equal(count, channels.Count(TopicKind.Pattern));
     }

@@ -1,8 +1,15 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
+using KvNode.Transfer.Codis;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,7 +1,15 @@
 using System.IO.Pipelines;
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
+using KvNode.Transfer;
+using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Replicas;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
@@ -166,11 +174,11 @@ public sealed class ReplicaStreamTests : IDisposable
         Apply(node, 1, 1000, "SET a 1");
         Assert.Null(node.State.Replicas.Backlog);
         Apply(node, 2, 1000, "REPLICAS");
-        Apply(node, 3, 1000 + Limits.ReplicaLingerMilliseconds, "SET a 2");
+        Apply(node, 3, 1000 + TransferLimits.ReplicaLingerMilliseconds, "SET a 2");
         Assert.Equal("SET a 2", Text(node));
-        Apply(node, 4, 1001 + Limits.ReplicaLingerMilliseconds, "SET a 3");
+        Apply(node, 4, 1001 + TransferLimits.ReplicaLingerMilliseconds, "SET a 3");
         Assert.Null(node.State.Replicas.Backlog);
-        Apply(node, 5, 1001 + Limits.ReplicaLingerMilliseconds, "REPLICAS");
+        Apply(node, 5, 1001 + TransferLimits.ReplicaLingerMilliseconds, "REPLICAS");
         Assert.Equal(2u, node.State.Replicas.Backlog!.History);
     }
 
@@ -178,11 +186,11 @@ public sealed class ReplicaStreamTests : IDisposable
     [Fact]
     public void TheStreamGoesOnWhenTheClusterHasFollowedASourceForHours()
     {
-        const long Later = 1000 + (2L * Limits.ReplicaLingerMilliseconds);
+        const long Later = 1000 + (2L * TransferLimits.ReplicaLingerMilliseconds);
         using var node = new MachineNode(_directory.Sub("a"));
         Apply(node, 1, 1000, "REPLICAS", "RAFT FOLLOW other 1");
-        Apply(node, 2, Later - (Limits.ReplicaLingerMilliseconds / 4 * 5), "REPLICAS");
-        Apply(node, 3, Later - (Limits.ReplicaLingerMilliseconds / 4), "REPLICAS");
+        Apply(node, 2, Later - (TransferLimits.ReplicaLingerMilliseconds / 4 * 5), "REPLICAS");
+        Apply(node, 3, Later - (TransferLimits.ReplicaLingerMilliseconds / 4), "REPLICAS");
         Apply(node, 4, Later, "RAFT UNFOLLOW");
         Apply(node, 5, Later + 1, "SET a 1");
         Assert.EndsWith("SET a 1", Text(node), StringComparison.Ordinal);

@@ -1,7 +1,17 @@
 using System.Buffers.Binary;
 using System.Text.Json.Nodes;
+using KvNode.Commands;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
+using KvNode.Transfer.Codis;
+using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -186,7 +196,7 @@ public sealed class ScriptTests
         }
 
         var (raw, ranges) = Wire.Encode([.. new[] { "EVALSHA", shas[0], "0" }.Select(Wire.Bytes)]);
-        Assert.InRange(ScriptCosts.Estimate(new CommandArgs(raw, ranges)), Limits.CostInFlightMax / 2, long.MaxValue);
+        Assert.InRange(ScriptCosts.Estimate(new CommandArgs(raw, ranges)), CommandLimits.CostInFlightMax / 2, long.MaxValue);
     }
 
     [Fact]
@@ -196,11 +206,11 @@ public sealed class ScriptTests
         using var client = node.Connect();
         var source = $"while ARGV[1] do end return '{Guid.NewGuid()}'";
         var (raw, ranges) = Wire.Encode([.. new[] { "EVAL", source, "0" }.Select(Wire.Bytes)]);
-        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > Limits.CostInFlightMax);
+        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > CommandLimits.CostInFlightMax);
         _ = client.Ask("EVAL", source, "0");
         Assert.InRange(ScriptCosts.Estimate(new CommandArgs(raw, ranges)), 0, raw.Length * ScriptCosts.CompileCost);
         Assert.StartsWith("-ERR script used more", client.Ask("EVAL", source, "0", "x"), StringComparison.Ordinal);
-        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > Limits.CostInFlightMax);
+        Assert.True(ScriptCosts.Estimate(new CommandArgs(raw, ranges)) > CommandLimits.CostInFlightMax);
     }
 
     [Theory]
@@ -262,8 +272,8 @@ public sealed class ScriptTests
     {
         using var keyspace = new TestKeyspace();
         var loaded = NameOf(0);
-        var padding = new byte[Limits.ScriptBytesMax - 1];
-        var scripts = (int)(Limits.EvaluatedScriptsBytesMax / Limits.ScriptBytesMax) + 3;
+        var padding = new byte[CommandLimits.ScriptBytesMax - 1];
+        var scripts = (int)(CommandLimits.EvaluatedScriptsBytesMax / CommandLimits.ScriptBytesMax) + 3;
         for (var i = 0; i <= scripts; i++)
         {
             keyspace.Write(view =>

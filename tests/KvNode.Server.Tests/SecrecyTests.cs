@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvNode.Commands.Table;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using KvNode.Commands.Types;
 using KvNode.Storage;
 using Xunit;
 

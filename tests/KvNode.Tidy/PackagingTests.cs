@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using KvNode.Server.Hosting;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 

@@ -1,5 +1,8 @@
 using System.Text;
 using System.Text.RegularExpressions;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;

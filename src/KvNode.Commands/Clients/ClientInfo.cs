@@ -1,5 +1,9 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Clients;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Commands.Types.Common;
+
 namespace KvNode.Commands.Keys;
 
 /// <summary>SCAN: a walk over keys in many short calls. The same command of each type follows it in the table.</summary>

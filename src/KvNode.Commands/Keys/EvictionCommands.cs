@@ -1,3 +1,7 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Keys;
 
 /// <summary>Deletions that make room. The leader gives them to the log, and no client can.</summary>

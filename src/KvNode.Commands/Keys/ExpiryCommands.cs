@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Keys;
 

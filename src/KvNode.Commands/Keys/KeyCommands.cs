@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
@@ -88,8 +90,8 @@ internal static class KeyCommands
     }
 
     private static bool NeedleFits(CommandArgs args, RespWriter reply) =>
-        args[1].Length <= Limits.NeedleBytesMax
-            || reply.Refuse(RespError.Compose("ERR needle is longer than "u8, Limits.NeedleBytesMax, " bytes"u8));
+        args[1].Length <= CommandLimits.NeedleBytesMax
+            || reply.Refuse(RespError.Compose("ERR needle is longer than "u8, CommandLimits.NeedleBytesMax, " bytes"u8));
 
     private static void DeleteIf(ref WriteContext cx)
     {

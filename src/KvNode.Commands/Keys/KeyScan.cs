@@ -1,3 +1,5 @@
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;

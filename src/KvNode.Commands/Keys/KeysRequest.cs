@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;

@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;

@@ -1,3 +1,5 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.PubSub.Tracking;
 using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
@@ -58,7 +60,7 @@ internal sealed class Channels
     public bool IsCutOff { get; set; }
 
     /// <summary>So much waits for this node's subscribers that further messages should wait too.</summary>
-    public bool IsBehind => _dispatcher.WaitingBytes > Limits.MessagesWaitingBytesMax / 4;
+    public bool IsBehind => _dispatcher.WaitingBytes > CommandLimits.MessagesWaitingBytesMax / 4;
 
     /// <summary>Takes a message for everybody who listens now.</summary>
     /// <param name="kind">Of a channel.</param>
@@ -137,7 +139,7 @@ internal sealed class Channels
         lock (_lock)
         {
             var topic = Find(kind, name);
-            if (topic is null && kind == TopicKind.Pattern && _patternCost + CostOf(name) > Limits.ChannelPatternCostMax)
+            if (topic is null && kind == TopicKind.Pattern && _patternCost + CostOf(name) > CommandLimits.ChannelPatternCostMax)
             {
                 return null;
             }

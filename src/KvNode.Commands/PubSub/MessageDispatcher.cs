@@ -22,7 +22,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
     /// <summary>A message that is too much is lost, and its subscribers with it.</summary>
     protected override bool IsWanted(PublishedMessage message)
     {
-        if (WaitingBytes + message.Body.Length > Limits.MessagesWaitingBytesMax)
+        if (WaitingBytes + message.Body.Length > CommandLimits.MessagesWaitingBytesMax)
         {
             message.Lose();
         }
@@ -30,7 +30,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
         return true;
     }
 
-    protected override int SizeOf(PublishedMessage message) => message.Body.Length + Limits.SubscriptionBytes;
+    protected override int SizeOf(PublishedMessage message) => message.Body.Length + CommandLimits.SubscriptionBytes;
 
     protected override void Deliver(List<PublishedMessage> messages)
     {

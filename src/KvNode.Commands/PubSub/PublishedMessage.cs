@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.PubSub;
 
 /// <summary>A published message on its way to this node's subscribers.</summary>

@@ -41,8 +41,8 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
             return true;
         }
 
-        var bytes = name.Length + Limits.SubscriptionBytes;
-        if (Bytes + bytes > Limits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= Limits.PatternsOfClientMax) || channels.Add(this, kind, name) is not { } subscription)
+        var bytes = name.Length + CommandLimits.SubscriptionBytes;
+        if (Bytes + bytes > CommandLimits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= CommandLimits.PatternsOfClientMax) || channels.Add(this, kind, name) is not { } subscription)
         {
             return false;
         }
@@ -58,7 +58,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     {
         if (_byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().Remove(name, out _, out var subscription))
         {
-            Bytes -= name.Length + Limits.SubscriptionBytes;
+            Bytes -= name.Length + CommandLimits.SubscriptionBytes;
             End(subscription);
         }
     }

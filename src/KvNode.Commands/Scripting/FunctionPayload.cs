@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -105,13 +108,13 @@ internal static class FunctionPayload
                 return "ERR Failed loading library payload"u8.ToArray();
             }
 
-            if (length > Limits.ScriptBytesMax)
+            if (length > CommandLimits.ScriptBytesMax)
             {
                 return ScriptCommands.TooLong;
             }
 
             total += length;
-            if (total > Limits.FunctionsBytesMax)
+            if (total > CommandLimits.FunctionsBytesMax)
             {
                 // A packed payload may be many times as long, and each library takes memory before it is stored.
                 return FunctionStore.TooLong;

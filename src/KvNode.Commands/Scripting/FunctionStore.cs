@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -28,7 +30,7 @@ internal static class FunctionStore
     public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library)
     {
         (sha1, library) = ("", "");
-        if (function.Length > Limits.FunctionNameBytesMax)
+        if (function.Length > CommandLimits.FunctionNameBytesMax)
         {
             return false;
         }
@@ -56,7 +58,7 @@ internal static class FunctionStore
     public static bool Exists(KeyspaceView view, string library)
     {
         using var system = new SystemDatabase(view);
-        return library.Length <= Limits.FunctionNameBytesMax && view.Exists(KeyOf('f', library));
+        return library.Length <= CommandLimits.FunctionNameBytesMax && view.Exists(KeyOf('f', library));
     }
 
     /// <summary>The names of all libraries, in order.</summary>
@@ -102,9 +104,9 @@ internal static class FunctionStore
     /// <returns>Null, or the error; the caller takes back what was written.</returns>
     public static byte[]? Add(WriteView view, FunctionLibrary library, ReadOnlySpan<byte> source)
     {
-        if (library.Name.Length > Limits.FunctionNameBytesMax || library.Functions.Any(static function => function.Name.Length > Limits.FunctionNameBytesMax))
+        if (library.Name.Length > CommandLimits.FunctionNameBytesMax || library.Functions.Any(static function => function.Name.Length > CommandLimits.FunctionNameBytesMax))
         {
-            return RespError.Compose("ERR the name of a library or a function has at most "u8, Limits.FunctionNameBytesMax, " bytes"u8);
+            return RespError.Compose("ERR the name of a library or a function has at most "u8, CommandLimits.FunctionNameBytesMax, " bytes"u8);
         }
 
         using var system = new SystemDatabase(view);
@@ -126,10 +128,10 @@ internal static class FunctionStore
         view.SetString(KeyOf('f', library.Name), source);
         view.SetString(KeyOf('m', library.Name), record.ToArray());
         var bytes = AddToTotals(view, 1, library.Functions.Count, CostOf(source.Length, record.Count, library.Functions.Count));
-        return bytes <= Limits.FunctionsBytesMax ? null : TooLong;
+        return bytes <= CommandLimits.FunctionsBytesMax ? null : TooLong;
     }
 
-    public static byte[] TooLong => RespError.Compose("ERR all libraries of functions together have at most "u8, Limits.FunctionsBytesMax, " bytes"u8);
+    public static byte[] TooLong => RespError.Compose("ERR all libraries of functions together have at most "u8, CommandLimits.FunctionsBytesMax, " bytes"u8);
 
     public static void Remove(WriteView view, string library)
     {

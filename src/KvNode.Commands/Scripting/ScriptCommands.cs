@@ -1,5 +1,8 @@
 using System.Buffers;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -28,13 +31,13 @@ internal static class ScriptCommands
     ];
 
     /// <summary>The cost of a script that reads, so that it runs on a thread of its own.</summary>
-    private const long LongRead = Limits.PromptCostMax + 1;
+    private const long LongRead = CommandLimits.PromptCostMax + 1;
 
     public static ReadOnlySpan<byte> NothingRuns => "NOTBUSY No scripts in execution right now."u8;
 
     public static ReadOnlySpan<byte> MayWrite => "ERR Can not execute a script with write flag using *_ro command."u8;
 
-    public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, Limits.ScriptBytesMax, " bytes"u8);
+    public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, CommandLimits.ScriptBytesMax, " bytes"u8);
 
     /// <summary>The same call as a read, if this node knows that the script only reads, and that all nodes keep its source.</summary>
     /// <returns>The raw command, or null.</returns>
@@ -219,7 +222,7 @@ internal static class ScriptCommands
 
     /// <summary>False after the error has been written.</summary>
     public static bool IsShort(ReadOnlySpan<byte> source, RespWriter reply) =>
-        source.Length <= Limits.ScriptBytesMax || reply.Refuse(TooLong);
+        source.Length <= CommandLimits.ScriptBytesMax || reply.Refuse(TooLong);
 
     /// <inheritdoc cref="IsShort"/>
     public static bool KeysFit(CommandArgs args, RespWriter reply) =>

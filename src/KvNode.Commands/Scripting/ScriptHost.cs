@@ -1,3 +1,8 @@
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -80,7 +85,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         {
             _reply.Error(refusal);
         }
-        else if (CommandTable.Fits(spec!, args, _reply, (int)Limits.ValueBytes.Default) && IsWithinCost(spec!, args))
+        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default) && IsWithinCost(spec!, args))
         {
             Run(spec!, args);
         }
@@ -166,13 +171,13 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         Walked += spec is WriteCommand ? args.Raw.Length : 0;
 
         // The estimate may take long itself, so a script beyond its limit gets no more of them.
-        if (Walked <= Limits.WriteCostMax && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: true))
+        if (Walked <= CommandLimits.WriteCostMax && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: true))
         {
             Walked += CommandCost.OfValues(spec, args, _view);
         }
 
-        return Walked <= Limits.WriteCostMax
-            || _reply.Refuse(RespError.Compose("ERR the commands of a script may go through "u8, Limits.WriteCostMax, " bytes of values"u8));
+        return Walked <= CommandLimits.WriteCostMax
+            || _reply.Refuse(RespError.Compose("ERR the commands of a script may go through "u8, CommandLimits.WriteCostMax, " bytes of values"u8));
     }
 
     private void Run(CommandSpec spec, CommandArgs args)

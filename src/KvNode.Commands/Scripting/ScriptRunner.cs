@@ -1,3 +1,8 @@
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -8,10 +13,10 @@ namespace KvNode.Commands.Scripting;
 internal sealed class ScriptRunner : IFeature
 {
     // Wrong sources too: to find the error again takes as long.
-    private readonly ScriptCache<Compiled> _scripts = new(Limits.CompiledSourceBytesMax);
+    private readonly ScriptCache<Compiled> _scripts = new(CommandLimits.CompiledSourceBytesMax);
 
     // There is room for all that are stored, because to load one again may take seconds.
-    private readonly ScriptCache<FunctionLibrary> _libraries = new(Limits.FunctionsBytesMax);
+    private readonly ScriptCache<FunctionLibrary> _libraries = new(CommandLimits.FunctionsBytesMax);
     private ClusterState _state = null!;
     private ScriptHost? _spare;
     private volatile bool _knowsReaders;
@@ -79,7 +84,7 @@ internal sealed class ScriptRunner : IFeature
     /// <summary>Loads a library that was new once. It succeeds at every node, whatever the settings are now.</summary>
     public FunctionLibrary Reload(ReadOnlySpan<byte> source)
     {
-        var budget = new ScriptSettings { StepsMax = Limits.ScriptSteps.Max, BytesMax = Limits.ScriptMemoryBytes.Max };
+        var budget = new ScriptSettings { StepsMax = CommandLimits.ScriptSteps.Max, BytesMax = CommandLimits.ScriptMemoryBytes.Max };
         var library = Load(source, ref budget, out _);
         Invariant.Check(library is not null, "a library that was stored can be loaded");
         return library;

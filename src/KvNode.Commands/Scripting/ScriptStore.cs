@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Settings;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Scripting;
@@ -59,7 +60,7 @@ internal static class ScriptStore
 
         view.SetString(OrderOf(view.Revision), name);
         bytes += source.Length + RecordBytes;
-        while (bytes > Limits.EvaluatedScriptsBytesMax)
+        while (bytes > CommandLimits.EvaluatedScriptsBytesMax)
         {
             bytes -= RemoveOldest(view, ref oldest);
         }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Settings;
 
@@ -51,7 +52,7 @@ internal sealed record ClusterSetting(
 
     /// <summary>Any short text.</summary>
     public static ClusterSetting Line(string name, string meaning, Func<ClusterSettings, string> get, Func<ClusterSettings, string, ClusterSettings> set) =>
-        new(name, meaning, get, (settings, text) => text.Length > Limits.SettingTextMax ? (null, "argument is too long") : (set(settings, text), ""));
+        new(name, meaning, get, (settings, text) => text.Length > CommandLimits.SettingTextMax ? (null, "argument is too long") : (set(settings, text), ""));
 
     /// <summary>On or off.</summary>
     public static ClusterSetting YesOrNo(string name, string meaning, Func<ClusterSettings, string> get, Func<ClusterSettings, string, ClusterSettings> set) =>

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using KvNode.Commands.PubSub.Events;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -19,10 +20,10 @@ internal sealed record ClusterSettings
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
         ClusterSetting.Number(
-            "script-steps", Limits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
+            "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
         ClusterSetting.Memory(
-            "script-memory", Limits.ScriptMemoryBytes, "Bytes that one script may allocate over its whole run.",
+            "script-memory", CommandLimits.ScriptMemoryBytes, "Bytes that one script may allocate over its whole run.",
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Memory(
             "maxmemory", 0, long.MaxValue, "Bytes that the keys and values may take on the disk of each node; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
@@ -46,10 +47,10 @@ internal sealed record ClusterSettings
             "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some. A replica that lacks more gets a new copy.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
         ClusterSetting.OfFlag(
-            "timeout", Limits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
+            "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
             static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
         ClusterSetting.OfFlag(
-            "tcp-keepalive", Limits.KeepAliveSeconds, "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
+            "tcp-keepalive", CommandLimits.KeepAliveSeconds, "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
             static settings => settings.KeepAliveSeconds, static (settings, value) => settings with { KeepAliveSeconds = value }),
         new ClusterSetting(
             "notify-keyspace-events", "Classes of events that subscribers hear of, in Redis's letters; empty for none.",
@@ -90,9 +91,9 @@ internal sealed record ClusterSettings
 
     private static Parsed s_last = new([], Default);
 
-    public long ScriptSteps { get; private init; } = Limits.ScriptSteps.Default;
+    public long ScriptSteps { get; private init; } = CommandLimits.ScriptSteps.Default;
 
-    public long ScriptMemoryBytes { get; private init; } = Limits.ScriptMemoryBytes.Default;
+    public long ScriptMemoryBytes { get; private init; } = CommandLimits.ScriptMemoryBytes.Default;
 
     public KeyEventKinds KeyEvents { get; private init; }
 
@@ -114,7 +115,7 @@ internal sealed record ClusterSettings
     /// <summary>The limits of one script. Its reply is a part of them, so all nodes make the same one, whatever the client speaks.</summary>
     public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3 };
 
-    public long ReplicaBacklogBytes { get; private init; } = Limits.ReplicaBacklogBytes;
+    public long ReplicaBacklogBytes { get; private init; } = CommandLimits.ReplicaBacklogBytes;
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

@@ -97,7 +97,7 @@ internal static class IdleSettings
         string[] numbers = text.Length == 0 ? [] : text.Split(' ');
         var areNumbers = numbers.Select(static (number, at) =>
             int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var value) && (value > 0 || at % 2 == 1));
-        return text.Length <= Limits.IdleSettingBytesMax && numbers.Length % 2 == 0 && areNumbers.All(static isNumber => isNumber)
+        return text.Length <= CommandLimits.IdleSettingBytesMax && numbers.Length % 2 == 0 && areNumbers.All(static isNumber => isNumber)
             ? string.Join(' ', numbers) : null;
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Commands.Settings;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Commands.Settings;
 
 namespace KvNode.Commands.Stats;
 

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Stats;
 
 /// <summary>The newest commands that took long to run on this node. The time that a write waits for the log does not count.</summary>

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Table;
 
 /// <summary>Redis Cluster's slots, for clients that follow <c>-MOVED</c>: here all of them belong to the leader.</summary>

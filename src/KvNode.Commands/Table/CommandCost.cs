@@ -1,3 +1,4 @@
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
@@ -27,12 +28,12 @@ internal static class CommandCost
 
     /// <summary>True when even the estimate would keep others waiting.</summary>
     public static bool IsLong(CommandArgs args) =>
-        args.Count > Limits.PromptArgumentsMax || args.Raw.Length > Limits.PromptBytesMax;
+        args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;
 
     public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
-        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? Limits.CostInFlightMax : 0);
+        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
         cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (spec.Work?.Invoke(args, view) ?? 0);
         if (!ReadsValues(spec, args))
         {
@@ -69,7 +70,7 @@ internal static class CommandCost
 
     /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
     public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view) =>
-        Estimate(spec, args, view) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? Limits.CostInFlightMax : 0);
+        Estimate(spec, args, view) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
 
     /// <summary>The part that does not depend on what is stored.</summary>
     public static long OfArguments(CommandArgs args) => OfArguments(args.Count);
@@ -86,7 +87,7 @@ internal static class CommandCost
     {
         var count = view.CountItems(key);
         var cost = count * ArgumentBytes;
-        var (sampled, bytes) = view.SampleItems(key, cost > Limits.PromptCostMax ? SampledItems : count);
+        var (sampled, bytes) = view.SampleItems(key, cost > CommandLimits.PromptCostMax ? SampledItems : count);
         return sampled == 0 ? cost : cost + (bytes * count / sampled);
     }
 }

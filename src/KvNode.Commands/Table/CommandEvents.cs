@@ -1,3 +1,6 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
@@ -21,9 +22,9 @@ internal sealed class CommandGlob
 
     /// <summary>False after the error has been written: the pattern, of names or of keys, is too long.</summary>
     public static bool Fits(ReadOnlySpan<byte> pattern, RespWriter reply) =>
-        pattern.Length <= Limits.PatternBytesMax || reply.Refuse(TooLong);
+        pattern.Length <= CommandLimits.PatternBytesMax || reply.Refuse(TooLong);
 
-    public static ReadOnlySpan<byte> TooLong => RespError.Compose("ERR pattern is longer than "u8, Limits.PatternBytesMax, " bytes"u8);
+    public static ReadOnlySpan<byte> TooLong => RespError.Compose("ERR pattern is longer than "u8, CommandLimits.PatternBytesMax, " bytes"u8);
 
     /// <param name="name">Its letters are ASCII.</param>
     public bool Matches(string name) => _matcher.Matches(Encoding.ASCII.GetBytes(name.ToLowerInvariant()));

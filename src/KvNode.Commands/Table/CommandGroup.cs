@@ -1,3 +1,5 @@
+using KvNode.Commands.PubSub.Events;
+
 namespace KvNode.Commands.Table;
 
 /// <summary>Redis's documentation group of a row, and what follows from it for all its rows.</summary>

@@ -1,4 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
@@ -188,9 +190,9 @@ internal sealed class CommandTable
             return true;
         }
 
-        if (args.Count > Limits.WriteArgumentsMax)
+        if (args.Count > CommandLimits.WriteArgumentsMax)
         {
-            return reply.Refuse(RespError.Compose("ERR a write has at most "u8, Limits.WriteArgumentsMax, " arguments"u8));
+            return reply.Refuse(RespError.Compose("ERR a write has at most "u8, CommandLimits.WriteArgumentsMax, " arguments"u8));
         }
 
         for (var i = 1; i < args.Count; i++)

@@ -1,3 +1,4 @@
+using KvNode.Protocol.Rdb;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Tracking;
+
 namespace KvNode.Commands.Table;
 
 /// <summary>A command's own connection, to be asked and changed. The connection's thread.</summary>

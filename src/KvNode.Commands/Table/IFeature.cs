@@ -1,3 +1,4 @@
+using KvNode.Commands.Stats;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

@@ -1,3 +1,6 @@
+using KvNode.Commands.Clients;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Table;
 
 /// <summary>A connection that a command has taken over, as PSYNC does. The node runs none of its commands any more. Any thread.</summary>

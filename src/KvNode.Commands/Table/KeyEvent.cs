@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
 

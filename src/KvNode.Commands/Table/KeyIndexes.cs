@@ -1,3 +1,4 @@
+using KvNode.Commands.PubSub.Events;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

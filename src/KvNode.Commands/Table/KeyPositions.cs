@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
 

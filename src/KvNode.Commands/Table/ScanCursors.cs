@@ -149,7 +149,7 @@ internal sealed class ScanCursors(ulong? first = null)
         _oldestFirst.AddLast(added);
         _positions[position.Cursor] = added;
         _bytes += position.Next.Length;
-        while (_positions.Count > Limits.ScanCursorsMax || _bytes > Limits.ScanCursorBytesMax)
+        while (_positions.Count > CommandLimits.ScanCursorsMax || _bytes > CommandLimits.ScanCursorBytesMax)
         {
             Forget(_oldestFirst.First!.Value.Cursor);
         }

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
 
@@ -9,7 +10,7 @@ namespace KvNode.Commands.Table;
 internal static class ScriptCosts
 {
     private const int Slots = 1 << 14;
-    private const long Long = Limits.CostInFlightMax + 1;
+    private const long Long = CommandLimits.CostInFlightMax + 1;
 
     /// <summary>A step takes as long as two bytes of a stored value, the unit of <see cref="CommandCost"/>.</summary>
     private const int StepCost = 2;

@@ -1,3 +1,5 @@
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -55,9 +57,9 @@ internal sealed class ScriptUse
             return null;
         }
 
-        if (_sourceBytes + bytes > Limits.TransactionSourceBytesMax)
+        if (_sourceBytes + bytes > CommandLimits.TransactionSourceBytesMax)
         {
-            return RespError.Compose("ERR the scripts of a transaction have at most "u8, Limits.TransactionSourceBytesMax, " bytes together"u8);
+            return RespError.Compose("ERR the scripts of a transaction have at most "u8, CommandLimits.TransactionSourceBytesMax, " bytes together"u8);
         }
 
         _sourceBytes += bytes;

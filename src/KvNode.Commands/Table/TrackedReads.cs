@@ -1,3 +1,6 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

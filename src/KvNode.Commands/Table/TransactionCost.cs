@@ -1,3 +1,4 @@
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
@@ -57,7 +58,7 @@ internal struct TransactionCost
             {
                 // The scripts share one budget.
                 cost += CommandCost.OfArguments(args);
-                ofScripts = Math.Min(ofScripts + ScriptCosts.Estimate(args), Limits.CostInFlightMax + 1);
+                ofScripts = Math.Min(ofScripts + ScriptCosts.Estimate(args), CommandLimits.CostInFlightMax + 1);
             }
             else
             {
@@ -106,7 +107,7 @@ internal struct TransactionCost
         if (text > 0 && spec.MultipliesLengths)
         {
             var values = Math.Min(text + ofValues, int.MaxValue);
-            text = Math.Min(values * values, Limits.CostInFlightMax);
+            text = Math.Min(values * values, CommandLimits.CostInFlightMax);
         }
 
         if (spec is WriteCommand)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;

@@ -1,5 +1,12 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Lists;
+using KvNode.Commands.Types.Sets;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Types.Streams;
+using KvNode.Commands.Types.Strings;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types;

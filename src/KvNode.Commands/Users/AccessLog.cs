@@ -1,3 +1,5 @@
+using KvNode.Commands.Clients;
+
 namespace KvNode.Commands.Users;
 
 /// <summary>The refusals of this node, for ACL LOG. Any thread.</summary>
@@ -32,9 +34,9 @@ internal sealed class AccessLog
     /// <param name="subject">The command, the key or the channel. One character for each byte.</param>
     public void Add(Denial reason, bool isWithinTransaction, string subject, string user, ClientInfo client)
     {
-        var cut = subject[..Math.Min(subject.Length, Limits.RefusedNameBytesMax)];
+        var cut = subject[..Math.Min(subject.Length, CommandLimits.RefusedNameBytesMax)];
         var entry = new Entry(
-            reason, isWithinTransaction ? "multi" : "toplevel", cut, user[..Math.Min(user.Length, Limits.RefusedNameBytesMax)], 1,
+            reason, isWithinTransaction ? "multi" : "toplevel", cut, user[..Math.Min(user.Length, CommandLimits.RefusedNameBytesMax)], 1,
             Environment.TickCount64, client.Describe());
         lock (_lock)
         {
@@ -46,9 +48,9 @@ internal sealed class AccessLog
             }
 
             _newestFirst.Insert(0, entry);
-            if (_newestFirst.Count > Limits.RefusalsMax)
+            if (_newestFirst.Count > CommandLimits.RefusalsMax)
             {
-                _newestFirst.RemoveAt(Limits.RefusalsMax);
+                _newestFirst.RemoveAt(CommandLimits.RefusalsMax);
             }
         }
 

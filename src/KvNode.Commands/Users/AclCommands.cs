@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
 
@@ -170,7 +173,7 @@ internal static class AclCommands
             bytes += args[i].Length;
         }
 
-        if (bytes > Limits.UserBytesMax)
+        if (bytes > CommandLimits.UserBytesMax)
         {
             RespError.Because(reply, RuleProblem.TooLong);
             return false;
@@ -317,7 +320,7 @@ internal static class AclCommands
             return;
         }
 
-        var entries = cx.Node.Users.Refusals.Newest((int)Math.Clamp(count, 0, Limits.RefusalsMax));
+        var entries = cx.Node.Users.Refusals.Newest((int)Math.Clamp(count, 0, CommandLimits.RefusalsMax));
         cx.Reply.ArrayHeader(entries.Length);
         foreach (var entry in entries)
         {

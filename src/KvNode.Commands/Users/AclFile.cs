@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Settings;
 
 namespace KvNode.Commands.Users;
 
@@ -9,7 +10,7 @@ internal static class AclFile
 {
     /// <summary>Reads all users of a file, or none.</summary>
     /// <inheritdoc cref="TextFile.Read" path="/exception"/>
-    public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, Limits.UserFileBytesMax));
+    public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, CommandLimits.UserFileBytesMax));
 
     /// <summary>Replaces the file in one step.</summary>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
@@ -23,9 +24,9 @@ internal static class AclFile
     /// <summary>ACL SETUSER takes an empty name, and patterns that end a selector. A line cannot hold them.</summary>
     private static void CheckSame(string path, byte[] text, IReadOnlyList<ListedUser> users)
     {
-        if (text.Length > Limits.UserFileBytesMax)
+        if (text.Length > CommandLimits.UserFileBytesMax)
         {
-            throw new TextFileException($"{path}: the file would be larger than {Limits.UserFileBytesMax} bytes");
+            throw new TextFileException($"{path}: the file would be larger than {CommandLimits.UserFileBytesMax} bytes");
         }
 
         var file = TextFile.Parse(path, text);

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
 
@@ -89,7 +92,7 @@ internal static class AclFileCommands
         // As in Redis, a file without the user default gives that user all rights.
         var hasDefault = listed.Any(static user => user.Name == User.DefaultName);
         ListedUser[] users = hasDefault ? [.. listed] : [.. listed, new(User.DefaultName, UserRights.From(["reset", .. UserRights.OfDefault().Rules]))];
-        if (users.Sum(static user => user.Bytes) > Limits.UsersBytesMax)
+        if (users.Sum(static user => user.Bytes) > CommandLimits.UsersBytesMax)
         {
             throw new TextFileException($"{path}: {RuleProblem.TooLong}.");
         }

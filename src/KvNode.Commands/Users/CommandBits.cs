@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Numerics;
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Table;
 
 namespace KvNode.Commands.Users;
 

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Users;
 
 /// <summary>AUTH, and what HELLO does of it.</summary>
@@ -28,7 +31,7 @@ internal static class LoginCommands
             return true;
         }
 
-        await Task.Delay(Limits.FailedLoginMilliseconds, cx.Gone);
+        await Task.Delay(CommandLimits.FailedLoginMilliseconds, cx.Gone);
 
         // This node may be behind, and the user new. It is not once it has read what is newest.
         _ = await cx.RunAsync("EXISTS"u8.ToArray(), []);

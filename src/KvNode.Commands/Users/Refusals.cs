@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Users;
 
 /// <summary>A refusal in the words that Redis has for it.</summary>

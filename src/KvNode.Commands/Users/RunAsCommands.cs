@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
 

@@ -1,3 +1,5 @@
+using KvNode.Commands.Clients;
+
 namespace KvNode.Commands.Users;
 
 /// <summary>A user as connections know it. Its rights may change at any time. Any thread.</summary>

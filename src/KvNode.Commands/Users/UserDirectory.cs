@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Users;
@@ -114,7 +116,7 @@ internal sealed class UserDirectory : IFeature
         using var system = new SystemDatabase(view);
         byte[] key = [Kind, .. name];
         var bytes = _bytes + text.Length - (view.TryGet(key, out var before, out _) ? before.Length : -key.Length);
-        if (text.Length > Limits.UserBytesMax || bytes > Limits.UsersBytesMax)
+        if (text.Length > CommandLimits.UserBytesMax || bytes > CommandLimits.UsersBytesMax)
         {
             return RuleProblem.TooLong;
         }

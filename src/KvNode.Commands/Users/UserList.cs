@@ -98,7 +98,7 @@ internal sealed class UserList
             return $"Duplicate user '{Shown(name)}' found, first at {_sources[name]}";
         }
 
-        if (line.Words.Skip(1).Sum(static word => (long)word.Length) > Limits.UserBytesMax)
+        if (line.Words.Skip(1).Sum(static word => (long)word.Length) > CommandLimits.UserBytesMax)
         {
             return RuleProblem.TooLong;
         }
@@ -121,14 +121,14 @@ internal sealed class UserList
             return RuleProblem.AfterAllKeys;
         }
 
-        if (user.Record.Length > Limits.UserBytesMax)
+        if (user.Record.Length > CommandLimits.UserBytesMax)
         {
             return RuleProblem.TooLong;
         }
 
         _users.Add(user);
-        var hadRoom = _bytes <= Limits.UsersBytesMax;
+        var hadRoom = _bytes <= CommandLimits.UsersBytesMax;
         _bytes += user.Bytes;
-        return hadRoom && _bytes > Limits.UsersBytesMax ? $"the names and rules up to this line have more than {Limits.UsersBytesMax} bytes" : null;
+        return hadRoom && _bytes > CommandLimits.UsersBytesMax ? $"the names and rules up to this line have more than {CommandLimits.UsersBytesMax} bytes" : null;
     }
 }

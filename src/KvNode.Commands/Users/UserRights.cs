@@ -1,6 +1,9 @@
 using System.Buffers;
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
 
@@ -106,7 +109,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <returns>The reason why no user can have this name, or null.</returns>
     public static string? ProblemOfName(string name) =>
         HasBlanks(name) ? "Usernames can't contain spaces or null characters"
-        : name.Length > Limits.UserNameBytesMax ? $"a username has at most {Limits.UserNameBytesMax} bytes"
+        : name.Length > CommandLimits.UserNameBytesMax ? $"a username has at most {CommandLimits.UserNameBytesMax} bytes"
         : null;
 
     /// <summary>Redis has none in names and patterns, so that all rules fit in a line.</summary>

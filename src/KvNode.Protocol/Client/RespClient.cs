@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
+using KvNode.Protocol.Resp;
 using KvNode.Sockets;
 
 namespace KvNode.Protocol.Client;
@@ -64,7 +65,7 @@ internal sealed class RespClient : IDisposable
     /// <summary>Connects, without a login.</summary>
     /// <param name="timeoutMs">A blocking call fails when no byte moves for so long.</param>
     /// <exception cref="IOException">There is no such server, or this machine does not trust its certificate.</exception>
-    public static RespClient Connect(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds, int replyBytesMax = Limits.ReplyBytesMax)
+    public static RespClient Connect(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds, int replyBytesMax = ProtocolLimits.ReplyBytesMax)
     {
         var client = new RespClient(Dial(address), address.HasTls, replyBytesMax);
         try
@@ -232,7 +233,7 @@ internal sealed class RespClient : IDisposable
         var needed = held.Length + _scanner.BytesAnnounced + ReadBytesMin;
         if (needed > _buffer.Length || _start > 0)
         {
-            _buffer = needed <= _buffer.Length ? _buffer : new byte[Math.Max(needed + BufferBytes, Math.Min(2L * _buffer.Length, Limits.ReplyBytesMax))];
+            _buffer = needed <= _buffer.Length ? _buffer : new byte[Math.Max(needed + BufferBytes, Math.Min(2L * _buffer.Length, ProtocolLimits.ReplyBytesMax))];
             held.CopyTo(_buffer);
             (_start, _end) = (0, held.Length);
         }

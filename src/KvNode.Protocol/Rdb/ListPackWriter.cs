@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
 

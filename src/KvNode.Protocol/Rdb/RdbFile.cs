@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
 

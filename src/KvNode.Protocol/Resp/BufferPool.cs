@@ -11,7 +11,7 @@ namespace KvNode.Protocol.Resp;
 /// </summary>
 /// <remarks>
 /// <para>.NET's shared pool keeps 32 arrays of each size for each processor, which is gigabytes. So it gets only the short ones, and the
-/// others are kept here, up to <see cref="Limits.PooledBytesMax"/>.</para>
+/// others are kept here, up to <see cref="ProtocolLimits.PooledBytesMax"/>.</para>
 /// <para>Any thread. Each buffer goes back to the pool from which it was rented, once.</para>
 /// </remarks>
 internal static class BufferPool
@@ -21,7 +21,7 @@ internal static class BufferPool
     private static readonly Lock Gate = new();
 
     // By the binary logarithm of their length.
-    private static readonly Stack<byte[]>?[] Kept = new Stack<byte[]>[BitOperations.Log2(Limits.PooledBufferBytesMax) + 1];
+    private static readonly Stack<byte[]>?[] Kept = new Stack<byte[]>[BitOperations.Log2(ProtocolLimits.PooledBufferBytesMax) + 1];
     private static long s_keptBytes;
 
     /// <returns>An array of <paramref name="length"/> or more; its content is anything.</returns>
@@ -49,7 +49,7 @@ internal static class BufferPool
         }
     }
 
-    private static bool IsPooled<T>(int length) => (long)length * Unsafe.SizeOf<T>() <= Limits.PooledBufferBytesMax;
+    private static bool IsPooled<T>(int length) => (long)length * Unsafe.SizeOf<T>() <= ProtocolLimits.PooledBufferBytesMax;
 
     private static byte[] Take(int logarithm)
     {
@@ -73,7 +73,7 @@ internal static class BufferPool
             s_keptBytes += buffer.Length;
 
             // The size that has most bytes makes room, so the pool follows a load whose sizes change.
-            while (s_keptBytes > Limits.PooledBytesMax)
+            while (s_keptBytes > ProtocolLimits.PooledBytesMax)
             {
                 s_keptBytes -= Fullest().Pop().Length;
             }

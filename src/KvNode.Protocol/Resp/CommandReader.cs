@@ -103,8 +103,8 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
         set
         {
             field = value;
-            _argumentsMax = value ? Limits.StrangerArgumentsMax : _limits.ArgumentsMax;
-            _valueBytesMax = value ? Limits.StrangerArgumentBytesMax : _limits.ValueBytesMax;
+            _argumentsMax = value ? ProtocolLimits.StrangerArgumentsMax : _limits.ArgumentsMax;
+            _valueBytesMax = value ? ProtocolLimits.StrangerArgumentBytesMax : _limits.ValueBytesMax;
         }
     }
 

@@ -27,7 +27,7 @@ internal unsafe struct GatherBuffer
     /// <param name="used">So many bytes at its front are kept.</param>
     public void Grow(int length, int used)
     {
-        if (length > Limits.PooledBufferBytesMax)
+        if (length > ProtocolLimits.PooledBufferBytesMax)
         {
             GrowLarge(length, used);
             return;

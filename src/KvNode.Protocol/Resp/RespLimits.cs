@@ -23,7 +23,7 @@ internal sealed record RespLimits
     /// <summary>Longest command as RESP; never less than a value of <see cref="ValueBytesMax"/> needs.</summary>
     public int CommandBytesMax
     {
-        get => Math.Max(field, Math.Min(ValueBytesMax, int.MaxValue - Limits.CommandBytesAroundValue) + Limits.CommandBytesAroundValue);
+        get => Math.Max(field, Math.Min(ValueBytesMax, int.MaxValue - ProtocolLimits.CommandBytesAroundValue) + ProtocolLimits.CommandBytesAroundValue);
         init;
     } = 256 * 1024 * 1024;
 

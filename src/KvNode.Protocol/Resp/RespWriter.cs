@@ -29,7 +29,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public int Protocol { get; set; } = protocol;
 
     /// <summary>The writer throws <see cref="ReplyTooLargeException"/> rather than grow beyond.</summary>
-    public int BytesMax { get; set; } = Limits.ReplyBytesMax;
+    public int BytesMax { get; set; } = ProtocolLimits.ReplyBytesMax;
 
     /// <summary>A handler throws the same rather than write a reply of more items: short ones take longer than their bytes.</summary>
     public int ItemsMax { get; set; } = int.MaxValue;
@@ -328,7 +328,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
             }
         }
 
-        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(BytesMax, Limits.ReplyBytesMax), Array.MaxLength));
+        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(BytesMax, ProtocolLimits.ReplyBytesMax), Array.MaxLength));
         var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, (long)_length + bytes));
         _buffer.AsSpan(0, _length).CopyTo(larger);
         if (_buffer.Length > 0)

@@ -1,3 +1,6 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;

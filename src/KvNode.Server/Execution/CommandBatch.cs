@@ -1,3 +1,5 @@
+using KvNode.Commands;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -52,7 +54,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
 
-    /// <summary>The cost of its writes beyond copying them, see <see cref="CommandCost"/>.</summary>
+    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.Table.CommandCost"/>.</summary>
     public long Cost { get; private set; }
 
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
@@ -319,7 +321,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
 
     private static void Shrink(ref byte[] buffer)
     {
-        if (buffer.Length > Limits.EntryBytesSoft * 2)
+        if (buffer.Length > CommandLimits.EntryBytesSoft * 2)
         {
             BufferPool.Return(buffer);
             buffer = [];

@@ -1,4 +1,10 @@
 using System.Diagnostics;
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 

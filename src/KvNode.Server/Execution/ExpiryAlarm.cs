@@ -1,3 +1,4 @@
+using KvNode.Commands.PubSub;
 using KvNode.Raft;
 using KvNode.Storage;
 

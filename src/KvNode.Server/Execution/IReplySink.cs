@@ -1,3 +1,5 @@
+using KvNode.Commands.Clients;
+
 namespace KvNode.Server.Execution;
 
 /// <summary>Receives the replies to proposed operations: a connection.</summary>

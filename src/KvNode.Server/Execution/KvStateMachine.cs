@@ -1,3 +1,5 @@
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Storage;

@@ -64,7 +64,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
     private readonly TaskCompletionSource<byte[]> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _open = count;
 
-    /// <inheritdoc cref="IFeatureHost.ProposeAsync(ReadOnlySpan{byte}, bool, Action{ReadOnlySpan{byte}})"/>
+    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeAsync(ReadOnlySpan{byte}, bool, Action{ReadOnlySpan{byte}})"/>
     public static Task<byte[]> ToAsync(Proposer proposer, ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null)
     {
         var reply = new OwnReply(count: 1, takePart);
@@ -72,7 +72,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
         return reply._reply.Task;
     }
 
-    /// <inheritdoc cref="IFeatureHost.ProposeAsync(List{ValueTuple{int, byte[]}})"/>
+    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeAsync(List{ValueTuple{int, byte[]}})"/>
     public static Task<byte[]> ToAsync(Proposer proposer, List<(int Database, byte[] Raw)> writes)
     {
         var reply = new OwnReply(writes.Count);

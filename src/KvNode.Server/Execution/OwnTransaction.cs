@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Execution;
 
 /// <summary>A transaction of the node itself. Each of its commands answers with one line: a status, a number or an error.</summary>

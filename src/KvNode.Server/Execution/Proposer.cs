@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Raft;
 
 namespace KvNode.Server.Execution;
@@ -27,12 +28,12 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>True when so much waits for the log that a connection must wait before it adds more.</summary>
     /// <param name="receivedBytes">Bytes of the connection's next command that have arrived.</param>
-    public bool IsOverloaded(int receivedBytes) => receivedBytes < Limits.LargeCommandBytes
+    public bool IsOverloaded(int receivedBytes) => receivedBytes < CommandLimits.LargeCommandBytes
         ? Volatile.Read(ref _bytesInFlight) > Limits.UncommittedBytesMax
         : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
 
     /// <summary>False when the writes in flight cost so much that further ones that cost anything must wait.</summary>
-    public bool HasRoomForCost => Interlocked.Read(ref _costInFlight) <= Limits.CostInFlightMax;
+    public bool HasRoomForCost => Interlocked.Read(ref _costInFlight) <= CommandLimits.CostInFlightMax;
 
     /// <summary>The leader did not take the last write, or will not take the next one, mostly because its disk is full. Batches that are refused fail as a
     /// whole, so reads have others then, and each connection waits for its write.</summary>
@@ -62,7 +63,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <inheritdoc cref="AddWrite"/>
     public void AddLoneWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
     {
-        if (raw.Length >= Limits.LargeCommandBytes)
+        if (raw.Length >= CommandLimits.LargeCommandBytes)
         {
             AddLargeWrite(sink, raw, isLong, cost);
             return;
@@ -75,7 +76,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Adds a write. Within a turn.</summary>
     /// <param name="isLong">Applying it may take long.</param>
-    /// <param name="cost">Its cost beyond copying it, see <see cref="CommandCost"/>.</param>
+    /// <param name="cost">Its cost beyond copying it, see <see cref="Commands.Table.CommandCost"/>.</param>
     public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
     {
         if (cost > 0)
@@ -83,7 +84,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             Interlocked.Add(ref _costInFlight, cost);
         }
 
-        var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < Limits.EntryBytesSoft;
+        var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
         batch.AddWrite(sink, raw, isLong, cost);
@@ -101,7 +102,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
     public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
     {
-        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * Limits.EntryBytesSoft;
+        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
         batch.AddRead(sink, raw, needsClock);

@@ -1,3 +1,7 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 

@@ -1,3 +1,5 @@
+using KvNode.Commands;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>Does what the arguments ask for and turns every ending into an exit code.</summary>

@@ -1,7 +1,9 @@
 using System.Net.Sockets;
+using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Storage.Lmdb;
 using KvNode.Storage.Snapshots;

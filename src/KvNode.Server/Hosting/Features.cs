@@ -1,4 +1,10 @@
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Commands.Users;
+using KvNode.Server.Admin;
 
 namespace KvNode.Server.Hosting;
 

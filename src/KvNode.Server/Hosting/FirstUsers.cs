@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Users;
 
 namespace KvNode.Server.Hosting;
 
@@ -73,7 +76,7 @@ internal sealed class FirstUsers
         && _listed.All(user => users.Find(Encoding.Latin1.GetBytes(user.Name))?.Rights.IsSameAs(user.Rights) == true);
 
     /// <summary>The commands that set the user default, and add the users that the cluster lacks.</summary>
-    /// <returns>Null: together with those of the cluster they might exceed <see cref="Limits.UsersBytesMax"/>.</returns>
+    /// <returns>Null: together with those of the cluster they might exceed <see cref="CommandLimits.UsersBytesMax"/>.</returns>
     public List<byte[][]>? CommandsFor(UserDirectory users)
     {
         var added = _listed.Where(user => IsDefault(user) || users.Find(Encoding.Latin1.GetBytes(user.Name)) is null).ToList();
@@ -87,7 +90,7 @@ internal sealed class FirstUsers
         commands.Add(Words("ACL", "SETUSER", User.DefaultName));
         var ofDefault = new ListedUser(User.DefaultName, _default ?? users.Default.Rights);
         var bytes = users.Bytes + ofDefault.Bytes + added.Where(static user => !IsDefault(user)).Sum(static user => user.Bytes);
-        return bytes <= Limits.UsersBytesMax ? commands : null;
+        return bytes <= CommandLimits.UsersBytesMax ? commands : null;
     }
 
     private static bool IsDefault(ListedUser? user) => user?.Name == User.DefaultName;

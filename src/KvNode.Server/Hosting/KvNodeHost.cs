@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using KvNode.Commands;
+using KvNode.Protocol;
 
 namespace KvNode.Server.Hosting;
 
@@ -9,7 +11,7 @@ internal static class KvNodeHost
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
-        Limits.Halvings = options.Memory.Halvings;
+        ProtocolLimits.Halvings = options.Memory.Halvings;
         var (sink, logging) = LogSink.Open(options);
         using var sinkEnd = sink;
         using var loggingEnd = logging;

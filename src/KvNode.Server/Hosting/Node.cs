@@ -1,8 +1,20 @@
 using System.Diagnostics;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
+using KvNode.Server.Upgrade;
 using KvNode.Sockets;
 using KvNode.Storage;
 

@@ -1,6 +1,14 @@
 using System.Diagnostics;
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -57,7 +65,7 @@ internal sealed class NodeControl(
 
     public SizeLimit? SizeLimit { get; init; }
 
-    public int ValueBytesMax { get; init; } = (int)Limits.ValueBytes.Default;
+    public int ValueBytesMax { get; init; } = (int)CommandLimits.ValueBytes.Default;
 
     /// <summary>For <see cref="Part"/>.</summary>
     public object?[] Parts { get; init; } = [];

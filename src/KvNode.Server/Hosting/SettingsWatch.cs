@@ -1,6 +1,10 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,3 +1,11 @@
+using KvNode.Commands.Table;
+using KvNode.Transfer.Codis;
+using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Replicas;
+using KvNode.Transfer.Sync;
+using KvNode.Transfer.Sync.Tools;
+
 namespace KvNode.Server.Hosting;
 
 #if !WITHOUT_TRANSFER

@@ -1,5 +1,7 @@
+using KvNode.Commands.Stats;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,5 +1,12 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
 

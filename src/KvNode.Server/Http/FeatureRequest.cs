@@ -1,5 +1,7 @@
 using System.Net;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
 

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Http;
 
 /// <summary>Sends the body of an answer.</summary>

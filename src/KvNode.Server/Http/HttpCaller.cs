@@ -1,5 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Sessions;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Http;

@@ -2,6 +2,9 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using System.Text.Json;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Storage;
 
 namespace KvNode.Server.Http;

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
 

@@ -1,7 +1,11 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using KvNode.Storage;
 
 namespace KvNode.Server.Http;

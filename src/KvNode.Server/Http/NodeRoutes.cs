@@ -1,3 +1,4 @@
+using KvNode.Server.Admin;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Http;

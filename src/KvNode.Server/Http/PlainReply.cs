@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Http;
 
 /// <summary>Writes only the text of a reply, as a web page, a picture or a file.</summary>

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Net.WebSockets;
+using KvNode.Protocol.Resp;
 using Microsoft.AspNetCore.WebSockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;

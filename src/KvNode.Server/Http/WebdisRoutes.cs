@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace KvNode.Server.Http;

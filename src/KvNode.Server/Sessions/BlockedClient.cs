@@ -1,4 +1,9 @@
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -76,7 +81,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
 
         // One that is as long as a large write has thousands of keys.
-        if (count == 0 || command.Raw.Length >= Limits.LargeCommandBytes)
+        if (count == 0 || command.Raw.Length >= CommandLimits.LargeCommandBytes)
         {
             return null;
         }
@@ -90,7 +95,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private bool FindsMuch(PendingCommand command)
     {
         using var view = reader.OpenView();
-        return command.Spec.Work?.Invoke(command.Args, view) > Limits.PromptCostMax;
+        return command.Spec.Work?.Invoke(command.Args, view) > CommandLimits.PromptCostMax;
     }
 
     /// <summary>Runs a read before it waits. The same view gives its meaning to <c>$</c>.</summary>

@@ -1,4 +1,7 @@
 using System.Diagnostics;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -73,7 +76,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             });
             while (isMore)
             {
-                if (reply.Length >= Limits.ReplyChunkBytes)
+                if (reply.Length >= CommandLimits.ReplyChunkBytes)
                 {
                     await DrainAsync(chunked);
                 }
@@ -100,7 +103,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     {
         for (var steps = 0; rest is not null && rest.MoveNext(); steps++)
         {
-            if (reply.Length >= Limits.ReplyChunkBytes || steps == StepsMax)
+            if (reply.Length >= CommandLimits.ReplyChunkBytes || steps == StepsMax)
             {
                 return true;
             }

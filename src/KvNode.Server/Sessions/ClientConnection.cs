@@ -1,6 +1,11 @@
 using System.Diagnostics;
 using System.IO.Pipelines;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
@@ -105,7 +110,7 @@ internal sealed class ClientConnection : IDisposable
     public RespWriter NewReply() => new(Info.Protocol)
     {
         Client = Info,
-        BytesMax = (int)Math.Min(Limits.ReplyBytesMax, _services.Options.OutputBufferBytesMax),
+        BytesMax = (int)Math.Min(ProtocolLimits.ReplyBytesMax, _services.Options.OutputBufferBytesMax),
     };
 
     /// <summary>Completes when nothing is outstanding and the client has taken every reply.</summary>

@@ -1,4 +1,7 @@
 using System.Collections.Concurrent;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Users;
 
 namespace KvNode.Server.Sessions;
 

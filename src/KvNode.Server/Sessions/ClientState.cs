@@ -1,4 +1,12 @@
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 

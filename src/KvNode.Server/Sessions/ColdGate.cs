@@ -1,3 +1,6 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -89,12 +92,12 @@ internal sealed class ColdGate(SessionServices services)
     private void Rehearse(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         var reply = t_dropped ??= new RespWriter();
-        reply.BytesMax = Limits.PromptBytesMax;
+        reply.BytesMax = CommandLimits.PromptBytesMax;
         reply.ItemsMax = Limits.PromptItemsMax;
         try
         {
             if (CommandTable.Fits(spec, args, reply, services.RespLimits.ValueBytesMax)
-                && CommandCost.EstimateAtOnce(spec, args, view) <= Limits.PromptCostMax && spec is ReadCommand read)
+                && CommandCost.EstimateAtOnce(spec, args, view) <= CommandLimits.PromptCostMax && spec is ReadCommand read)
             {
                 services.Executor.Rehearse(read, args, view, reply);
             }

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Sessions;
@@ -36,7 +39,7 @@ internal sealed class DeferredRunner(
     /// <summary>Runs the command if it is of the kind that answers at once, or refuses it. Of a write it takes the cost.</summary>
     private bool TryAnswer(PendingCommand command)
     {
-        var reply = connection.BeginThreadReply(Limits.ReplyBytesMax, itemsMax: int.MaxValue);
+        var reply = connection.BeginThreadReply(ProtocolLimits.ReplyBytesMax, itemsMax: int.MaxValue);
         if (gate.AdmitsDeferred(command, reply))
         {
             WarmIfSlow(command);

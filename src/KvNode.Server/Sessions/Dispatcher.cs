@@ -1,6 +1,12 @@
 using System.Buffers;
 using System.Diagnostics;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Admin;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -48,7 +54,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private readonly ClientConnection _connection = session.Connection;
     private readonly ReplyQueue _replies = session.Connection.Replies;
     private readonly ClientState _client = session.Client;
-    private readonly RespWriter _reply = session.Connection.BeginThreadReply(Limits.PromptBytesMax, Limits.PromptItemsMax);
+    private readonly RespWriter _reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
     private StoreReadView? _view;
 
     // The store's state when the pass began to add: good enough for estimates, too old for answers.
@@ -100,7 +106,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
                 return Turn.Pause;
             }
 
-            if (_replies.Outstanding + _owed > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _replies.KeptBytes > Limits.ReplyChunkBytes)
+            if (_replies.Outstanding + _owed > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _replies.KeptBytes > CommandLimits.ReplyChunkBytes)
             {
                 return Turn.Full;
             }
@@ -115,7 +121,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             var turn = status != ReadStatus.Command ? RefuseBytes(status)
                 : isCold ? DispatchIfWarm(args)
                 : _isSupervised ? DispatchSupervised(args) : Dispatch(args);
-            if (turn == Turn.Next && _reply.Length > Limits.ReplyChunkBytes)
+            if (turn == Turn.Next && _reply.Length > CommandLimits.ReplyChunkBytes)
             {
                 turn = SendChunk();
             }
@@ -267,7 +273,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         var facts = new RouteFacts(
             IsInTransaction: _client.Queued.IsOpen,
             HasOutstanding: !Direct,
-            HasManySubscriptions: _client.Info.Subscriptions is { Total: > Limits.PromptArgumentsMax },
+            HasManySubscriptions: _client.Info.Subscriptions is { Total: > CommandLimits.PromptArgumentsMax },
             HoldsLongValues: _services.Store.HoldsLongValues,
             AreSubscribersBehind: spec.Flags.HasFlag(CommandFlags.PubSub) && _services.Node.Channels.IsBehind);
         return Router.Of(spec, args, facts) switch
@@ -349,14 +355,14 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
     // The bytes of a large one take a way of their own, on which it could pass the writes before it.
     private Turn Write(CommandSpec spec, CommandArgs args, bool isLong, long cost = 0) =>
-        _services.Proposer.ExpectsRefusal || (args.Raw.Length >= Limits.LargeCommandBytes && !Direct) ? Defer(spec, args) : Add(args.Raw, isLong, cost);
+        _services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !Direct) ? Defer(spec, args) : Add(args.Raw, isLong, cost);
 
     private Turn Add(ReadOnlySpan<byte> raw, bool isLong, long cost)
     {
         Owe();
         var sink = _session.Sink;
         sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
-        if (raw.Length < Limits.LargeCommandBytes)
+        if (raw.Length < CommandLimits.LargeCommandBytes)
         {
             _services.Proposer.AddWrite(sink, raw, isLong, cost);
             return Turn.Next;
@@ -397,21 +403,21 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
         // The copied value may be one that the same pipeline has just written.
         var cost = CommandCost.EstimateAtOnce(spec, args, Estimates()) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
-        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args, isSlow: cost > Limits.CostInFlightMax && !spec.AppliesSlowly);
+        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args, isSlow: cost > CommandLimits.CostInFlightMax && !spec.AppliesSlowly);
     }
 
-    private readonly bool HasRoomFor(long cost) => cost <= Limits.CostInFlightMax && _services.Proposer.HasRoomForCost;
+    private readonly bool HasRoomFor(long cost) => cost <= CommandLimits.CostInFlightMax && _services.Proposer.HasRoomForCost;
 
     /// <summary>Adds a write that may stand in the log otherwise than the client sent it.</summary>
     private Turn WriteLogForm(CommandSpec spec, CommandArgs args, long cost)
     {
-        var isLong = spec.AppliesSlowly || cost > Limits.PromptCostMax;
+        var isLong = spec.AppliesSlowly || cost > CommandLimits.PromptCostMax;
         if (_client.LogFormOf(spec, args) is not { } raw)
         {
             return Write(spec, args, isLong, cost);
         }
 
-        return raw.Length >= Limits.LargeCommandBytes || _services.Proposer.ExpectsRefusal ? Defer(spec, args) : Add(raw, isLong, cost);
+        return raw.Length >= CommandLimits.LargeCommandBytes || _services.Proposer.ExpectsRefusal ? Defer(spec, args) : Add(raw, isLong, cost);
     }
 
     private readonly CommandSpec ReadRowOf(CommandSpec write)
@@ -431,7 +437,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     {
         try
         {
-            return work(args, Estimates()) > Limits.PromptCostMax;
+            return work(args, Estimates()) > CommandLimits.PromptCostMax;
         }
         catch (LongWalkException)
         {
@@ -483,7 +489,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private bool IsTooLongAmongWrites(ReadCommand command, CommandArgs args) =>
         (_services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Work is not null)
         && CommandCost.ReadsValues(command, args)
-        && CommandCost.EstimateAtOnce(command, args, Estimates()) > Limits.PromptCostMax;
+        && CommandCost.EstimateAtOnce(command, args, Estimates()) > CommandLimits.PromptCostMax;
 
     private bool TryAddRead(ReadOnlySpan<byte> raw, bool needsClock)
     {
@@ -554,14 +560,14 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private bool TryExecute(QueuedTransaction transaction)
     {
         var isPlain = transaction.IsPlain(_services.Store.HoldsLongValues);
-        if (transaction.Locals.Count > 0 || transaction.Length >= Limits.LargeCommandBytes || (!isPlain && transaction.IsLong))
+        if (transaction.Locals.Count > 0 || transaction.Length >= CommandLimits.LargeCommandBytes || (!isPlain && transaction.IsLong))
         {
             return false;
         }
 
         var cost = isPlain ? transaction.CostOfArguments
-            : TransactionCost.Estimate(_services.Table, transaction.Commands, Estimates(), Limits.CostInFlightMax);
-        return transaction.HasWrites ? TryWrite(transaction, cost) : cost <= Limits.PromptCostMax && TryRead(transaction);
+            : TransactionCost.Estimate(_services.Table, transaction.Commands, Estimates(), CommandLimits.CostInFlightMax);
+        return transaction.HasWrites ? TryWrite(transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(transaction);
     }
 
     private bool TryWrite(QueuedTransaction transaction, long cost)
@@ -572,7 +578,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         Owe();
-        _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, isLong: transaction.AppliesSlowly || cost > Limits.PromptCostMax, cost);
+        _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, isLong: transaction.AppliesSlowly || cost > CommandLimits.PromptCostMax, cost);
         return true;
     }
 

@@ -1,4 +1,9 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Admin;
 
 namespace KvNode.Server.Sessions;
 
@@ -14,7 +19,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || IsNodeReadOnly;
 
     /// <summary>A write may cost so much, beside its arguments.</summary>
-    public long CostMax => Math.Max(Limits.WriteCostMax, services.RespLimits.ValueBytesMax);
+    public long CostMax => Math.Max(CommandLimits.WriteCostMax, services.RespLimits.ValueBytesMax);
 
     private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
 

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>What a <see cref="HeldCommand"/> waits for.</summary>

@@ -1,4 +1,8 @@
 using System.Diagnostics;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -49,7 +53,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>Gives a write whose cost is known to the log. The client adds nothing more until it is answered.</summary>
     public void Propose(PendingCommand write, IReplySink sink)
     {
-        var isLong = write.Spec.AppliesSlowly || write.Spec.Flags.HasFlag(CommandFlags.Slow) || write.Cost > Limits.PromptCostMax;
+        var isLong = write.Spec.AppliesSlowly || write.Spec.Flags.HasFlag(CommandFlags.Slow) || write.Cost > CommandLimits.PromptCostMax;
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
         services.Proposer.AddLoneWrite(sink, form ?? write.Raw, isLong, write.Cost);
     }

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Sockets;
 using KvNode.Storage;
@@ -308,7 +309,7 @@ internal sealed class PageRequest(PageFetchers fetchers) : IValueTaskSource
     public bool KeepsThread { get; init; }
 
     /// <summary>Starting its reads, or verifying what they bring, would keep other requests waiting.</summary>
-    public bool IsLong => KeepsThread || Pages.Bytes > Limits.PromptBytesMax;
+    public bool IsLong => KeepsThread || Pages.Bytes > CommandLimits.PromptBytesMax;
 
     /// <summary>The reads begin when the caller awaits the result. So it always goes on with one of the fetchers' threads.</summary>
     public ValueTask FetchAsync()

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>An admitted command that runs outside of a pass. It has a copy of its bytes: the buffer that they came in is gone by then.</summary>

@@ -1,3 +1,8 @@
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -78,7 +83,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     public bool AppliesSlowly => _cost.AppliesSlowly;
 
     /// <summary>To estimate its cost would keep others waiting.</summary>
-    public bool IsLong => _arguments > Limits.PromptArgumentsMax || _length > Limits.PromptBytesMax;
+    public bool IsLong => _arguments > CommandLimits.PromptArgumentsMax || _length > CommandLimits.PromptBytesMax;
 
     /// <summary>Its cost when it is plain. A few arguments cost no more than the way to the log.</summary>
     public long CostOfArguments => _arguments <= CommandCost.FewArguments ? 0 : CommandCost.OfArguments(_arguments);

@@ -1,3 +1,4 @@
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands;
+using KvNode.Commands.PubSub;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>
@@ -119,7 +123,7 @@ internal sealed class ReplyQueue(SessionOutput output)
             foreach (ref readonly var delivery in deliveries)
             {
                 delivery.WriteTo(writer);
-                if (writer.Length > Limits.ReplyChunkBytes)
+                if (writer.Length > CommandLimits.ReplyChunkBytes)
                 {
                     PushNow(writer.Written, Limits.SubscriberBytesMax);
                     writer.Reset();

@@ -1,3 +1,6 @@
+using KvNode.Commands.Clients;
+using KvNode.Server.Execution;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>Takes the replies to a client's outstanding operations from the apply thread to the client.</summary>

@@ -1,6 +1,9 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;

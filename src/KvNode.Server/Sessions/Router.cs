@@ -1,3 +1,7 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>The way of an admitted command.</summary>
@@ -50,7 +54,7 @@ internal static class Router
     /// <summary>The short cut of GET, SET and their like. Outside of a transaction such a read has <see cref="Route.Read"/>. Such a write joins
     /// the batch while the store holds no long value.</summary>
     public static bool IsPlain(CommandSpec spec, CommandArgs args) =>
-        spec.IsPlain && args.Count <= CommandCost.FewArguments && args.Raw.Length <= Limits.PromptBytesMax;
+        spec.IsPlain && args.Count <= CommandCost.FewArguments && args.Raw.Length <= CommandLimits.PromptBytesMax;
 
     public static Route Of(CommandSpec spec, CommandArgs args, RouteFacts facts) => spec switch
     {

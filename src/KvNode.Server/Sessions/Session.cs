@@ -1,4 +1,5 @@
 using System.Buffers;
+using KvNode.Commands.Clients;
 
 namespace KvNode.Server.Sessions;
 

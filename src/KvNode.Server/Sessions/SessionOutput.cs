@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using KvNode.Commands.Stats;
 
 namespace KvNode.Server.Sessions;
 

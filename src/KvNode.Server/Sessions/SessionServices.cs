@@ -1,4 +1,9 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;

@@ -1,3 +1,8 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -184,7 +189,7 @@ internal sealed class Transaction(
             return false;
         }
 
-        services.Proposer.AddLoneWrite(target, _queued.Bytes, isLong: _queued.AppliesSlowly || cost > Limits.PromptCostMax, cost);
+        services.Proposer.AddLoneWrite(target, _queued.Bytes, isLong: _queued.AppliesSlowly || cost > CommandLimits.PromptCostMax, cost);
         return true;
     }
 

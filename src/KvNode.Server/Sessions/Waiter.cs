@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Server.Execution;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>A client that waits for its keys: see <see cref="WaitingClients"/>, whose lock guards it.</summary>

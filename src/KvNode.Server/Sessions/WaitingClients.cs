@@ -1,4 +1,8 @@
 using System.Runtime.InteropServices;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -218,7 +222,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 if (waiter.Spec is WriteCommand)
                 {
-                    _proposer.AddLoneWrite(waiter.Sink, raw, isLong: cost > Limits.PromptCostMax, cost);
+                    _proposer.AddLoneWrite(waiter.Sink, raw, isLong: cost > CommandLimits.PromptCostMax, cost);
                 }
                 else
                 {

@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
+using KvNode.Commands;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Upgrade;
 

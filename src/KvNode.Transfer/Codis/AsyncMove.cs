@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
@@ -109,7 +111,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
         }
 
         kept?.Dispose();
-        var hurried = target with { TimeoutMs = Math.Min(Limits.MoveConnectMilliseconds, target.TimeoutMs) };
+        var hurried = target with { TimeoutMs = Math.Min(TransferLimits.MoveConnectMilliseconds, target.TimeoutMs) };
         var (connection, failure, _) = await MoveConnection.OpenAsync(cx, hurried, mayBeOwn: false, _canceled.Token);
         return (connection, failure switch
         {

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
 
@@ -58,7 +61,7 @@ internal static class AsyncMoveCommands
     private static async ValueTask MoveAsync(
         AsyncContext cx, AsyncMoveRequest request, Func<ValueTask<(SlotBatch? Batch, byte[] Error)>> begin, Action<RespWriter, long, long> answer)
     {
-        using var move = new AsyncMove(cx, request.Target, request.Size, Math.Min(request.Size.Bytes, Limits.MoveChunkBytes));
+        using var move = new AsyncMove(cx, request.Target, request.Size, Math.Min(request.Size.Bytes, TransferLimits.MoveChunkBytes));
         var database = cx.Client.Database;
         if (!cx.Node.State.Moves.TryBegin(database, move))
         {

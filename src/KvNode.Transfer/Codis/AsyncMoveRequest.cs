@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
 
@@ -37,7 +39,7 @@ internal sealed class AsyncMoveRequest
             Target = new MoveTarget(MoveAddress.NameOf(cx.Args[1]), port, timeout),
             Size = new PieceSize(OrDefault(words, WordsDefault), OrDefault(bytes, BytesDefault), timeout),
             Slots = slots,
-            Keys = Math.Min(OrDefault(keys, KeysDefault), Limits.SlotKeysMax),
+            Keys = Math.Min(OrDefault(keys, KeysDefault), TransferLimits.SlotKeysMax),
         };
     }
 

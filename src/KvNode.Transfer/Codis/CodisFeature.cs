@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

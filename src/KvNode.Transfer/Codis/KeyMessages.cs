@@ -1,4 +1,8 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
 
@@ -201,7 +204,7 @@ internal sealed class Migration(AsyncContext cx, MigrateOrder order)
                 return error;
             }
 
-            if (Environment.TickCount64 - began > Limits.MoveHoldMilliseconds + order.Target.TimeoutMs)
+            if (Environment.TickCount64 - began > TransferLimits.MoveHoldMilliseconds + order.Target.TimeoutMs)
             {
                 // The target may be another address of this cluster that does not say so, and a deletion would hit the key itself. With
                 // REPLACE, the next try replaces the copy.

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Codis;
 

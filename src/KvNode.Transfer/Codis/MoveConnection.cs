@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Codis;
 

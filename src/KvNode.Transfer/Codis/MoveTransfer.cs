@@ -1,3 +1,6 @@
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Codis;
 
 /// <summary>Sends messages to another server, and reads the answers meanwhile. It waits for none before it sends the next.</summary>

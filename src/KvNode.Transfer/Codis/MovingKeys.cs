@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

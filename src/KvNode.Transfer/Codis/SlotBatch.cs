@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Codis;
 
 /// <summary>A batch of keys that leaves for another server, as the node that moves it sees it. <see cref="SlotBatchCommands"/> are its steps in
@@ -5,7 +8,7 @@ namespace KvNode.Transfer.Codis;
 internal sealed class SlotBatch(AsyncContext cx, long number, long slotKeys, long heldUntilMs)
 {
     // The node must have said for so long that it is still there.
-    private static readonly byte[] HoldText = CommandNumbers.Text(Limits.MoveHoldMilliseconds);
+    private static readonly byte[] HoldText = CommandNumbers.Text(TransferLimits.MoveHoldMilliseconds);
 
     // Until then the cluster keeps the batch for this node, in milliseconds of the monotonic clock.
     private long _heldUntilMs = heldUntilMs;
@@ -60,14 +63,14 @@ internal sealed class SlotBatch(AsyncContext cx, long number, long slotKeys, lon
         try
         {
             StopInTime(stop);
-            while (await Task.WhenAny(work, Task.Delay(Limits.MoveLookMilliseconds)) != work)
+            while (await Task.WhenAny(work, Task.Delay(TransferLimits.MoveLookMilliseconds)) != work)
             {
                 look?.Invoke();
                 var askedMs = Environment.TickCount64;
                 var reply = await cx.RunAsync("SLOTS.HOLD"u8.ToArray(), CommandNumbers.Text(number), HoldText);
                 if (reply.AsSpan().SequenceEqual(":1\r\n"u8))
                 {
-                    _heldUntilMs = askedMs + Limits.MoveHoldMilliseconds;
+                    _heldUntilMs = askedMs + TransferLimits.MoveHoldMilliseconds;
                     StopInTime(stop);
                 }
                 else if (reply.AsSpan().SequenceEqual(":0\r\n"u8))
@@ -115,7 +118,7 @@ internal sealed class SlotBatch(AsyncContext cx, long number, long slotKeys, lon
     {
         var askedMs = Environment.TickCount64;
         var reply = await cx.RunAsync(["SLOTS.BEGIN"u8.ToArray(), HoldText, withTags ? "1"u8.ToArray() : "0"u8.ToArray(), .. selection]);
-        return TryReadPair(reply, out var number, out var slotKeys) ? (new SlotBatch(cx, number, slotKeys, askedMs + Limits.MoveHoldMilliseconds), []) : (null, reply);
+        return TryReadPair(reply, out var number, out var slotKeys) ? (new SlotBatch(cx, number, slotKeys, askedMs + TransferLimits.MoveHoldMilliseconds), []) : (null, reply);
     }
 
     private async ValueTask<(long Moved, long Changed, byte[]? Error)> EndAsync(byte[] isMoved)

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

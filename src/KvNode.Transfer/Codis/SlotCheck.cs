@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

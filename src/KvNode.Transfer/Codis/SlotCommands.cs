@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Codis;
 
 /// <summary>Codis's view of the keyspace: 1024 slots, to look at and to empty. Its dashboard asks for them.</summary>

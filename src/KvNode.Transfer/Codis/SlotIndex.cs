@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

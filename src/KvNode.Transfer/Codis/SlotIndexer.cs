@@ -1,4 +1,7 @@
 using System.Buffers;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
@@ -78,7 +81,7 @@ internal sealed class SlotIndexer : IKeyIndex
             {
                 view.Database = database;
                 using var index = new SlotIndex(view);
-                _nextExpiryMs[database] = index.RemoveExpired(Limits.ExpiredKeysMax);
+                _nextExpiryMs[database] = index.RemoveExpired(CommandLimits.ExpiredKeysMax);
             }
         }
     }

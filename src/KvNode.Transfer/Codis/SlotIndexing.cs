@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+
 namespace KvNode.Transfer.Codis;
 
 /// <summary>Makes the index of a database when somebody first needs it. Other clients are served meanwhile.</summary>

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
@@ -52,7 +55,7 @@ internal static class SlotLogCommands
             for (var passed = 0; next is null && keys.Step(); passed++)
             {
                 var key = keys.Key.ToArray();
-                if (passed == Limits.SlotKeysMax)
+                if (passed == TransferLimits.SlotKeysMax)
                 {
                     next = key;
                 }
@@ -119,7 +122,7 @@ internal static class SlotLogCommands
         {
             left = index.CountOf(slot);
             using var keys = index.Scan(slot);
-            while (batch.Count < Limits.SlotKeysMax && keys.MoveNext())
+            while (batch.Count < TransferLimits.SlotKeysMax && keys.MoveNext())
             {
                 batch.Add(keys.Key.ToArray());
             }

@@ -84,7 +84,7 @@ internal sealed class SlotMoves
 
         do
         {
-            await Task.Delay(Limits.MoveLookMilliseconds);
+            await Task.Delay(TransferLimits.MoveLookMilliseconds);
         }
         while (CloseUnused());
     }
@@ -95,7 +95,7 @@ internal sealed class SlotMoves
         var now = Environment.TickCount64;
         lock (_lock)
         {
-            foreach (var old in _idle.Where(connection => now - connection.LastUsedMs >= Limits.MoveIdleMilliseconds).ToArray())
+            foreach (var old in _idle.Where(connection => now - connection.LastUsedMs >= TransferLimits.MoveIdleMilliseconds).ToArray())
             {
                 old.Dispose();
                 _ = _idle.Remove(old);
@@ -103,7 +103,7 @@ internal sealed class SlotMoves
 
             for (var database = 0; database < _ofDatabase.Length; database++)
             {
-                if (Kept(database) is { } kept && now - kept.LastUsedMs >= Limits.AsyncMoveIdleMilliseconds
+                if (Kept(database) is { } kept && now - kept.LastUsedMs >= TransferLimits.AsyncMoveIdleMilliseconds
                     && Interlocked.CompareExchange(ref _ofDatabase[database], null, kept) == kept)
                 {
                     kept.Dispose();

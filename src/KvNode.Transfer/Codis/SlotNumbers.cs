@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Codis;
 
 /// <summary>Numbers in slot commands. Each function is false after it has written codis-server's error.</summary>

@@ -1,5 +1,12 @@
 using System.Buffers.Binary;
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

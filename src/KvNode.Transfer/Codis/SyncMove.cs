@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
 
@@ -131,7 +133,7 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         using var view = cx.Node.OpenView();
         view.Database = _database;
         var count = 0;
-        while (next < keys.Count && count < Limits.MoveCommandKeysMax && payloads.Length < Limits.MoveCommandBytes)
+        while (next < keys.Count && count < TransferLimits.MoveCommandKeysMax && payloads.Length < TransferLimits.MoveCommandBytes)
         {
             count += KeyMessages.TryWritePayload(payloads, view, keys[next++], view.ClockMs) ? 1 : 0;
         }

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;
 
@@ -106,7 +108,7 @@ internal static class SyncMoveCommands
                 var (batch, error) = await begin();
                 var outcome = batch is { HasKeys: true } ? await new SyncMove(cx, target).RunAsync(batch) : default;
                 var mustWait = outcome.IsAgain || error.AsSpan().SequenceEqual(Refused);
-                if (!mustWait || Environment.TickCount64 - began > Limits.MoveHoldMilliseconds + target.TimeoutMs)
+                if (!mustWait || Environment.TickCount64 - began > TransferLimits.MoveHoldMilliseconds + target.TimeoutMs)
                 {
                     return Answer(cx.Reply, outcome, error);
                 }

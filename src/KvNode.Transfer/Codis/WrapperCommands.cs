@@ -1,5 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;
@@ -56,7 +59,7 @@ internal static class WrapperCommands
             // The proxy asks for the sake of a key. Commands about the node or its users do not belong here.
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
-        else if (CommandTable.Fits(command, args, cx.Reply, (int)Limits.ValueBytes.Default))
+        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default))
         {
             cx.Db.BeginInnerCommand();
             var inner = cx.ForInner(args);
@@ -81,7 +84,7 @@ internal static class WrapperCommands
         {
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
-        else if (CommandTable.Fits(command, args, cx.Reply, (int)Limits.ValueBytes.Default))
+        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default))
         {
             var inner = new ReadContext(args, cx.Db, cx.Reply, cx.Cursors) { ClusterMs = cx.ClusterMs, State = cx.State, ScriptBudget = cx.ScriptBudget };
             command.Run(ref inner);
@@ -146,6 +149,6 @@ internal static class WrapperCommands
     {
         var inner = args.From(CommandAt);
         return Find(inner) is not { } spec || !spec.ArityFits(inner.Count) ? 0
-            : CommandCost.Estimate(spec, inner, view) + (spec.AppliesSlowly ? Limits.PromptCostMax + 1 : 0);
+            : CommandCost.Estimate(spec, inner, view) + (spec.AppliesSlowly ? CommandLimits.PromptCostMax + 1 : 0);
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;

@@ -14,7 +14,7 @@ internal sealed record MirrorAddress(IReadOnlyList<Uri> Targets, string Login)
     public static MirrorAddress? Parse(string text)
     {
         var scheme = text.IndexOf("://", StringComparison.Ordinal);
-        if (scheme < 0 || text[..scheme].ToUpperInvariant() is not ("HTTP" or "HTTPS") || text.Length > Limits.MirrorUrlCharsMax
+        if (scheme < 0 || text[..scheme].ToUpperInvariant() is not ("HTTP" or "HTTPS") || text.Length > TransferLimits.MirrorUrlCharsMax
             || text.AsSpan().ContainsAnyExceptInRange('!', '~') || text.AsSpan().ContainsAny('?', '#'))
         {
             return null;

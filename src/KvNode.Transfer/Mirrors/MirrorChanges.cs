@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -223,7 +225,7 @@ internal sealed class MirrorChanges(byte[] prefix)
         var known = Mirror.Find(view, prefix) is { IsRedis: false } mirror ? mirror.Confirmed : long.MaxValue;
         using var system = new SystemDatabase(view);
         var before = view.TryGet(_marks, out var stored, out _) ? stored : default;
-        while (before.Length >= Limits.MirrorMarksMax * MarkBytes && BinaryPrimitives.ReadInt64BigEndian(before[MarkBytes..]) < known)
+        while (before.Length >= TransferLimits.MirrorMarksMax * MarkBytes && BinaryPrimitives.ReadInt64BigEndian(before[MarkBytes..]) < known)
         {
             before = before[MarkBytes..];
         }

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Mirrors;
 
@@ -43,8 +45,8 @@ internal static class MirrorCommands
             return reply.Refuse(RespError.Syntax);
         }
 
-        return words < 4 || Is(args, 2, "EXCHANGE"u8) || args[words == 4 ? 3 : 4].Length <= Limits.MirrorPrefixBytesMax
-            || reply.Refuse(RespError.Compose("ERR a prefix has at most "u8, Limits.MirrorPrefixBytesMax, " bytes"u8));
+        return words < 4 || Is(args, 2, "EXCHANGE"u8) || args[words == 4 ? 3 : 4].Length <= TransferLimits.MirrorPrefixBytesMax
+            || reply.Refuse(RespError.Compose("ERR a prefix has at most "u8, TransferLimits.MirrorPrefixBytesMax, " bytes"u8));
     }
 
     /// <returns>Null: these are no options.</returns>

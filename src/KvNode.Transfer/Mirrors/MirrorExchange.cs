@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Mirrors;
 
@@ -12,7 +14,7 @@ internal static class MirrorExchange
     /// <param name="body">A message of the other site, or only a prefix: then the reply says who this is.</param>
     public static async ValueTask RunAsync(AsyncContext cx, byte[] body)
     {
-        if (Read(body) is not { } words || words[0].Length > Limits.MirrorPrefixBytesMax || (words.Length > 1 && MirrorHeader.Parse(words[1]) is null))
+        if (Read(body) is not { } words || words[0].Length > TransferLimits.MirrorPrefixBytesMax || (words.Length > 1 && MirrorHeader.Parse(words[1]) is null))
         {
             cx.Reply.Error("ERR this is no message of a mirror"u8);
             return;

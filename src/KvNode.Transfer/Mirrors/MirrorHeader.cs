@@ -96,7 +96,7 @@ internal sealed record MirrorHeader
     /// <returns>Null: it is no header.</returns>
     public static MirrorHeader? Parse(ReadOnlySpan<byte> text)
     {
-        var fields = text.Length > Limits.MirrorHeaderBytesMax ? [] : Encoding.ASCII.GetString(text).Split(' ');
+        var fields = text.Length > TransferLimits.MirrorHeaderBytesMax ? [] : Encoding.ASCII.GetString(text).Split(' ');
         var numbers = new long[Fields];
         for (var i = 0; i < fields.Length; i++)
         {

@@ -30,7 +30,7 @@ internal sealed class MirrorHttpClient : IDisposable
     public MirrorHttpClient(MirrorAddress address, TlsMaterial? tls, int valueBytesMax)
     {
         // A message has one long value, or short ones with their keys.
-        (_address, _tls, _answerBytesMax) = (address, tls, valueBytesMax + (2L * Limits.MirrorBytesMax));
+        (_address, _tls, _answerBytesMax) = (address, tls, valueBytesMax + (2L * TransferLimits.MirrorBytesMax));
         _client = MakeClient();
     }
 
@@ -148,7 +148,7 @@ internal sealed class MirrorHttpClient : IDisposable
     /// <summary>The first line, as far as a person would read it.</summary>
     private static string Beginning(byte[] answer)
     {
-        var text = Encoding.ASCII.GetString(answer.AsSpan(0, Math.Min(answer.Length, Limits.MirrorShownAnswerBytesMax)));
+        var text = Encoding.ASCII.GetString(answer.AsSpan(0, Math.Min(answer.Length, TransferLimits.MirrorShownAnswerBytesMax)));
         return text.Split('\r', '\n')[0];
     }
 

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -60,7 +63,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
 
     public void Stop() => _stopping.Cancel();
 
-    public void Wait() => _ = _running.ContinueWith(static _ => { }, TaskScheduler.Default).Wait(Limits.StopGraceMilliseconds);
+    public void Wait() => _ = _running.ContinueWith(static _ => { }, TaskScheduler.Default).Wait(CommandLimits.StopGraceMilliseconds);
 
     public void Dispose()
     {
@@ -76,7 +79,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
     {
         if (!_progress.IsConnected)
         {
-            Log.MirrorConnected(Host.Logger, KeyText.Show(Prefix), site);
+            TransferLog.MirrorConnected(Host.Logger, KeyText.Show(Prefix), site);
         }
 
         _backoff.Reset();
@@ -89,7 +92,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
         var conflicts = mirror.Here.Conflicts + mirror.There.Conflicts;
         if (conflicts > _conflicts && Environment.TickCount64 - _loggedAtMs >= 1000)
         {
-            Log.MirrorConflicts(Host.Logger, KeyText.Show(Prefix), conflicts - _conflicts, mirror.OtherSite);
+            TransferLog.MirrorConflicts(Host.Logger, KeyText.Show(Prefix), conflicts - _conflicts, mirror.OtherSite);
             (_conflicts, _loggedAtMs) = (conflicts, Environment.TickCount64);
         }
     }
@@ -160,7 +163,7 @@ internal abstract class MirrorLink : ILeaderJob<Mirror>
             {
                 if (_progress.Problem != e.Message)
                 {
-                    Log.MirrorLost(Host.Logger, KeyText.Show(Prefix), e.Message);
+                    TransferLog.MirrorLost(Host.Logger, KeyText.Show(Prefix), e.Message);
                 }
 
                 _progress = _progress with { IsConnected = false, Problem = e.Message, Retries = _progress.Retries + 1 };

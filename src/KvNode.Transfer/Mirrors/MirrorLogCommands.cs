@@ -1,5 +1,8 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -130,8 +133,8 @@ internal static class MirrorLogCommands
             }
         }
 
-        return all.Count == Limits.MirrorsMax && Mirror.Find(view, mirror.Prefix) is null
-            ? string.Create(CultureInfo.InvariantCulture, $"ERR there cannot be more than {Limits.MirrorsMax} mirrors")
+        return all.Count == TransferLimits.MirrorsMax && Mirror.Find(view, mirror.Prefix) is null
+            ? string.Create(CultureInfo.InvariantCulture, $"ERR there cannot be more than {TransferLimits.MirrorsMax} mirrors")
             : null;
     }
 
@@ -157,7 +160,7 @@ internal static class MirrorLogCommands
         using var keys = view.Scan(new KeyRange { Start = mirror.WalkNext.Length > 0 ? mirror.WalkNext : mirror.Prefix });
         for (var passed = 0; keys.Step() && keys.Key.StartsWith(mirror.Prefix); passed++)
         {
-            if (passed == Limits.MirrorStepKeysMax)
+            if (passed == TransferLimits.MirrorStepKeysMax)
             {
                 return keys.Key.ToArray();
             }

@@ -1,3 +1,7 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -36,7 +40,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
         // The message is about one moment, and only what was known then counts.
         var settled = header.IsWhole ? Math.Max(mirror.Settled, Math.Min(header.Known, last)) : mirror.Settled;
-        _changes.RemoveFirst(view, settled, 2 * Limits.MirrorKeysMax);
+        _changes.RemoveFirst(view, settled, 2 * TransferLimits.MirrorKeysMax);
         var isCleared = header.ClearedAt > header.From;
         (mirror with
         {
@@ -146,7 +150,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
     private void NoteConflict(ReadOnlySpan<byte> key)
     {
         _counts = _counts with { Conflicts = _counts.Conflicts + 1 };
-        _lastConflict = key[..Math.Min(key.Length, Limits.MirrorShownKeyBytesMax)].ToArray();
+        _lastConflict = key[..Math.Min(key.Length, TransferLimits.MirrorShownKeyBytesMax)].ToArray();
     }
 
     private bool IsBetter(in MirrorChange theirs, in MirrorChange own) => _winner switch
@@ -161,7 +165,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
     private bool IsSame(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs, int toleranceMs = 0)
     {
         // The writer asks for some bytes more than it needs.
-        using var own = new RespWriter { BytesMax = value.Length + Limits.MirrorHeaderBytesMax };
+        using var own = new RespWriter { BytesMax = value.Length + TransferLimits.MirrorHeaderBytesMax };
         try
         {
             return Math.Abs(MirrorMessage.WriteValue(own, view, key) - expireAtMs) <= toleranceMs && own.Written.SequenceEqual(value);

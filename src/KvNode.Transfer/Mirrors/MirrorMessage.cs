@@ -1,4 +1,8 @@
 using System.Buffers.Binary;
+using KvNode.Commands;
+using KvNode.Commands.Keys;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -24,7 +28,7 @@ internal static class MirrorMessage
     /// <param name="header">The sender's own limit, and its clock.</param>
     /// <param name="keysMax">So many changes at most.</param>
     public static void Write(
-        RespWriter message, KeyspaceView view, Mirror mirror, long from, int valueBytesMax, MirrorHeader header, int keysMax = Limits.MirrorKeysMax)
+        RespWriter message, KeyspaceView view, Mirror mirror, long from, int valueBytesMax, MirrorHeader header, int keysMax = TransferLimits.MirrorKeysMax)
     {
         var changes = new MirrorChanges(mirror.Prefix);
         var offsets = changes.Offsets(view);
@@ -77,7 +81,7 @@ internal static class MirrorMessage
         for (; isRight && at < words.Count; at += Words)
         {
             var value = words[at + 2];
-            isRight = words[at].StartsWith(prefix) && words[at].Length <= Limits.KeyBytesMax && words[at + 1].Length == ChangeBytes
+            isRight = words[at].StartsWith(prefix) && words[at].Length <= CommandLimits.KeyBytesMax && words[at + 1].Length == ChangeBytes
                 && ReadExpiry(words[at + 1]) is >= 0 and <= StoreLimits.ExpireAtMsMax
                 && (value.IsEmpty || value.SequenceEqual(TooLong) || (RdbPayload.TryOpen(value, out var content) && !content.IsEmpty));
         }
@@ -155,7 +159,7 @@ internal static class MirrorMessage
         {
             var isFull = count == keysMax;
             var expireAtMs = isFull || valueBytesMax < 0 ? 0 : ReadValue(payload, view, walk.Key);
-            if (isFull || (count > 0 && body.Length + payload.Length > Limits.MirrorBytesMax))
+            if (isFull || (count > 0 && body.Length + payload.Length > TransferLimits.MirrorBytesMax))
             {
                 // A long value has a message of its own.
                 return (count, to);

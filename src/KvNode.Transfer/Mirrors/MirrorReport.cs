@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -65,7 +66,7 @@ internal sealed record MirrorReport(Mirror Mirror, MirrorProgress? Progress)
         using (var confirmed = changes.Scan(view, after: 0))
         {
             // Changes that are confirmed are soon forgotten. There are many only while the other site has much to send.
-            for (var most = Limits.MirrorKeysMax; most > 0 && confirmed.MoveNext() && confirmed.Offset <= mirror.Confirmed; most--)
+            for (var most = TransferLimits.MirrorKeysMax; most > 0 && confirmed.MoveNext() && confirmed.Offset <= mirror.Confirmed; most--)
             {
                 behind--;
             }

@@ -1,3 +1,5 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;

@@ -1,5 +1,9 @@
 using System.Diagnostics;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -176,7 +180,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
             var found = new List<(byte[], byte[])>();
             using (var view = Host.OpenView())
             {
-                found.AddRange(page.Skip(1).Where(key => key.AsSpan().StartsWith(Prefix) && key.Length <= Limits.KeyBytesMax && _states.Of(view, key).IsEmpty)
+                found.AddRange(page.Skip(1).Where(key => key.AsSpan().StartsWith(Prefix) && key.Length <= CommandLimits.KeyBytesMax && _states.Of(view, key).IsEmpty)
                     .Select(static key => (key, Array.Empty<byte>())));
             }
 

@@ -1,3 +1,5 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;

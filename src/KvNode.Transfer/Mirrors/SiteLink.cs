@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;
@@ -105,7 +107,7 @@ internal sealed class SiteLink(IFeatureHost host, Mirror first) : MirrorLink(hos
         var loss = LossIn(header);
         if (loss != MirrorLoss.None)
         {
-            Log.MirrorBeginsAnew(Host.Logger, KeyText.Show(Prefix), loss == MirrorLoss.Here ? Host.Site : header.Site);
+            TransferLog.MirrorBeginsAnew(Host.Logger, KeyText.Show(Prefix), loss == MirrorLoss.Here ? Host.Site : header.Site);
             _confirmed = -1;
             _ = await BeginAsync("", loss == MirrorLoss.Here ? MirrorLogCommands.NewPairOfOlder : MirrorLogCommands.NewPair);
             return true;

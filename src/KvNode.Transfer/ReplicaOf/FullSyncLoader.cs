@@ -1,4 +1,8 @@
 using System.Buffers.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;
@@ -23,7 +27,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(connection.Input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
+        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
         log.Commit(position);
@@ -42,7 +46,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
                 skipped.Add(problem);
             }
 
-            if (log.Bytes >= Limits.SourceEntryBytes)
+            if (log.Bytes >= TransferLimits.SourceEntryBytes)
             {
                 log.Send();
             }
@@ -63,7 +67,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         file.IsLibrary ? null
         : file.IsUnknown ? "it has values of types that KvNode has not"
         : file.Database >= StoreLimits.Databases ? $"it has keys in database {file.Database}, and here are {StoreLimits.Databases}"
-        : file.Key.Length > Limits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {Limits.KeyBytesMax}"
+        : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
         : null;
 
     private void Add(RdbFile file)

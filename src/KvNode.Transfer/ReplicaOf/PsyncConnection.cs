@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
 
 namespace KvNode.Transfer.ReplicaOf;
 
@@ -23,7 +25,7 @@ internal sealed class PsyncConnection : IDisposable
     public PsyncConnection(ServerAddress address, string directory)
     {
         _address = address;
-        _source = RespClient.Connect(address, Limits.SourceSilenceMilliseconds, LineBytesMax);
+        _source = RespClient.Connect(address, TransferLimits.SourceSilenceMilliseconds, LineBytesMax);
         _spool = new Spool(directory);
         Input = new RdbInput(_spool.Read);
     }

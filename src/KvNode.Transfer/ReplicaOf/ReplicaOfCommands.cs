@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>Redis's commands that name a primary. They become RAFT FOLLOW or RAFT UNFOLLOW in the log.</summary>

@@ -1,3 +1,5 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;
@@ -42,14 +44,14 @@ internal sealed class ReplicaOfFeature : IFeature
         if (_followed is { } left && State.Current is null)
         {
             _followed = null;
-            Log.SourceLeft(host.Logger, left);
+            TransferLog.SourceLeft(host.Logger, left);
         }
 
         // A Sentinel repeats its order every ten seconds.
         if (State.RefusedSentinel is { } sentinel && Environment.TickCount64 >= _sentinelQuietUntilMs)
         {
             _sentinelQuietUntilMs = Environment.TickCount64 + SentinelPauseMilliseconds;
-            Log.SentinelRefused(host.Logger, sentinel);
+            TransferLog.SentinelRefused(host.Logger, sentinel);
         }
 
         State.RefusedSentinel = null;

@@ -1,5 +1,12 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using KvNode.Transfer.Codis;
 
 namespace KvNode.Transfer.ReplicaOf;
 

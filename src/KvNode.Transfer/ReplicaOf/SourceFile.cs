@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Protocol.Rdb;
 
 namespace KvNode.Transfer.ReplicaOf;
 

@@ -1,4 +1,8 @@
 using System.Globalization;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer.ReplicaOf;
 
@@ -87,7 +91,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
             if (IsWanted)
             {
                 var problem = SourceException.TextOf(e);
-                Log.SourceLost(_log, _order.Address, problem);
+                TransferLog.SourceLost(_log, _order.Address, problem);
                 _state.Progress = _state.Progress with { IsConnected = false, Problem = problem };
                 return false;
             }
@@ -134,7 +138,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         else if (++_copySeconds % SecondsOfReport == 0)
         {
             var left = copy.BytesInAll == 0 ? "unknown" : $"{_copySeconds * (copy.BytesInAll - copy.Bytes) / Math.Max(1, copy.Bytes)} s";
-            Log.SourceCopying(_log, copy.Keys, copy.Bytes, _state.Current?.Address ?? "", left);
+            TransferLog.SourceCopying(_log, copy.Keys, copy.Bytes, _state.Current?.Address ?? "", left);
         }
     }
 
@@ -161,7 +165,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
         else
         {
-            Log.SourceContinues(_log, source.Address, offset);
+            TransferLog.SourceContinues(_log, source.Address, offset);
             log.Position = source with { Id = id };
         }
 
@@ -176,8 +180,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     {
         var copy = new FullSyncLoader(connection, log, skipped);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
-        Log.SourceCopyBegins(_log, log.Position.Address);
+        TransferLog.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);
-        Log.SourceCopied(_log, copy.Keys, copy.Bytes, log.Position.Address);
+        TransferLog.SourceCopied(_log, copy.Keys, copy.Bytes, log.Position.Address);
     }
 }

@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;
@@ -66,14 +70,14 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
     /// <summary>Stores what was added, without a new position. It does not wait unless many transactions are on their way.</summary>
     public void Send()
     {
-        if (_commands.Length >= Limits.LargeCommandBytes - PositionBytesMax)
+        if (_commands.Length >= CommandLimits.LargeCommandBytes - PositionBytesMax)
         {
             Commit(Position);
             return;
         }
 
         Send(Position);
-        WaitUntil(Limits.SourceEntriesMax);
+        WaitUntil(TransferLimits.SourceEntriesMax);
     }
 
     private void WaitUntil(int open)

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.ReplicaOf;
 
@@ -28,7 +31,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
 {
     private static readonly TimeSpan IdlePause = TimeSpan.FromSeconds(1);
 
-    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)Limits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
+    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)CommandLimits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
     private readonly RespWriter _rewritten = new();
     private long _taken = offset;
 

@@ -1,5 +1,9 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer.ReplicaOf;
 
@@ -10,7 +14,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<lon
     private readonly RespWriter _refusal = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
 
-    public bool IsFull => log.Bytes >= Limits.SourceEntryBytes;
+    public bool IsFull => log.Bytes >= TransferLimits.SourceEntryBytes;
 
     public void Dispose()
     {
@@ -56,7 +60,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<lon
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
             : database >= StoreLimits.Databases
                 ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"
-            : !CommandTable.Fits(spec, args, _refusal, (int)Limits.ValueBytes.Max)
+            : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max)
                 ? $"it has written what KvNode refuses ({spec.Name}): {Encoding.Latin1.GetString(_refusal.Written).Trim()}"
             : null;
     }
@@ -75,7 +79,7 @@ internal sealed class SkippedData(SourceState state, ILogger log)
         state.Progress = state.Progress with { Skipped = state.Progress.Skipped + 1 };
         if (_named.Count < KindsNamedMax && _named.Add(problem))
         {
-            Log.SourceSkips(log, state.Current?.Address ?? "", problem);
+            TransferLog.SourceSkips(log, state.Current?.Address ?? "", problem);
         }
     }
 }

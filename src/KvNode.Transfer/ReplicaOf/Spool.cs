@@ -138,7 +138,7 @@ internal sealed class Spool(string directory) : IDisposable
     /// <summary>Writes the newest block to a file if memory holds enough. It is full, and no other one is read later.</summary>
     private void MoveToFile()
     {
-        if (_last is { File: null } block && _memoryBytes > Limits.SpoolMemoryBytes && !ReferenceEquals(block, _blocks.Peek()))
+        if (_last is { File: null } block && _memoryBytes > TransferLimits.SpoolMemoryBytes && !ReferenceEquals(block, _blocks.Peek()))
         {
             if (_file is null || _file.IsFull)
             {

@@ -1,3 +1,6 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -62,7 +65,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         }
 
         _firstEnd = _firstEnd == 0 ? _written.Length : _firstEnd;
-        if (Sent is not null && _written.Length >= Limits.ReplyChunkBytes)
+        if (Sent is not null && _written.Length >= CommandLimits.ReplyChunkBytes)
         {
             Sent(_written.Written);
             _written.Reset();
@@ -288,7 +291,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     private bool HasRoom(long bytes)
     {
         // A full sync keeps nothing, and must have everything.
-        if (!IsBroken && Sent is null && _written.Length + bytes > Limits.ReplicaEntryBytesMax)
+        if (!IsBroken && Sent is null && _written.Length + bytes > TransferLimits.ReplicaEntryBytesMax)
         {
             Break();
         }

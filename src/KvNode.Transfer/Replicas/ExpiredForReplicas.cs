@@ -13,7 +13,7 @@ internal sealed class ExpiredForReplicas
     private volatile int _count;
 
     /// <summary>Further keys have to wait in the store.</summary>
-    public bool IsFull => _count >= Limits.ReplicaExpiredKeysMax;
+    public bool IsFull => _count >= TransferLimits.ReplicaExpiredKeysMax;
 
     public void Add(IReadOnlyList<ExpiredKey> keys)
     {

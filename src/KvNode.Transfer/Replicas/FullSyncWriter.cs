@@ -1,6 +1,14 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using KvNode.Transfer.Codis;
 
 namespace KvNode.Transfer.Replicas;
 
@@ -164,7 +172,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
 
     private void SendIfLong()
     {
-        if (_piece.Length >= Limits.ReplyChunkBytes)
+        if (_piece.Length >= CommandLimits.ReplyChunkBytes)
         {
             Send();
         }

@@ -176,7 +176,7 @@ internal sealed class ReplicaBacklog(uint history, long first)
             keepFrom = Math.Min(keepFrom, cursor.Offset);
         }
 
-        keepFrom = Math.Max(keepFrom, _end - Math.Max(bytesMax, Limits.ReplicaLagBytesMax));
+        keepFrom = Math.Max(keepFrom, _end - Math.Max(bytesMax, TransferLimits.ReplicaLagBytesMax));
         var chunks = (int)Math.Clamp((keepFrom - _first) / ChunkBytes, 0, _chunks.Count);
         if (chunks > 0)
         {

@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Replicas;
 
@@ -108,7 +112,7 @@ internal static class ReplicaCommands
         }
         else if (Ascii.EqualsIgnoreCase(option, "IP-ADDRESS"u8))
         {
-            replica.Host = Encoding.Latin1.GetString(value[..Math.Min(value.Length, Limits.ReplicaHostBytesMax)]);
+            replica.Host = Encoding.Latin1.GetString(value[..Math.Min(value.Length, TransferLimits.ReplicaHostBytesMax)]);
         }
         else if (Ascii.EqualsIgnoreCase(option, "CAPA"u8))
         {

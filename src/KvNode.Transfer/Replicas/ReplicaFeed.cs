@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -136,7 +140,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         // It says nothing while it takes the full sync, and that is no silence.
         replica.HeardAtMs = Environment.TickCount64;
         replica.IsOnline = true;
-        var buffer = new byte[Limits.ReplyChunkBytes];
+        var buffer = new byte[CommandLimits.ReplyChunkBytes];
         while (!connection.IsClosed)
         {
             var count = cursor.Backlog.Read(cursor, buffer);
@@ -169,9 +173,9 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
     /// <summary>Waits until the replica has taken the bytes.</summary>
     private void Send(ReadOnlySpan<byte> bytes)
     {
-        for (; !bytes.IsEmpty; bytes = bytes[Math.Min(bytes.Length, Limits.ReplyChunkBytes)..])
+        for (; !bytes.IsEmpty; bytes = bytes[Math.Min(bytes.Length, CommandLimits.ReplyChunkBytes)..])
         {
-            connection.SendAsync(bytes[..Math.Min(bytes.Length, Limits.ReplyChunkBytes)]).Wait(gone);
+            connection.SendAsync(bytes[..Math.Min(bytes.Length, CommandLimits.ReplyChunkBytes)]).Wait(gone);
             if (connection.IsClosed)
             {
                 throw new OperationCanceledException("the replica has gone");

@@ -1,5 +1,9 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -19,7 +23,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     public ServerStats Stats => host.Stats;
 
     /// <summary>Limits the full syncs that run at one time.</summary>
-    public SemaphoreSlim Copies { get; } = new(Limits.ReplicaCopiesMax);
+    public SemaphoreSlim Copies { get; } = new(TransferLimits.ReplicaCopiesMax);
 
     /// <summary>After PSYNC the connection is a plain Redis replica's. It gets keys and writes, and an answer to nothing.</summary>
     public async Task ServeAsync(IHandedConnection connection, ReplicaRequest request)
@@ -74,7 +78,7 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
 
     private static void CutOffIfSilent(IHandedConnection connection, ReplicaInfo replica)
     {
-        if (replica.IsOnline && Environment.TickCount64 - replica.HeardAtMs > Limits.ReplicaTimeoutMilliseconds)
+        if (replica.IsOnline && Environment.TickCount64 - replica.HeardAtMs > TransferLimits.ReplicaTimeoutMilliseconds)
         {
             connection.CutOff("the replica is silent");
         }

@@ -1,5 +1,8 @@
 using System.IO.Hashing;
 using System.Text;
+using KvNode.Commands.Scripting;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;

@@ -1,3 +1,7 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>Brings into the log what only the replicas of the nodes need: the beginning of their stream, a sign of life, and deletions of keys
@@ -32,8 +36,8 @@ internal sealed class ReplicaHeartbeat(IFeatureHost host, ReplicaStream stream)
         }
 
         if (host.Replicas.All.Count > 0
-            && ((now - _grewAtMs >= Limits.ReplicaSilenceMilliseconds && now - _askedAtMs >= Limits.ReplicaSilenceMilliseconds / 2)
-                || now - _askedAtMs >= Limits.ReplicaLingerMilliseconds / 4))
+            && ((now - _grewAtMs >= TransferLimits.ReplicaSilenceMilliseconds && now - _askedAtMs >= TransferLimits.ReplicaSilenceMilliseconds / 2)
+                || now - _askedAtMs >= TransferLimits.ReplicaLingerMilliseconds / 4))
         {
             _ = BeginAsync();
         }
@@ -47,7 +51,7 @@ internal sealed class ReplicaHeartbeat(IFeatureHost host, ReplicaStream stream)
     /// <summary>Tells the replicas of the expired keys, some at a time, until the log refuses.</summary>
     private async Task DeleteExpiredAsync()
     {
-        while (stream.Expired.Some(Limits.ExpiredKeysMax) is [_, ..] keys)
+        while (stream.Expired.Some(CommandLimits.ExpiredKeysMax) is [_, ..] keys)
         {
             var writes = keys.ConvertAll(static key => (key.Database, CommandArgs.Encode("EXPIRED"u8.ToArray(), key.Key)));
             if (await host.ProposeAsync(writes) is not [(byte)':', ..])

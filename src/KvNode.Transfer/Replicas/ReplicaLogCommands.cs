@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+
 namespace KvNode.Transfer.Replicas;
 
 /// <summary>Commands that nodes give to the log for their replicas. No client can send it.</summary>

@@ -1,3 +1,5 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -33,7 +35,7 @@ internal sealed class ReplicaStream : IChangeSink
     public ExpiredForReplicas Expired { get; } = new();
 
     /// <summary>Bytes of the stream that the node keeps. Any thread.</summary>
-    public long BacklogBytesMax { get; set; } = Limits.ReplicaBacklogBytes;
+    public long BacklogBytesMax { get; set; } = CommandLimits.ReplicaBacklogBytes;
 
     private long TimeMs => _state.EntryTimeMs;
 
@@ -75,7 +77,7 @@ internal sealed class ReplicaStream : IChangeSink
         }
 
         _position = _position with { WantedMs = TimeMs };
-        if (TimeMs - _position.WrittenMs >= Limits.ReplicaSilenceMilliseconds / 2)
+        if (TimeMs - _position.WrittenMs >= TransferLimits.ReplicaSilenceMilliseconds / 2)
         {
             _changes.Ping();
         }
@@ -119,7 +121,7 @@ internal sealed class ReplicaStream : IChangeSink
         }
 
         _functions = null;
-        if (TimeMs - _position.WantedMs > Limits.ReplicaLingerMilliseconds)
+        if (TimeMs - _position.WantedMs > TransferLimits.ReplicaLingerMilliseconds)
         {
             _position = _position with { IsOn = false };
             _isChanged = true;

@@ -1,3 +1,5 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;

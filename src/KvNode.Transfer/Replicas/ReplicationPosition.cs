@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Settings;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
 
 namespace KvNode.Transfer.Sync;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Sync;
 

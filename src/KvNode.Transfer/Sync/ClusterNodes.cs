@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Sync;
 

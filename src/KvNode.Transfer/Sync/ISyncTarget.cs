@@ -1,3 +1,6 @@
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>A server, or a Redis Cluster, that gets data. It keeps the checkpoint up to which it has everything, in one step with the data, so that

@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
@@ -17,7 +21,7 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     // The number of each key, in the order in which they came.
     private readonly OrderedDictionary<SourceKey, int> _keys = [];
 
-    public bool IsFull => _bytes.Length >= Limits.SyncBatchBytes || _commands.Count >= Limits.SyncBatchCommands;
+    public bool IsFull => _bytes.Length >= TransferLimits.SyncBatchBytes || _commands.Count >= TransferLimits.SyncBatchCommands;
 
     public void Dispose() => _bytes.Dispose();
 

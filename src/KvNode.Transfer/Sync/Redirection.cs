@@ -1,4 +1,6 @@
 using System.Globalization;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Sync;
 

@@ -1,3 +1,6 @@
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>One server as a target. Each batch is a transaction that also sets the checkpoint.</summary>

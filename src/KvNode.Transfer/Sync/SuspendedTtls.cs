@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Brings a file of keys to a target: each as the payload that it has, or as commands where the target does not know that.</summary>
@@ -57,7 +61,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
 
     private void CommitIfFull()
     {
-        if (target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands)
+        if (target.Bytes >= TransferLimits.SyncBatchBytes || target.Count >= TransferLimits.SyncBatchCommands)
         {
             Commit();
         }

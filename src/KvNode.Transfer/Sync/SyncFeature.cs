@@ -1,3 +1,8 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Transfer.Sync.Routes;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>The leader keeps the syncs of the setting <c>sync-pairs</c> up to date.</summary>
@@ -11,7 +16,7 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes
     public void Open(string dataDirectory) => _directory = dataDirectory;
 
     public void Start(IFeatureHost host, TimeProvider time) => _runs = new(
-        host, time, PollPeriod, () => Wanted(ClusterSettings.Of(host.Store)), sync => new SyncRun(sync, _directory, text => Log.SyncNote(host.Logger, sync.Source, text)));
+        host, time, PollPeriod, () => Wanted(ClusterSettings.Of(host.Store)), sync => new SyncRun(sync, _directory, text => TransferLog.SyncNote(host.Logger, sync.Source, text)));
 
     public void Stop() => _runs?.Stop();
 

@@ -1,3 +1,8 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Brings a value to a target as the commands that every Redis knows.</summary>

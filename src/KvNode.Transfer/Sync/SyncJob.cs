@@ -1,3 +1,8 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
+using KvNode.Transfer.ReplicaOf;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>Copies one server to another, and then brings its writes there. It begins where the target says.</summary>
@@ -131,7 +136,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
-        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied);
         var checkpoint = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;

@@ -1,5 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Sync;
 

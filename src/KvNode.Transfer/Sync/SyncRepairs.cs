@@ -1,6 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync;
 
@@ -115,7 +119,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
 
     /// <summary>A user who may not read sets has no requests either.</summary>
     private string[] SomeOf(string set) =>
-        Array.ConvertAll(target.Ask("SRANDMEMBER", set, Limits.SyncRepairKeys.ToString(CultureInfo.InvariantCulture)).Items, static member => member.ToString());
+        Array.ConvertAll(target.Ask("SRANDMEMBER", set, TransferLimits.SyncRepairKeys.ToString(CultureInfo.InvariantCulture)).Items, static member => member.ToString());
 
     /// <summary>Takes requests of other syncs before their keys are read. So one that comes again meanwhile is served again.</summary>
     private void TakeMail()

@@ -1,3 +1,9 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
+using KvNode.Transfer.ReplicaOf;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>A sync as the settings want it.</summary>

@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
@@ -19,7 +23,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
     public long SourceOffset { get; init; }
 
-    public bool IsFull => target.Bytes >= Limits.SyncBatchBytes || target.Count >= Limits.SyncBatchCommands;
+    public bool IsFull => target.Bytes >= TransferLimits.SyncBatchBytes || target.Count >= TransferLimits.SyncBatchCommands;
 
     public void Dispose() => _rewritten.Dispose();
 

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Client;
+
 namespace KvNode.Transfer.Sync;
 
 /// <summary>The servers by which a target can be reached. A sync remembers them when it connects again, because the one that the user has

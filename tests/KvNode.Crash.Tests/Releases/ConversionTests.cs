@@ -1,3 +1,6 @@
+using KvNode.Commands;
+using KvNode.Server.Hosting;
+using KvNode.Server.Upgrade;
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;
 

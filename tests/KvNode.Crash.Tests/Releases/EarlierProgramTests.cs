@@ -1,3 +1,5 @@
+using KvNode.Commands;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;

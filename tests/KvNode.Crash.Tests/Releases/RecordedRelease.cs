@@ -1,4 +1,6 @@
 using System.Net;
+using KvNode.Commands;
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Testing;
 using Xunit;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.SortedSets;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Raft;
 using Xunit;
 

@@ -1,4 +1,6 @@
 using System.Globalization;
+using KvNode.Commands;
+using KvNode.Commands.Table;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -137,16 +139,16 @@ public sealed class CommandCursorTests
     public void CursorsTakeBoundedMemory()
     {
         var cursors = new ScanCursors();
-        var first = cursors.Remember(0, new byte[Limits.KeyBytesMax]);
+        var first = cursors.Remember(0, new byte[CommandLimits.KeyBytesMax]);
         Assert.True(cursors.TryFind(first, out _));
-        for (var i = 0; i < Limits.ScanCursorBytesMax / Limits.KeyBytesMax; i++)
+        for (var i = 0; i < CommandLimits.ScanCursorBytesMax / CommandLimits.KeyBytesMax; i++)
         {
-            Assert.True(cursors.TryFind(cursors.Remember(0, new byte[Limits.KeyBytesMax]), out _));
+            Assert.True(cursors.TryFind(cursors.Remember(0, new byte[CommandLimits.KeyBytesMax]), out _));
         }
 
         Assert.False(cursors.TryFind(first, out _));
         var walk = cursors.Remember(0, []);
-        for (var i = 0; i < Limits.ScanCursorsMax - 2; i++)
+        for (var i = 0; i < CommandLimits.ScanCursorsMax - 2; i++)
         {
             _ = cursors.Remember(0, []);
         }

@@ -1,5 +1,13 @@
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Admin;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tests;
@@ -174,7 +182,7 @@ internal sealed class FakeNode : INodeControl
 
     Store IFeatureHost.Store => Store ?? Keyspace.Store;
 
-    public int ValueBytesMax => (int)Limits.ValueBytes.Default;
+    public int ValueBytesMax => (int)CommandLimits.ValueBytes.Default;
 
     public long TimeMs => 0;
 

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
 
 namespace KvNode.Server.Tests;
 
@@ -170,11 +172,11 @@ internal sealed class CommandFuzz(Random random, Func<CommandSpec, bool>? isWant
     private byte[] Key() => Keys.Length > 0 ? Wire.Bytes(Keys[random.Next(Keys.Length)]) : IsSmall ? Wire.Bytes($"{(char)random.Next('a', 'h')}") : random.Next(6) switch
     {
         0 => Wire.Bytes(LongValueKeys[random.Next(LongValueKeys.Length)]),
-        1 => [.. Repeat("a", Math.Min(LengthWithin(_room), Limits.KeyBytesMax - 1)), (byte)random.Next('a', 'd')],
+        1 => [.. Repeat("a", Math.Min(LengthWithin(_room), CommandLimits.KeyBytesMax - 1)), (byte)random.Next('a', 'd')],
         _ => Wire.Bytes($"{random.Next(100_000)}"),
     };
 
-    private byte[] Glob() => Repeat(Globs[random.Next(Globs.Length)], random.Next(3) == 0 ? LengthWithin(_room) : LengthWithin(Limits.PatternBytesMax));
+    private byte[] Glob() => Repeat(Globs[random.Next(Globs.Length)], random.Next(3) == 0 ? LengthWithin(_room) : LengthWithin(CommandLimits.PatternBytesMax));
 
     private byte[] Text() => random.Next(4) switch
     {
@@ -182,7 +184,7 @@ internal sealed class CommandFuzz(Random random, Func<CommandSpec, bool>? isWant
         _ when IsSmall => Wire.Bytes(Words[random.Next(Words.Length)]),
         0 => Wire.Bytes(Words[random.Next(Words.Length)]),
         1 => Glob(),
-        2 => [.. Repeat("ab", LengthWithin(Limits.NeedleBytesMax)), (byte)'b'],
+        2 => [.. Repeat("ab", LengthWithin(CommandLimits.NeedleBytesMax)), (byte)'b'],
         _ => [.. Repeat("ab", LengthWithin(_room)), (byte)'b'],
     };
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands.Table;
 using Xunit;
 
 namespace KvNode.Server.Tests;

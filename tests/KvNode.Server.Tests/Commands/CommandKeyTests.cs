@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -53,7 +54,7 @@ public class CommandKeyTests
     public void AKeyThatIsTooLongIsRefusedWhereverItStands(string line)
     {
         using var runner = new CommandRunner();
-        Assert.StartsWith("-ERR key is longer than", runner.Run(line.Replace("*", new string('k', Limits.KeyBytesMax + 1), StringComparison.Ordinal)), StringComparison.Ordinal);
+        Assert.StartsWith("-ERR key is longer than", runner.Run(line.Replace("*", new string('k', CommandLimits.KeyBytesMax + 1), StringComparison.Ordinal)), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using Xunit;

@@ -1,4 +1,6 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,4 +1,5 @@
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,5 +1,8 @@
 using System.Globalization;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Raft;
+using KvNode.Server.Admin;
 using Xunit;
 
 namespace KvNode.Server.Tests;

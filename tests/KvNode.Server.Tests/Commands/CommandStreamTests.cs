@@ -1,3 +1,6 @@
+using KvNode.Commands;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -41,7 +44,7 @@ public sealed class CommandStreamTests
     public void OneWriteNeitherDeliversNorTrimsTooMuch()
     {
         using var runner = new CommandRunner();
-        const int Entries = Limits.DeliveredEntriesMax + 500;
+        const int Entries = CommandLimits.DeliveredEntriesMax + 500;
         runner.Store.Write(static db =>
         {
             var stream = db.Stream("s"u8);
@@ -53,18 +56,18 @@ public sealed class CommandStreamTests
             stream.Dispose();
         });
         _ = runner.Run("XGROUP CREATE s g 0");
-        Assert.Equal([Limits.DeliveredEntriesMax, 500], Enumerable.Range(0, 2).Select(_ => Delivered(runner.Run("XREADGROUP GROUP g c COUNT 1000000 STREAMS s >"))));
-        Assert.Equal(Limits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
-        Assert.Equal($"-ERR name is longer than {Limits.KeyBytesMax} bytes\r\n", runner.Run($"XGROUP CREATE s {new string('g', Limits.KeyBytesMax + 1)} 0"));
+        Assert.Equal([CommandLimits.DeliveredEntriesMax, 500], Enumerable.Range(0, 2).Select(_ => Delivered(runner.Run("XREADGROUP GROUP g c COUNT 1000000 STREAMS s >"))));
+        Assert.Equal(CommandLimits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
+        Assert.Equal($"-ERR name is longer than {CommandLimits.KeyBytesMax} bytes\r\n", runner.Run($"XGROUP CREATE s {new string('g', CommandLimits.KeyBytesMax + 1)} 0"));
         _ = runner.Run("XADD s MAXLEN 0 * f v");
         Assert.Equal(":501\r\n", runner.Run("XLEN s"));
         _ = runner.Run("XADD s MAXLEN 0 * f v");
         Assert.Equal(":0\r\n", runner.Run("XLEN s"));
 
         // Pending entries that were deleted count too, and nobody has to pay for more than one write does.
-        Assert.Equal(Limits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
+        Assert.Equal(CommandLimits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
         _ = runner.Run("XGROUP CREATECONSUMER s g idle");
-        Assert.Equal(Limits.DeliveredEntriesMax * StreamCommands.EntryCost, Work("XREADGROUP GROUP g c STREAMS s 0"));
+        Assert.Equal(CommandLimits.DeliveredEntriesMax * StreamCommands.EntryCost, Work("XREADGROUP GROUP g c STREAMS s 0"));
         Assert.Equal(Entries * StreamCommands.EntryCost, Work("XGROUP DELCONSUMER s g c"));
         Assert.Equal(0, Work("XGROUP DELCONSUMER s g idle"));
         Assert.Equal(Entries * StreamCommands.EntryCost, Work("XGROUP DESTROY s g"));

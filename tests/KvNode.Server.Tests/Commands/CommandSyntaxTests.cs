@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using Xunit;
 
 namespace KvNode.Server.Tests;

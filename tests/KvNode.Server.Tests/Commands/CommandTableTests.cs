@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Admin;
 using Xunit;
 
 namespace KvNode.Server.Tests;

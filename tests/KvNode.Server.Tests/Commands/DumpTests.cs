@@ -1,5 +1,11 @@
 using System.Buffers.Binary;
 using System.Text.Json.Nodes;
+using KvNode.Commands;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Sets;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

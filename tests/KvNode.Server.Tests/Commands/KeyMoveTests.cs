@@ -1,5 +1,12 @@
 using System.Net;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
+using KvNode.Transfer;
+using KvNode.Transfer.Codis;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 
@@ -96,7 +103,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
     [Theory]
     [InlineData("0", 100)]
     [InlineData("500", 500)]
-    [InlineData("2000000000", Limits.SlotKeysMax)]
+    [InlineData("2000000000", TransferLimits.SlotKeysMax)]
     public void OneCallMovesALimitedNumberOfKeys(string asked, int keys)
     {
         var client = new FakeClient();

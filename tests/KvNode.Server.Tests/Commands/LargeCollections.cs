@@ -1,3 +1,8 @@
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Lists;
+using KvNode.Commands.Types.Sets;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Types.Streams;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tests;

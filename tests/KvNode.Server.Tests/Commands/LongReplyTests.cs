@@ -1,5 +1,8 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;
 

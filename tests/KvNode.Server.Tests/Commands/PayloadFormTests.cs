@@ -1,4 +1,7 @@
 using System.Buffers.Binary;
+using KvNode.Commands;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

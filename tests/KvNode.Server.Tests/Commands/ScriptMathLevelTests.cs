@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using Xunit;
 
 namespace KvNode.Server.Tests;

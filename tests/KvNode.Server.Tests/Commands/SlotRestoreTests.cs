@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using KvNode.Transfer.Codis;
 using Xunit;
 
 namespace KvNode.Server.Tests;

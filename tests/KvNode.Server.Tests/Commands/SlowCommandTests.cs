@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Testing;
 using Xunit;
 
@@ -308,7 +310,7 @@ public sealed class SlowCommandTests
 
         var few = Enumerable.Range(0, 20_000).SelectMany(i => (byte[][])[Wire.Bytes($"{i}"), Wire.Bytes("value")]);
         Assert.Equal("+OK\r\n", client.Ask(Wire.Encode([Wire.Bytes("MSET"), .. few]).Raw));
-        for (var length = 1024; length < Limits.KeyBytesMax; length *= 2)
+        for (var length = 1024; length < CommandLimits.KeyBytesMax; length *= 2)
         {
             Assert.Equal("+OK\r\n", client.Ask("SET", new string('a', length), "value"));
         }

@@ -1,3 +1,9 @@
+using KvNode.Commands;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using Xunit;
 
@@ -99,7 +105,7 @@ public sealed class SortedSetCostTests : IDisposable
     [Fact]
     public void ARefusedCommandOfAScriptIsNotEstimated()
     {
-        const long Walked = Limits.WriteCostMax + 1;
+        const long Walked = CommandLimits.WriteCostMax + 1;
         var state = new ClusterState(CommandTable.Default);
         using var host = new ScriptHost(CommandTable.Default, state);
         using var view = _store.Store.OpenView();

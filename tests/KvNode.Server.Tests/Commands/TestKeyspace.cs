@@ -1,3 +1,5 @@
+using KvNode.Commands.Types;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Server.Tests;

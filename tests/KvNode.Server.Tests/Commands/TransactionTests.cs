@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -125,7 +127,7 @@ public sealed class TransactionTests : IDisposable
     {
         using var client = _node.Connect();
         var watches = Enumerable.Range(0, 300)
-            .Select(i => Wire.Encode(Wire.Bytes("WATCH"), [.. Wire.Bytes($"{i}"), .. new byte[Limits.KeyBytesMax - 10]]).Raw);
+            .Select(i => Wire.Encode(Wire.Bytes("WATCH"), [.. Wire.Bytes($"{i}"), .. new byte[CommandLimits.KeyBytesMax - 10]]).Raw);
         Assert.EndsWith(
             "-ERR the watched keys are longer together than the allowed maximum\r\n+OK\r\n+OK\r\n",
             client.Ask([.. watches, Lines("UNWATCH", "WATCH k")]),

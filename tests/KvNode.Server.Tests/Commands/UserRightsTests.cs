@@ -1,3 +1,4 @@
+using KvNode.Commands.Users;
 using Xunit;
 
 namespace KvNode.Server.Tests;

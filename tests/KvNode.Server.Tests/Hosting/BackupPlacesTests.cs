@@ -1,3 +1,4 @@
+using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
 

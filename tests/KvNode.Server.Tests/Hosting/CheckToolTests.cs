@@ -1,6 +1,12 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.RegularExpressions;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Protocol.Client;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Raft.Transport;
+using KvNode.Server.Hosting;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,4 +1,8 @@
+using KvNode.Commands;
+using KvNode.Protocol.Client;
 using KvNode.Raft;
+using KvNode.Server.Hosting;
+using KvNode.Transfer.Sync.Tools;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

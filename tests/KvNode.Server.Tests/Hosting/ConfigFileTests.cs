@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Server.Hosting;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.AspNetCore.Connections;
 using Xunit;

@@ -1,7 +1,9 @@
-using KvNode.Native;
 using System.Net.Sockets;
+using KvNode.Commands;
+using KvNode.Native;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using Xunit;

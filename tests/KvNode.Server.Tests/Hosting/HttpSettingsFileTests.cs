@@ -1,4 +1,6 @@
 using System.Net;
+using KvNode.Server.Hosting;
+using KvNode.Server.Http;
 using KvNode.Testing;
 using Xunit;
 

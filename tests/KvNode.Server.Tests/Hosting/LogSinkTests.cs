@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using KvNode.Server.Hosting;
 using Microsoft.Extensions.Logging;
 using Xunit;
 

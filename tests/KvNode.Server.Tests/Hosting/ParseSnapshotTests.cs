@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Server.Hosting;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;

@@ -1,6 +1,10 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
+using KvNode.Transfer.Mirrors;
 using Xunit;
 
 namespace KvNode.Server.Tests;

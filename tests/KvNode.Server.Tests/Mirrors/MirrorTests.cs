@@ -1,4 +1,6 @@
 using KvNode.Testing;
+using KvNode.Transfer;
+using KvNode.Transfer.Mirrors;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -104,7 +106,7 @@ public sealed class MirrorTests : IDisposable
         var (a, b) = Pair();
         _ = a.Run("SET", "m:k", "v");
         Settle(a, b);
-        for (var i = 0; i < 2 * Limits.MirrorMarksMax; i++)
+        for (var i = 0; i < 2 * TransferLimits.MirrorMarksMax; i++)
         {
             a.BeginLeader();
             _ = a.Run("SET", "m:k", $"{i}");

@@ -1,5 +1,7 @@
 using System.IO.Compression;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Testing;
 using Xunit;
 

@@ -3,8 +3,14 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
 using KvNode.Storage.Snapshots;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;

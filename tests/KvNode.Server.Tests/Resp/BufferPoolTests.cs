@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -8,7 +10,7 @@ namespace KvNode.Server.Tests;
 /// <summary>The shared pool gives a thread back the array it returned last: so these tests see whether it was given one.</summary>
 public sealed class BufferPoolTests
 {
-    private const int Large = 2 * Limits.PooledBufferBytesMax;
+    private const int Large = 2 * ProtocolLimits.PooledBufferBytesMax;
 
     [Fact]
     public void BuffersOfOrdinarySizeAreUsedAgain()
@@ -22,8 +24,8 @@ public sealed class BufferPoolTests
     [Fact]
     public void LongBuffersAreUsedAgainUpToALimit()
     {
-        var most = (int)(Limits.PooledBytesMax / Limits.PooledBufferBytesMax);
-        byte[][] RentMany() => [.. Enumerable.Range(0, most + 8).Select(static _ => BufferPool.Rent<byte>(Limits.PooledBufferBytesMax - 1))];
+        var most = (int)(ProtocolLimits.PooledBytesMax / ProtocolLimits.PooledBufferBytesMax);
+        byte[][] RentMany() => [.. Enumerable.Range(0, most + 8).Select(static _ => BufferPool.Rent<byte>(ProtocolLimits.PooledBufferBytesMax - 1))];
         var buffers = RentMany();
         Array.ForEach(buffers, BufferPool.Return);
 
@@ -41,9 +43,9 @@ public sealed class BufferPoolTests
         BufferPool.Return(buffer);
         Assert.NotSame(buffer, ArrayPool<byte>.Shared.Rent(Large));
 
-        var ranges = BufferPool.Rent<ArgRange>(Limits.PooledBufferBytesMax);
+        var ranges = BufferPool.Rent<ArgRange>(ProtocolLimits.PooledBufferBytesMax);
         BufferPool.Return(ranges);
-        Assert.NotSame(ranges, ArrayPool<ArgRange>.Shared.Rent(Limits.PooledBufferBytesMax));
+        Assert.NotSame(ranges, ArrayPool<ArgRange>.Shared.Rent(ProtocolLimits.PooledBufferBytesMax));
     }
 
     [Fact]
@@ -63,21 +65,21 @@ public sealed class BufferPoolTests
     [Fact]
     public void WhatIsGatheredStaysAsItGrowsOutOfThePool()
     {
-        var bytes = new byte[4 * Limits.PooledBufferBytesMax];
+        var bytes = new byte[4 * ProtocolLimits.PooledBufferBytesMax];
         new Random(1).NextBytes(bytes);
         var buffer = default(GatherBuffer);
         var used = 0;
         for (var length = 1000; length <= bytes.Length; length *= 2)
         {
             buffer.Grow(length, used);
-            Assert.InRange(buffer.Length, length, Math.Max(2 * length, Limits.PooledBufferBytesMax));
+            Assert.InRange(buffer.Length, length, Math.Max(2 * length, ProtocolLimits.PooledBufferBytesMax));
             Assert.Equal(buffer.Length, buffer.Bytes.Length);
             bytes.AsSpan(used, length - used).CopyTo(buffer.Bytes[used..]);
             used = length;
             Assert.True(buffer.Bytes[..used].SequenceEqual(bytes.AsSpan(0, used)));
         }
 
-        Assert.True(used > 2 * Limits.PooledBufferBytesMax);
+        Assert.True(used > 2 * ProtocolLimits.PooledBufferBytesMax);
         buffer.Release();
         Assert.Equal(0, buffer.Length);
         buffer.Release();
@@ -96,7 +98,7 @@ public sealed class BufferPoolTests
         }
 
         Assert.InRange(reader.HeldBytes, 63_000_000, 2 * 64_000_000);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 * Limits.PooledBufferBytesMax);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 * ProtocolLimits.PooledBufferBytesMax);
         reader.Reset();
         Assert.Equal(0, reader.HeldBytes);
     }

@@ -1,5 +1,7 @@
 using System.Text;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using Xunit;
 
 namespace KvNode.Server.Tests;

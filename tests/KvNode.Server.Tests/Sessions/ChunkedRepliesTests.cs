@@ -1,3 +1,6 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Types;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging;

@@ -1,4 +1,8 @@
 using System.Net;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

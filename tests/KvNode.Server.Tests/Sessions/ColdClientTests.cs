@@ -1,4 +1,7 @@
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage.Tests;
 using Xunit;
 

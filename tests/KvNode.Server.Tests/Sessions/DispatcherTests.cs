@@ -1,5 +1,8 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using KvNode.Commands.Clients;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;

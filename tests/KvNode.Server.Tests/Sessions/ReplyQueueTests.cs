@@ -1,5 +1,7 @@
 using System.IO.Pipelines;
 using System.Text;
+using KvNode.Commands.Stats;
+using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;

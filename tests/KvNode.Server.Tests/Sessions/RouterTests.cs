@@ -1,3 +1,7 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -41,7 +45,7 @@ public sealed class RouterTests
 
     [Fact]
     public void AReadWithVeryManyKeysIsSlow() =>
-        Assert.Equal(Route.Slow, RouteOf("MGET" + string.Concat(Enumerable.Repeat(" k", Limits.PromptArgumentsMax)), facts: ""));
+        Assert.Equal(Route.Slow, RouteOf("MGET" + string.Concat(Enumerable.Repeat(" k", CommandLimits.PromptArgumentsMax)), facts: ""));
 
     [Fact]
     public void TheShortCutLeadsWhereTheRouteDoes()

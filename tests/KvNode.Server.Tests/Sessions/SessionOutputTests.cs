@@ -1,5 +1,7 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
+using KvNode.Commands.Stats;
+using KvNode.Server.Sessions;
 using Xunit;
 
 namespace KvNode.Server.Tests;

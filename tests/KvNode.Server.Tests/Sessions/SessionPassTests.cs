@@ -1,6 +1,14 @@
 using System.IO.Pipelines;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
+using KvNode.Server.Sessions;
 using KvNode.Storage;
 using KvNode.Testing;
 using Xunit;
@@ -50,7 +58,7 @@ public sealed class SessionPassTests : IDisposable
             await Task.Delay(1, patience.Token);
         }
 
-        Assert.InRange(session.Connection.Output.UnsentBytes, 1, 4 * Limits.ReplyChunkBytes);
+        Assert.InRange(session.Connection.Output.UnsentBytes, 1, 4 * CommandLimits.ReplyChunkBytes);
         Assert.Null(_aborted);
 
         await _commands.Writer.CompleteAsync();
@@ -124,11 +132,11 @@ public sealed class SessionPassTests : IDisposable
         node.HoldBatches();
         var asked = Task.Run(
             () => client.Ask(
-                Ask("SET k small\r\n"), Ask("APPEND n 123\r\n"), Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[Limits.LargeCommandBytes]).Raw,
+                Ask("SET k small\r\n"), Ask("APPEND n 123\r\n"), Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[CommandLimits.LargeCommandBytes]).Raw,
                 Ask("STRLEN k\r\n")),
             TestContext.Current.CancellationToken);
         node.ReleaseBatches();
-        Assert.Equal($"+OK\r\n:3\r\n+OK\r\n:{Limits.LargeCommandBytes}\r\n", await asked.WaitAsync(Patience, TestContext.Current.CancellationToken));
+        Assert.Equal($"+OK\r\n:3\r\n+OK\r\n:{CommandLimits.LargeCommandBytes}\r\n", await asked.WaitAsync(Patience, TestContext.Current.CancellationToken));
     }
 
     [Fact]

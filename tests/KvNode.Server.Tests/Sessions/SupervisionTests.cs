@@ -1,5 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;

@@ -1,5 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Lists;
+using KvNode.Commands.Types.Strings;
+using KvNode.Protocol.Client;
+using KvNode.Server.Admin;
+using KvNode.Server.Execution;
+using KvNode.Server.Hosting;
+using KvNode.Server.Sessions;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
 

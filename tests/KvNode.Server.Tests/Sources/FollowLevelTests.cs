@@ -1,5 +1,8 @@
+using KvNode.Commands;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Testing;
+using KvNode.Transfer.ReplicaOf;
 using Xunit;
 
 namespace KvNode.Server.Tests;

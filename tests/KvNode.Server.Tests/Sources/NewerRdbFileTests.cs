@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using Xunit;
 
 namespace KvNode.Server.Tests;

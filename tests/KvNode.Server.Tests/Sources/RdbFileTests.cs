@@ -1,4 +1,7 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;
 

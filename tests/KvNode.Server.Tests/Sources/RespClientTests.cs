@@ -1,7 +1,11 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
+using KvNode.Transfer.Sync;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -54,7 +58,7 @@ public sealed class RespClientTests
     [Fact]
     public void ThePartsOfAnAnswerShareOneLimit()
     {
-        using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${Limits.ReplyBytesMax - 99}\r\n", isBrief: true);
+        using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${ProtocolLimits.ReplyBytesMax - 99}\r\n", isBrief: true);
         var refusal = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
         Assert.Contains("its reply is longer", refusal.Message, StringComparison.Ordinal);
     }

@@ -1,7 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
+using KvNode.Transfer.ReplicaOf;
+using KvNode.Transfer.Sync;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,4 +1,5 @@
 using KvNode.Testing;
+using KvNode.Transfer.ReplicaOf;
 using Xunit;
 
 namespace KvNode.Server.Tests;

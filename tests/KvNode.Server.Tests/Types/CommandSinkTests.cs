@@ -1,4 +1,16 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Lists;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using KvNode.Transfer.Codis;
+using KvNode.Transfer.Mirrors;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,4 +1,7 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using Xunit;
 

@@ -1,3 +1,6 @@
+using KvNode.Commands.Types;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.SortedSets;
 using KvNode.Storage;
 using KvNode.Storage.Tests;
 using KvNode.Testing;

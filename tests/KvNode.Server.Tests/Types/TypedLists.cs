@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.Lists;
 using KvNode.Storage;
 using Xunit;
 

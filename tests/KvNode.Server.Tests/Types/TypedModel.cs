@@ -1,3 +1,7 @@
+using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Lists;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Types.Streams;
 using KvNode.Storage;
 using KvNode.Storage.Tests;
 using Xunit;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.SortedSets;
 using KvNode.Storage;
 using Xunit;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Storage.Tests;

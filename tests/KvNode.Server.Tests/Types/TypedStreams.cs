@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Types.Streams;
 using KvNode.Storage;
 using Xunit;
 

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Types;
+using KvNode.Commands.Types.SortedSets;
+using KvNode.Commands.Types.Sets;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Storage.Tests;

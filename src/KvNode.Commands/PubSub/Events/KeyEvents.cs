@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.PubSub.Tracking;
 using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub.Events;
@@ -70,7 +71,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public IReadOnlyList<ExpiredKey> TakeExpired(WriteView view)
     {
         _expired.Clear();
-        view.TakeExpired(_expired, Limits.ExpiredKeysMax);
+        view.TakeExpired(_expired, CommandLimits.ExpiredKeysMax);
         foreach (var (database, key) in _expired)
         {
             Publish(KeyEventKinds.Expired, "expired"u8, database, key);

@@ -15,7 +15,7 @@ internal sealed class InvalidationDispatcher : MessageQueue<Invalidation>
 
     protected override bool IsWanted(Invalidation message)
     {
-        var hasRoom = WaitingBytes <= Limits.MessagesWaitingBytesMax;
+        var hasRoom = WaitingBytes <= CommandLimits.MessagesWaitingBytesMax;
         if (!hasRoom)
         {
             message.Client.CutOff("too many messages wait for the clients that cache");
@@ -24,7 +24,7 @@ internal sealed class InvalidationDispatcher : MessageQueue<Invalidation>
         return hasRoom;
     }
 
-    protected override int SizeOf(Invalidation message) => (message.Keys?.Length ?? 0) + Limits.SubscriptionBytes;
+    protected override int SizeOf(Invalidation message) => (message.Keys?.Length ?? 0) + CommandLimits.SubscriptionBytes;
 
     protected override void Deliver(List<Invalidation> messages)
     {

@@ -1,15 +1,16 @@
 using System.Buffers;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.PubSub.Tracking;
 
 /// <summary>Client-side caching: tells this node's clients which of the keys that they have cached have changed, at whatever node.</summary>
 /// <remarks>The store names each key that an entry writes. When clients can see what the entry wrote, <see cref="Release"/> finds those that
 /// have cached it. Nobody pays for this while no client caches.</remarks>
-internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long? bytesMax = null)
+internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, long? bytesMax = null)
 {
     private readonly Lock _lock = new();
     private readonly InvalidationDispatcher _courier = new();
-    private readonly TrackedKeys _keys = new(keysMax, bytesMax ?? Limits.TrackedBytesMax);
+    private readonly TrackedKeys _keys = new(keysMax, bytesMax ?? CommandLimits.TrackedBytesMax);
     private readonly PrefixClients _prefixes = new();
     private readonly HashSet<TrackingClient> _clients = [];
     private volatile int _count;
@@ -32,7 +33,7 @@ internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long? byt
     public bool IsOn => _count > 0;
 
     /// <summary>The store names the keys that expire. It goes on for a while, as a client may come back.</summary>
-    public bool WantsExpired => IsOn || Environment.TickCount64 - Volatile.Read(ref _lastOffMs) < Limits.TrackingLingerMilliseconds;
+    public bool WantsExpired => IsOn || Environment.TickCount64 - Volatile.Read(ref _lastOffMs) < CommandLimits.TrackingLingerMilliseconds;
 
     public int Clients => _count;
 
@@ -86,7 +87,7 @@ internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long? byt
     {
         lock (_lock)
         {
-            return _prefixes.Count + prefixes <= Limits.TrackedPrefixesMax;
+            return _prefixes.Count + prefixes <= CommandLimits.TrackedPrefixesMax;
         }
     }
 
@@ -137,7 +138,7 @@ internal sealed class KeyTracking(int keysMax = Limits.TrackedKeysMax, long? byt
             return;
         }
 
-        if (_changedBytes.WrittenCount + key.Length > Limits.ChangedKeysBytesMax || _changed.Count == Limits.ChangedKeysMax)
+        if (_changedBytes.WrittenCount + key.Length > CommandLimits.ChangedKeysBytesMax || _changed.Count == CommandLimits.ChangedKeysMax)
         {
             ChangeAll();
             return;

@@ -24,13 +24,13 @@ internal sealed class TrackedKeys(int keysMax, long bytesMax)
         {
             node = _byAge.AddLast(new TrackedKey(key, []));
             _byName.Add(key, node);
-            _bytes += key.Length + Limits.TrackedKeyBytes;
+            _bytes += key.Length + CommandLimits.TrackedKeyBytes;
         }
 
         if (node.Value.Clients.Add(client))
         {
             Clients++;
-            _bytes += Limits.TrackedClientBytes;
+            _bytes += CommandLimits.TrackedClientBytes;
         }
     }
 
@@ -62,7 +62,7 @@ internal sealed class TrackedKeys(int keysMax, long bytesMax)
         }
 
         Clients--;
-        _bytes -= Limits.TrackedClientBytes;
+        _bytes -= CommandLimits.TrackedClientBytes;
         if (node.Value.Clients.Count == 0)
         {
             _ = Take(node);
@@ -85,7 +85,7 @@ internal sealed class TrackedKeys(int keysMax, long bytesMax)
         _ = _byName.Remove(key);
         _byAge.Remove(node);
         Clients -= clients.Count;
-        _bytes -= key.Length + Limits.TrackedKeyBytes + ((long)clients.Count * Limits.TrackedClientBytes);
+        _bytes -= key.Length + CommandLimits.TrackedKeyBytes + ((long)clients.Count * CommandLimits.TrackedClientBytes);
         return clients;
     }
 }

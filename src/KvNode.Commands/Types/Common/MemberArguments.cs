@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Common;
 
 /// <summary>Arguments that the commands of several types have.</summary>
@@ -5,8 +7,8 @@ internal static class MemberArguments
 {
     /// <summary>False after the error: it is longer than a member may be.</summary>
     public static bool MemberFits(ReadOnlySpan<byte> text, RespWriter reply) =>
-        text.Length <= Limits.KeyBytesMax
-            || reply.Refuse(RespError.Compose("ERR member is longer than "u8, Limits.KeyBytesMax, " bytes"u8));
+        text.Length <= CommandLimits.KeyBytesMax
+            || reply.Refuse(RespError.Compose("ERR member is longer than "u8, CommandLimits.KeyBytesMax, " bytes"u8));
 
     /// <summary>Reads the <c>[count]</c> behind the key of SPOP and its like; without one it is 1. False after the error.</summary>
     public static bool TryReadCount(CommandArgs args, RespWriter reply, out long count)

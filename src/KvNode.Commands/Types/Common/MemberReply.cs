@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Common;
 
 /// <summary>Gathers members, with their scores or without, and answers them all as one array.</summary>

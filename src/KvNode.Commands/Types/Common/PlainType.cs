@@ -1,4 +1,7 @@
 using System.IO.Hashing;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;
@@ -89,7 +92,7 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
         }
     }
 
-    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => RdbValue.Measure(bytes, EncodingOf(bytes[0])!.Value, Limits.WriteCostMax);
+    public (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes) => RdbValue.Measure(bytes, EncodingOf(bytes[0])!.Value, CommandLimits.WriteCostMax);
 
     public bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink)
     {

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;
@@ -112,7 +115,7 @@ internal ref struct RandomItems
         _ = args.Count > 2 && CommandNumbers.TryParse(args[2], out draws);
         var count = db.CountItems(args[1]);
         var walked = count <= EvenItemsMax ? count : draws is >= 0 and <= SingleDrawsMax ? draws * LeafItems : count;
-        return draws < 0 ? PassedItemCost * Math.Clamp(-draws, count, Limits.ReplyBytesMax)
+        return draws < 0 ? PassedItemCost * Math.Clamp(-draws, count, ProtocolLimits.ReplyBytesMax)
             : (PassedItemCost * walked) + LengthOf(db, args[1], Math.Min(draws, count));
     }
 
@@ -135,7 +138,7 @@ internal ref struct RandomItems
     public static MemberList Draw(ItemsOfKey items, long count, long wanted, ulong seed, RespWriter reply)
     {
         var random = new RandomItems(items, count, Math.Abs(wanted), seed);
-        var drawn = new MemberList(Limits.ReplyBytesMax);
+        var drawn = new MemberList(ProtocolLimits.ReplyBytesMax);
         if (count == 0)
         {
             return drawn;

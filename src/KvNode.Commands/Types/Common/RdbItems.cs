@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Common;
 
 /// <summary>The items of a <see cref="PlainType"/> in a payload. The bytes may come from anybody: the items end where they are wrong.</summary>

@@ -1,5 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;
@@ -153,7 +155,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
 
     private ReadOnlySpan<byte> ReadPattern(ReadOnlySpan<byte> pattern)
     {
-        if (pattern.Length > Limits.PatternBytesMax)
+        if (pattern.Length > CommandLimits.PatternBytesMax)
         {
             return CommandGlob.TooLong;
         }

@@ -1,4 +1,8 @@
 using System.Globalization;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Strings;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Hashes;
 
@@ -291,9 +295,9 @@ internal static class HashCommands
     {
         for (var i = 2; i < args.Count; i += step)
         {
-            if (args[i].Length > Limits.KeyBytesMax)
+            if (args[i].Length > CommandLimits.KeyBytesMax)
             {
-                return reply.Refuse(RespError.Compose("ERR field is longer than "u8, Limits.KeyBytesMax, " bytes"u8));
+                return reply.Refuse(RespError.Compose("ERR field is longer than "u8, CommandLimits.KeyBytesMax, " bytes"u8));
             }
         }
 

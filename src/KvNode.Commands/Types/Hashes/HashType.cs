@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Hashes;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Lists;
 
 /// <summary>Commands that wait until a list has an element. The functions here run when there may be one, and never wait.</summary>

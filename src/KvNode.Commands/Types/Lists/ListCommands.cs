@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Lists;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Lists.Sorting;
+using KvNode.Protocol.Rdb;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists;

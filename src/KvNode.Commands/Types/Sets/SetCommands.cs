@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+
 namespace KvNode.Commands.Types.Sets;
 
 /// <summary>Sets: different members under one key.</summary>

@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Sets;

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -106,7 +108,7 @@ internal ref struct MemberRange
     }
 
     /// <summary>A script must be able to ask for one rank in the largest set.</summary>
-    private static long Passing(long members) => Math.Min(members * CommandCost.StepCost, Limits.WriteCostMax / 4);
+    private static long Passing(long members) => Math.Min(members * CommandCost.StepCost, CommandLimits.WriteCostMax / 4);
 
     /// <summary>The work of a read that passes members before it returns the first one.</summary>
     public static long EstimatePassed(CommandArgs args, KeyspaceView db, RangeForm form)
@@ -165,7 +167,7 @@ internal ref struct MemberRange
         // The first members of the set stand for those of the range if the way to these is long.
         var isFar = passed > CountedMax * CommandCost.StepCost;
         using var walk = new MemberWalk(set, isFar ? new MemberRange { Kind = RangeKind.Rank, Last = -1, IsReverse = range.IsReverse } : range);
-        var most = isCounted || isFar ? SampledMax : Math.Min(Limits.WriteCostMax / WriteCost, db.DeletedItemsMax);
+        var most = isCounted || isFar ? SampledMax : Math.Min(CommandLimits.WriteCostMax / WriteCost, db.DeletedItemsMax);
         var (met, bytes) = (0L, 0L);
         for (; met < most && walk.MoveNext(); met++)
         {

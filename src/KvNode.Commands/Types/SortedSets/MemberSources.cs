@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Sets;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;

@@ -1,3 +1,8 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Sets;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -103,7 +108,7 @@ internal static class SortedSetAlgebraCommands
         MemberList members;
         try
         {
-            members = sources.Combine(Limits.ReplyBytesMax);
+            members = sources.Combine(ProtocolLimits.ReplyBytesMax);
         }
         catch (ReplyTooLargeException)
         {

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>Ranges of members by rank, score or name: returned, counted, removed or stored.</summary>

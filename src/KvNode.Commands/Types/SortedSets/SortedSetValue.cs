@@ -1,4 +1,6 @@
 using System.IO.Hashing;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The entries of a stream in a payload, one after the other. <see cref="RdbStreamWriter"/> describes their nodes.</summary>
@@ -18,7 +22,7 @@ internal ref struct RdbStreamEntries : IDisposable
     private readonly RespWriter _entry = new();
     private readonly bool _takesShortLengths;
 
-    // The entries may be so many times as long as the unpacked payload, and Limits.WriteCostMax more.
+    // The entries may be so many times as long as the unpacked payload, and CommandLimits.WriteCostMax more.
     private readonly int _namesRepeatedMax;
     private RdbReader _reader;
 
@@ -26,7 +30,7 @@ internal ref struct RdbStreamEntries : IDisposable
     private long _nodesLeft;
 
     // Entries can repeat long names of fields that stand in the payload once.
-    private long _bytesLeft = Limits.WriteCostMax;
+    private long _bytesLeft = CommandLimits.WriteCostMax;
 
     // The rest of the present node, and the id that its entries are relative to.
     private ReadOnlySpan<byte> _elements = [0xFF];
@@ -65,7 +69,7 @@ internal ref struct RdbStreamEntries : IDisposable
         var reader = new RdbReader(bytes[1..]);
         var (textBytes, entries) = (0L, 0L);
         _ = reader.TryReadCount(out var nodes);
-        for (; nodes > 0 && textBytes <= Limits.WriteCostMax && reader.TrySkipString(out _) && reader.TryReadString(packed, out var blob); nodes--)
+        for (; nodes > 0 && textBytes <= CommandLimits.WriteCostMax && reader.TrySkipString(out _) && reader.TryReadString(packed, out var blob); nodes--)
         {
             textBytes += blob.Length;
             if (ListPack.TryOpen(blob, out var elements, out _) && TryReadNumber(ref elements, number, out var present)

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams;
 

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The options of XADD and XTRIM.</summary>

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The commands that make a stream, as a Redis writes them into its append-only file.</summary>

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
@@ -84,7 +86,7 @@ internal static class StreamClaimCommands
     /// <summary>Claims entries in order, and says where the next call goes on.</summary>
     private static void ClaimFrom(ref StreamValue stream, ref StreamGroup group, ref Claims claims, StreamId first, long count)
     {
-        count = Math.Min(count, Limits.DeliveredEntriesMax / AttemptsFactor);
+        count = Math.Min(count, CommandLimits.DeliveredEntriesMax / AttemptsFactor);
         var reply = claims.Reply;
         reply.ArrayHeader(3);
         var start = reply.Length;
@@ -119,7 +121,7 @@ internal static class StreamClaimCommands
         using var nobody = new RespWriter();
         using var stream = db.Stream(args[1]);
         return stream.IsWrongType || !TryReadScan(args, nobody, out _, out _, out var count) || !stream.TryGetGroup(args[2], out var group) ? 0
-            : Math.Min(Math.Min(count, Limits.DeliveredEntriesMax) * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
+            : Math.Min(Math.Min(count, CommandLimits.DeliveredEntriesMax) * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
     }
 
     private static bool TryFindGroup(in StreamValue stream, ref WriteContext cx, out StreamGroup group)

@@ -1,4 +1,7 @@
 using System.Globalization;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
@@ -73,7 +76,7 @@ internal static class StreamCommands
     public static long CostOf(in StreamCursor entries, long most)
     {
         var cost = 0L;
-        for (; most > 0 && cost <= Limits.PromptCostMax && entries.MoveNext(); most--)
+        for (; most > 0 && cost <= CommandLimits.PromptCostMax && entries.MoveNext(); most--)
         {
             cost += EntryCost + entries.Value.Length;
         }

@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The fields and values of a command, as <see cref="StreamFields"/> holds them.</summary>

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;

@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
@@ -140,7 +142,7 @@ internal static class StreamReadCommands
         using var nobody = new RespWriter();
         var cost = 0L;
         _ = StreamReadRequest.TryRead(args, nobody, isGroup: false, out var request);
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= Limits.PromptCostMax; i++)
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
         {
             using var stream = db.Stream(args[i]);
             using var entries = stream.IsWrongType ? default : EntriesAfter(stream, args[i + request.Streams]);
@@ -344,7 +346,7 @@ internal static class StreamReadCommands
         using var nobody = new RespWriter();
         var cost = 0L;
         _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, out var request);
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= Limits.PromptCostMax; i++)
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
         {
             var stream = db.Stream(args[i]);
             if (stream.IsWrongType || !stream.TryGetGroup(args[request.GroupAt], out var group))
@@ -359,7 +361,7 @@ internal static class StreamReadCommands
             }
             else if (stream.TryGetConsumer(group, args[request.GroupAt + 1], out var consumer))
             {
-                cost += Math.Min(Math.Min(consumer.PendingCount, request.Count), Limits.DeliveredEntriesMax) * StreamCommands.EntryCost;
+                cost += Math.Min(Math.Min(consumer.PendingCount, request.Count), CommandLimits.DeliveredEntriesMax) * StreamCommands.EntryCost;
             }
         }
 
@@ -375,8 +377,8 @@ internal static class StreamReadCommands
 /// next one.</summary>
 internal struct DeliveryBudget()
 {
-    private int _entries = Limits.DeliveredEntriesMax;
-    private long _bytes = Limits.DeliveredBytesMax;
+    private int _entries = CommandLimits.DeliveredEntriesMax;
+    private long _bytes = CommandLimits.DeliveredBytesMax;
 
     public readonly bool IsSpent => _entries <= 0 || _bytes <= 0;
 

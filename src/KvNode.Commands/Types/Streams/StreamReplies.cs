@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>Entries of streams as clients see them.</summary>
@@ -59,8 +62,8 @@ internal static class StreamReplies
 
     /// <summary>False after the error for a name of a group or a consumer that the store does not take.</summary>
     public static bool IsShort(ReadOnlySpan<byte> name, RespWriter reply) =>
-        name.Length <= Limits.KeyBytesMax
-            || reply.Refuse(RespError.Compose("ERR name is longer than "u8, Limits.KeyBytesMax, " bytes"u8));
+        name.Length <= CommandLimits.KeyBytesMax
+            || reply.Refuse(RespError.Compose("ERR name is longer than "u8, CommandLimits.KeyBytesMax, " bytes"u8));
 
     /// <param name="after">The end of the text, behind the group's name.</param>
     public static void NoGroup(RespWriter reply, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, ReadOnlySpan<byte> after = default) =>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;

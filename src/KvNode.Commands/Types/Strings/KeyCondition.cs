@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings;

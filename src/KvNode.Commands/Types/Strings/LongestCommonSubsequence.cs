@@ -1,3 +1,5 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.Strings;
 
 /// <summary>A piece of the subsequence that stands in both strings without a gap: where it begins in each, and its length.</summary>

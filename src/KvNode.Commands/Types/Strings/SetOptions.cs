@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Strings;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings;

@@ -1,4 +1,10 @@
 using System.IO.Hashing;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Strings.Bitmaps;
+using KvNode.Commands.Types.Strings.HyperLogLogs;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings;

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Table;
 
 namespace KvNode.Server.Admin;
 

@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Server.Admin;
 
 /// <summary>RAFT COMPACT. It concerns only the files of the node that gets it, so nothing goes through the log.</summary>

@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;

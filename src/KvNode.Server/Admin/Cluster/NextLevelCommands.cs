@@ -1,3 +1,6 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+
 #if NEXT_CLUSTER_LEVEL
 namespace KvNode.Server.Admin;
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Commands.PubSub;
 using KvNode.Raft;
 using KvNode.Storage;
 

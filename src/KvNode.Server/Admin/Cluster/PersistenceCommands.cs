@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;

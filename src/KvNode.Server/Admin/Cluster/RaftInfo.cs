@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands.Stats;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;

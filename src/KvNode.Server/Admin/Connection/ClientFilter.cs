@@ -1,4 +1,8 @@
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
 

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 

@@ -1,4 +1,7 @@
 using System.Text;
+using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using static KvNode.Server.Admin.ClientCommands;
 
 namespace KvNode.Server.Admin;

@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+
 namespace KvNode.Server.Admin;
 
 /// <summary>Several commands as one atomic step.</summary>

@@ -1,5 +1,8 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
 

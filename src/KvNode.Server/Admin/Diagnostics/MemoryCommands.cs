@@ -1,5 +1,8 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Keys;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;

@@ -1,5 +1,9 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
 

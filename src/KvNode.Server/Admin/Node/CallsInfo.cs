@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 
 namespace KvNode.Server.Admin;
 

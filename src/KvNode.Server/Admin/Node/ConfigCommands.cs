@@ -1,4 +1,9 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
 

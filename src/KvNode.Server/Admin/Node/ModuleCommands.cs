@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+
 namespace KvNode.Server.Admin;
 
 /// <summary>MODULE: tools ask which modules there are before they use a server.</summary>

@@ -1,5 +1,10 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using KvNode.Commands.Keys;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;

@@ -1,4 +1,6 @@
 using System.Globalization;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Stats;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;

@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;

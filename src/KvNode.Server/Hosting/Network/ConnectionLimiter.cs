@@ -1,3 +1,5 @@
+using KvNode.Server.Sessions;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>

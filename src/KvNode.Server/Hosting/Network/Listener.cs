@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands;
+using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
@@ -110,7 +112,7 @@ internal sealed class Listener : IAsyncDisposable
     public async Task StopAsync()
     {
         _clients.StopAll();
-        using var grace = new CancellationTokenSource(Limits.StopGraceMilliseconds);
+        using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
         await _server.StopAsync(grace.Token);
         _server.Dispose();
     }

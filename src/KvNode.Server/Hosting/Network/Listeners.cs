@@ -1,5 +1,8 @@
 using System.Net;
+using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
+using KvNode.Server.Http;
+using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands;
 
 namespace KvNode.Server.Hosting;
 

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Net.Security;
 using System.Security.Authentication;
 using KvNode.Raft.Transport;
+using KvNode.Server.Sessions;
 using Microsoft.AspNetCore.Connections;
 
 namespace KvNode.Server.Hosting;

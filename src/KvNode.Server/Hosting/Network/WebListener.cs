@@ -1,4 +1,7 @@
 using System.Net;
+using KvNode.Commands;
+using KvNode.Server.Http;
+using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
@@ -55,7 +58,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
     /// <summary>Accepts nobody any more, lets requests in progress end, and closes.</summary>
     public async ValueTask DisposeAsync()
     {
-        using var grace = new CancellationTokenSource(Limits.StopGraceMilliseconds);
+        using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
         await _server.StopAsync(grace.Token);
         _server.Dispose();
     }

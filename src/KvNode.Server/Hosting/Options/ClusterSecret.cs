@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Unicode;
+using KvNode.Commands;
 using KvNode.Raft.Transport;
 
 namespace KvNode.Server.Hosting;

@@ -1,7 +1,11 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using KvNode.Commands;
+using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Admin;
+using KvNode.Server.Http;
 
 namespace KvNode.Server.Hosting;
 
@@ -99,12 +103,12 @@ internal sealed class CommandLine
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
             "The address at which clients and other nodes reach this one; without it, `--addr`.", ValueParsers.OptionalAddress);
         AddPromises();
-        _maxValue = AddSize("--max-value", Limits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
+        _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
         _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
             static (options, value) => options with { MaxClients = value });
-        _ = AddNumber("--timeout", Limits.IdleSeconds,
+        _ = AddNumber("--timeout", CommandLimits.IdleSeconds,
             "Seconds after which an idle client is closed; 0 is never.", static (options, value) => options with { IdleSeconds = value });
-        _ = AddNumber("--tcp-keepalive", Limits.KeepAliveSeconds,
+        _ = AddNumber("--tcp-keepalive", CommandLimits.KeepAliveSeconds,
             "Seconds of silence before a client's machine is probed; 0 is never.", static (options, value) => options with { KeepAliveSeconds = value });
         _queryBuffer = AddSize("--query-buffer", Limits.QueryBufferBytes,
             "Longest command, and most unread input of one client; 1mb more than `--max-value` at least.");
@@ -389,7 +393,7 @@ internal sealed class CommandLine
     private int BufferBytes(ParseResult result, Setting<int> buffer)
     {
         var bytes = result.GetValue(buffer);
-        return IsSet(result, buffer) ? bytes : Math.Max(bytes, Limits.CommandBytesAroundValue + result.GetValue(_maxValue));
+        return IsSet(result, buffer) ? bytes : Math.Max(bytes, ProtocolLimits.CommandBytesAroundValue + result.GetValue(_maxValue));
     }
 
     private bool IsSet(ParseResult result, ISetting setting) =>

@@ -1,5 +1,7 @@
+using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Http;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -191,7 +193,7 @@ internal sealed record NodeOptions
     public string? Problem()
     {
         Limits.Check();
-        var commandBytes = (long)Limits.CommandBytesAroundValue + MaxValueBytes;
+        var commandBytes = (long)ProtocolLimits.CommandBytesAroundValue + MaxValueBytes;
         if (QueryBufferBytes < commandBytes)
         {
             return $"--query-buffer must be at least --max-value and 1mb more ({commandBytes} bytes)";

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,6 @@
 using System.Globalization;
+using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Raft;
 
 namespace KvNode.Server.Hosting;

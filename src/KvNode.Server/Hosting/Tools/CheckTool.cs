@@ -1,7 +1,10 @@
+using KvNode.Commands;
+using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Snapshots;
+using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,9 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 
@@ -188,7 +193,7 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
 
     private void WriteOutIfLong()
     {
-        if (_written.Length >= Limits.ReplyChunkBytes)
+        if (_written.Length >= CommandLimits.ReplyChunkBytes)
         {
             WriteOut();
         }

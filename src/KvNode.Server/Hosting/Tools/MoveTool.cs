@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvNode.Commands;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using KvNode.Commands;
+using KvNode.Commands.Types;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;

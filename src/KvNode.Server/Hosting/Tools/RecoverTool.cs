@@ -1,6 +1,12 @@
+using KvNode.Commands;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
 using KvNode.Native;
 using KvNode.Raft.Engine;
 using KvNode.Raft.Identity;
+using KvNode.Server.Execution;
+using KvNode.Server.Upgrade;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

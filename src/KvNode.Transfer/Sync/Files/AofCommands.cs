@@ -1,4 +1,9 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -12,7 +17,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
 {
     private const int NameBytesMax = 50;
 
-    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)Limits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
+    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)CommandLimits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
     private RdbInput _input = parts[0].From(start);
     private int _part;
 

@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -42,7 +44,7 @@ internal static class AofManifest
     {
         var paths = new List<string>();
         var (hasBase, last) = (false, 0L);
-        foreach (var line in TextFile.Read(path, Limits.AofManifestBytesMax).Lines.Where(static line => !line.IsBlankOrComment))
+        foreach (var line in TextFile.Read(path, TransferLimits.AofManifestBytesMax).Lines.Where(static line => !line.IsBlankOrComment))
         {
             var (name, number, type) = Parse(line);
             if (type == "h")

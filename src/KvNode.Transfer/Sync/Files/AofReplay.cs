@@ -1,5 +1,8 @@
 using System.IO.Hashing;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -106,7 +109,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
 
     private void DeleteKey(ReadOnlySpan<byte> key, int database)
     {
-        if (_deleted.Count == Limits.SyncDeletedKeysMax)
+        if (_deleted.Count == TransferLimits.SyncDeletedKeysMax)
         {
             _deleted.Clear();
         }

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync.Files;
 

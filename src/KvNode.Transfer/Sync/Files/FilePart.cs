@@ -1,3 +1,6 @@
+using KvNode.Protocol.Rdb;
+using KvNode.Transfer.ReplicaOf;
+
 namespace KvNode.Transfer.Sync.Files;
 
 /// <summary>One open file of a source. Every pass reads the same bytes, even if a running Redis appends to the file or deletes it.</summary>

@@ -1,5 +1,8 @@
 using System.Buffers;
 using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Sync.Files;
 
@@ -107,7 +110,7 @@ internal sealed class FilePlan
     private void ReadDump(FilePart part, SyncKeys keys)
     {
         var input = part.From(0);
-        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
         try
         {
             file.Open();

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
+
 namespace KvNode.Transfer.Sync.Files;
 
 /// <summary>Brings a dump, or append-only files, to a target. It checks the files and the target before it writes anything.</summary>
@@ -121,7 +125,7 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         {
             Databases = plan.DumpDatabases.ToDictionary(static database => database, database => options.Rules.DatabaseOf(plan.LastNumberOf(database), target)),
         };
-        using var file = new RdbFile(input, Limits.SourcePieceBytes, DataType.EncodingOf)
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf)
         {
             CopiesUnknown = true,
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),

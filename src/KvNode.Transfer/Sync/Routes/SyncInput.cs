@@ -1,3 +1,7 @@
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Client;
+using KvNode.Transfer.ReplicaOf;
+
 namespace KvNode.Transfer.Sync.Routes;
 
 /// <summary>A source, as redis-GunYu's interface shows it.</summary>

@@ -1,6 +1,9 @@
 using System.Net;
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Sockets;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync.Routes;
 

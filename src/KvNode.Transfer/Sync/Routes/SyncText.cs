@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using KvNode.Commands.Stats;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync.Routes;
 

@@ -1,6 +1,11 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Rdb;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Sync.Tools;

@@ -1,3 +1,7 @@
+using KvNode.Commands.Settings;
+using KvNode.Protocol.Client;
+using KvNode.Transfer.Sync.Files;
+
 namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary>The arguments of <c>kvnode sync</c>: those of a <see cref="SyncPair"/>.</summary>

@@ -1,5 +1,8 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvNode.Commands;
+using KvNode.Protocol.Rdb;
+using KvNode.Transfer.Sync.Files;
 
 namespace KvNode.Transfer.Sync.Tools;
 

@@ -1,3 +1,7 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists.Sorting;
@@ -63,7 +67,7 @@ internal static class SortCommands
             return null;
         }
 
-        if (Estimate(cx.Args, cx.Db) > Limits.WriteCostMax)
+        if (Estimate(cx.Args, cx.Db) > CommandLimits.WriteCostMax)
         {
             cx.Reply.Error("ERR there are too many elements to sort"u8);
             return null;
@@ -80,7 +84,7 @@ internal static class SortCommands
             return;
         }
 
-        var values = new MemberList(Limits.ReplyBytesMax);
+        var values = new MemberList(ProtocolLimits.ReplyBytesMax);
         try
         {
             if (SortedElements.Read(cx.Db, cx.Args, options, cx.Reply) is not { } elements)

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists.Sorting;
@@ -27,7 +28,7 @@ internal static class SortPattern
         var hasField = arrow >= 0 && arrow + 2 < after.Length;
         var field = hasField ? after[(arrow + 2)..] : default;
         after = hasField ? after[..arrow] : after;
-        if (pattern.Length + element.Length > Limits.KeyBytesMax || field.Length > Limits.KeyBytesMax)
+        if (pattern.Length + element.Length > CommandLimits.KeyBytesMax || field.Length > CommandLimits.KeyBytesMax)
         {
             return false;
         }

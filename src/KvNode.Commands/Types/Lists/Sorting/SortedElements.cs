@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists.Sorting;

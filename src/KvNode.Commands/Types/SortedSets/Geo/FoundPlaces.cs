@@ -1,3 +1,5 @@
+using KvNode.Commands.Table;
+
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
 /// <summary>The members that a search has found, in the order that the client wants.</summary>
@@ -43,7 +45,7 @@ internal sealed class FoundPlaces
 
     public ReadOnlySpan<byte> this[int index] => _members[_order[index]];
 
-    /// <exception cref="ReplyTooLargeException">They need more memory.</exception>
+    /// <exception cref="Protocol.Resp.ReplyTooLargeException">They need more memory.</exception>
     public static FoundPlaces Find(in SortedSetValue set, in GeoRequest request, int bytesMax) => new(set, request, bytesMax);
 
     public double ScoreOf(int index) => _members.ScoreOf(_order[index]);

@@ -1,3 +1,7 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
 /// <summary>Places on earth: members of a sorted set whose scores are cells of a map.</summary>

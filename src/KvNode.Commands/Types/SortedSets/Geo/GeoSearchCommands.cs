@@ -1,3 +1,6 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets.Geo;
@@ -108,7 +111,7 @@ internal static class GeoSearchCommands
         FoundPlaces found;
         try
         {
-            found = FoundPlaces.Find(source, request, Limits.ReplyBytesMax);
+            found = FoundPlaces.Find(source, request, ProtocolLimits.ReplyBytesMax);
         }
         catch (ReplyTooLargeException)
         {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets.Geo;
 

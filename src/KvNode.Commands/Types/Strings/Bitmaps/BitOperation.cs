@@ -1,5 +1,7 @@
-using System.Text;
 using System.Runtime.InteropServices;
+using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings.Bitmaps;

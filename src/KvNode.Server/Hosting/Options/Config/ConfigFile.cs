@@ -1,3 +1,5 @@
+using KvNode.Commands;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>The file of <c>--config</c>. Each line has a flag, with or without dashes, or a setting of Redis. The later line wins.</summary>

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
+using KvNode.Commands;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Hosting;
 

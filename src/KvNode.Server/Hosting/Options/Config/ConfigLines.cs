@@ -1,3 +1,5 @@
+using KvNode.Commands;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>The settings of a file in their order, with the settings of each included file in the place of its <c>include</c>.</summary>

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Commands;
 
 namespace KvNode.Server.Hosting;
 

@@ -1,3 +1,5 @@
+using KvNode.Commands.Settings;
+
 namespace KvNode.Server.Hosting;
 
 /// <summary>The names of settings that Redis or Valkey has and a node does not use. The list tells them from mistyped names.</summary>

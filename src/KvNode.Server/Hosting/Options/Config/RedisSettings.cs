@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Users;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -20,7 +22,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     /// <summary>Takes a line whose name is no flag.</summary>
     /// <returns>The flag that the line stands for, and its value: null for the default.</returns>
-    /// <exception cref="TextFileException">The line is wrong, or the node would be less secure than the line asks for.</exception>
+    /// <exception cref="Commands.TextFileException">The line is wrong, or the node would be less secure than the line asks for.</exception>
     public (string Flag, string? Text)? Add(ConfigLine line)
     {
         if (FlagOf(line) is { } flag)
@@ -59,7 +61,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     }
 
     /// <summary>Adds the users, the settings of the cluster and the Redis to follow.</summary>
-    /// <exception cref="TextFileException"><c>replicaof</c> is wrong.</exception>
+    /// <exception cref="Commands.TextFileException"><c>replicaof</c> is wrong.</exception>
     public NodeOptions Complete(NodeOptions options) => options with
     {
         Security = options.Security with { UserLines = _users },

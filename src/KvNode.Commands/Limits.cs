@@ -1,0 +1,172 @@
+using KvNode.Protocol;
+using KvNode.Storage;
+
+namespace KvNode.Commands;
+
+/// <summary>The bounds of commands and of the state that they keep. Sizes are bytes, and times are seconds unless the name says otherwise.</summary>
+internal static class CommandLimits
+{
+    private const int KiB = 1024;
+    private const int MiB = 1024 * KiB;
+
+    /// <summary>The longest key. Longer keys are refused, whatever <c>--max-value</c> says.</summary>
+    public const int KeyBytesMax = StoreLimits.KeyBytesMax;
+
+    /// <summary>The longest pattern of KEYS and PDEL: each 64 bytes of it cost as much as the first.</summary>
+    public const int PatternBytesMax = 1 * KiB;
+
+    /// <summary>The longest text of a setting that the cluster keeps although it has no effect.</summary>
+    public const int IdleSettingBytesMax = 1 * KiB;
+
+    /// <summary>The longest text of one setting of the cluster, such as a password.</summary>
+    public const int SettingTextMax = 64 * KiB;
+
+    /// <summary>Cursors of SCAN that a node remembers, two for each walk. A walk whose cursor was forgotten begins anew.</summary>
+    public const int ScanCursorsMax = 64 * KiB;
+
+    /// <summary>Most bytes of the keys that they stand for.</summary>
+    public const int ScanCursorBytesMax = 64 * MiB;
+
+    /// <summary>The longest needle of DELIF.</summary>
+    public const int NeedleBytesMax = 64 * KiB;
+
+    /// <summary>Patterns of all clients together, in pieces of 64 bytes: each message is compared with all of them.</summary>
+    public const int ChannelPatternCostMax = 16 * KiB;
+
+    /// <summary>Patterns of one client, so that others have room too.</summary>
+    public const int PatternsOfClientMax = 4 * KiB;
+
+    /// <summary>Channels and patterns that one client listens to, with <see cref="SubscriptionBytes"/> for each.</summary>
+    public const int SubscribedBytesMax = 16 * MiB;
+
+    /// <summary>The memory of a subscription, or of a message, beside its own bytes.</summary>
+    public const int SubscriptionBytes = 256;
+
+    /// <summary>Keys that one entry tells subscribers of as expired. The next entry tells of the rest.</summary>
+    public const int ExpiredKeysMax = 1_000;
+
+    /// <summary>Messages that a node has not handed to its subscribers yet. Beyond, the subscribers of further ones are
+    /// disconnected; publishers of this node wait long before.</summary>
+    public static int MessagesWaitingBytesMax => (256 * MiB) >> ProtocolLimits.Halvings;
+
+    /// <summary>Keys that a node remembers for the clients that cache: Redis's <c>tracking-table-max-keys</c>.</summary>
+    public const int TrackedKeysMax = 1_000_000;
+
+    /// <summary>The memory that they take. When there is no more, the clients of the oldest key are told to forget it.</summary>
+    public static long TrackedBytesMax => (512L * MiB) >> ProtocolLimits.Halvings;
+
+    /// <summary>The memory of such a key, beside its own bytes.</summary>
+    public const int TrackedKeyBytes = 256;
+
+    /// <summary>The memory of one client of such a key.</summary>
+    public const int TrackedClientBytes = 64;
+
+    /// <summary>Prefixes that clients follow: the node compares each written key with all of them.</summary>
+    public const int TrackedPrefixesMax = 1_000;
+
+    /// <summary>Keys that one batch of entries writes, and their bytes, for the clients that cache. Beyond, these forget all keys.</summary>
+    public const int ChangedKeysMax = 256 * KiB;
+
+    /// <inheritdoc cref="ChangedKeysMax"/>
+    public const int ChangedKeysBytesMax = 16 * MiB;
+
+    /// <summary>The store goes on naming expired keys so long after the last client that cached.</summary>
+    public const int TrackingLingerMilliseconds = 10_000;
+
+    /// <summary>Bytes of the stream of writes that a node keeps for its replicas: Redis's <c>repl-backlog-size</c>, a setting of the
+    /// cluster.</summary>
+    public const long ReplicaBacklogBytes = 64L * MiB;
+
+    /// <summary>The rules of one user.</summary>
+    public const int UserBytesMax = 64 * KiB;
+
+    /// <summary>The names and rules of all users.</summary>
+    public const int UsersBytesMax = 4 * MiB;
+
+    /// <summary>An ACL file, with its comments. UTF-16 doubles its size.</summary>
+    public const int UserFileBytesMax = 4 * UsersBytesMax;
+
+    /// <summary>Entries of ACL LOG, as in Redis.</summary>
+    public const int RefusalsMax = 128;
+
+    /// <summary>ACL LOG cuts longer names of keys, channels and users.</summary>
+    public const int RefusedNameBytesMax = 1 * KiB;
+
+    /// <summary>The answer to a wrong password takes so long at least.</summary>
+    public const int FailedLoginMilliseconds = 100;
+
+    /// <summary>Most arguments of one write: each may be a key to find, which takes a few microseconds at worst.</summary>
+    public const int WriteArgumentsMax = 256 * KiB;
+
+    /// <summary>The longest script. Each node compiles it.</summary>
+    public const int ScriptBytesMax = 1 * MiB;
+
+    /// <summary>Sources that EVAL has brought: beyond, the oldest are forgotten.</summary>
+    public const long EvaluatedScriptsBytesMax = 64L * MiB;
+
+    /// <summary>Sources of the compiled scripts that a node keeps. A compiled script takes some twenty times as much.</summary>
+    public const long CompiledSourceBytesMax = 4L * MiB;
+
+    /// <summary>Sources that the writes of one transaction may use, and its reads: a node keeps both until the end, and compiles each once.</summary>
+    public const long TransactionSourceBytesMax = CompiledSourceBytesMax / 2;
+
+    /// <summary>The longest name of a user.</summary>
+    public const int UserNameBytesMax = 1 * KiB;
+
+    /// <summary>The longest name of a library or a function.</summary>
+    public const int FunctionNameBytesMax = 1 * KiB;
+
+    /// <summary>All libraries of functions together, with what each costs beside its source.</summary>
+    public const long FunctionsBytesMax = 8L * MiB;
+
+    /// <summary>Most bytes of stored values that one write may go through; one value of any length always.</summary>
+    public const long WriteCostMax = 128L * MiB;
+
+    /// <summary>The same over all writes in flight: beyond, a write that reads values waits. With <see cref="WriteCostMax"/> it
+    /// bounds how long an entry takes to apply.</summary>
+    public const long CostInFlightMax = 64L * MiB;
+
+    /// <summary>A write that costs more is never applied by the thread that serves the clients.</summary>
+    public const long PromptCostMax = 1L * MiB;
+
+    /// <summary>Entries of streams that one write delivers to a consumer. Further ones are left to the next write.</summary>
+    public const int DeliveredEntriesMax = 10_000;
+
+    /// <summary>The same for their bytes; one entry of any length always.</summary>
+    public const int DeliveredBytesMax = 16 * MiB;
+
+    /// <summary>A command with more arguments runs on a thread of its own, unless it is a write that reads no values.</summary>
+    public const int PromptArgumentsMax = 1 * KiB;
+
+    /// <summary>So does one that is longer, or whose reply is.</summary>
+    public const int PromptBytesMax = 1 * MiB;
+
+    /// <summary>A log entry is closed to further writes at this size; a single larger command is an entry by itself.</summary>
+    public const int EntryBytesSoft = 256 * KiB;
+
+    /// <summary>A write of this size goes alone: its bytes are brought to the other nodes before it has its place in the log, and
+    /// its client's next command is read when it is answered.</summary>
+    public const int LargeCommandBytes = EntryBytesSoft;
+
+    /// <summary>Replies are handed to the connection in pieces of about this size.</summary>
+    public const int ReplyChunkBytes = 64 * KiB;
+
+    /// <summary>How long a stopping node waits for its clients' last replies, in milliseconds.</summary>
+    public const int StopGraceMilliseconds = 3_000;
+
+    /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
+    public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
+
+    /// <summary>A script ends after it has allocated so much, over its whole run: a setting of the cluster.</summary>
+    public static Bounds ScriptMemoryBytes { get; } = new(64 * KiB, 64 * MiB, 1024 * MiB);
+
+    /// <summary><c>--max-value</c>: the longest value, and the longest argument of any command.</summary>
+    public static Bounds ValueBytes { get; } = new(1 * KiB, 64 * MiB, StoreLimits.ValueBytesMax);
+
+    /// <summary><c>--timeout</c>: an idle client is disconnected after this long; 0 means never.</summary>
+    public static Bounds IdleSeconds { get; } = new(0, 0, 365 * 24 * 3600);
+
+    /// <summary><c>--tcp-keepalive</c>: silence before the kernel asks whether a client is still there; 0 means never.
+    /// The largest is what Linux takes.</summary>
+    public static Bounds KeepAliveSeconds { get; } = new(0, 300, 32_767);
+}
