@@ -7,6 +7,7 @@ using Xunit;
 namespace KvNode.Tidy;
 
 /// <summary>Who may know whom: between the assemblies, and inside each between the folders. Arrows point one way only.</summary>
+/// <remarks><see cref="LayoutTests"/> has the folders of the projects that are the program.</remarks>
 public sealed partial class ArrowTests
 {
     /// <summary>
@@ -72,24 +73,6 @@ public sealed partial class ArrowTests
             // The types that others use.
             [""] = ["Values", "Execution", "Syntax", "Libraries"],
         },
-        ["src/KvNode.Server"] = new(StringComparer.Ordinal)
-        {
-            ["Resp"] = [""],
-            ["Rdb"] = ["", "Resp"],
-            ["Messages"] = ["", "Resp"],
-            ["Commands"] = ["", "Resp", "Rdb", "Messages"],
-            ["Replication"] = ["", "Resp", "Messages", "Commands"],
-            ["Sources"] = ["", "Resp", "Rdb", "Commands", "Replication"],
-            ["Sync"] = ["", "Resp", "Rdb", "Commands", "Sources"],
-            ["Mirrors"] = ["", "Resp", "Commands", "Replication"],
-            ["Upgrade"] = ["", "Replication"],
-            ["Sessions"] = ["", "Resp", "Messages", "Commands", "Replication"],
-            ["Http"] = ["", "Resp", "Messages", "Commands", "Replication", "Sessions", "Sync"],
-            ["Hosting"] = ["", "Resp", "Rdb", "Messages", "Commands", "Replication", "Sources", "Sync", "Mirrors", "Sessions", "Http", "Upgrade"],
-
-            // Limits and Log know nobody; Program knows Hosting.
-            [""] = ["Hosting"],
-        },
     };
 
     /// <summary>The packages that the parts below the server may use.</summary>
@@ -114,6 +97,16 @@ public sealed partial class ArrowTests
     }
 
     [Fact]
+    public void ProtocolKnowsNoStoreAndCommandsKnowNoConsensus()
+    {
+        Assert.Equal(["KvNode.Primitives"], BeyondSystem(typeof(Protocol.ProtocolLimits)));
+        Assert.Equal(["KvNode.Primitives", "KvNode.Protocol", "KvNode.Scripts", "KvNode.Storage"], BeyondSystem(typeof(Commands.CommandLimits)));
+
+        static IEnumerable<string> BeyondSystem(Type type) => type.Assembly.GetReferencedAssemblies().Select(static name => name.Name!)
+            .Where(static name => !name.StartsWith("System.", StringComparison.Ordinal)).Order(StringComparer.Ordinal);
+    }
+
+    [Fact]
     public void ServerReferencesBothAndOnlyTheFrameworkBeside()
     {
         var names = typeof(KvNode.Server.Limits).Assembly.GetReferencedAssemblies().Select(static name => name.Name!).ToArray();
@@ -126,27 +119,12 @@ public sealed partial class ArrowTests
     [InlineData("src/KvNode.Raft")]
     [InlineData("src/KvNode.Storage")]
     [InlineData("src/KvNode.Scripts")]
-    [InlineData("src/KvNode.Server")]
     public void FoldersUseOnlyThoseBelowThem(string project)
     {
-        var files = SourceTree.Under([project], ".cs").ToDictionary(
-            static file => file, static file => NotCode().Replace(SourceTree.Read(file), " "), StringComparer.Ordinal);
-        var homes = HomesOfTypes(project, files);
-        var wrong = new List<string>();
-        foreach (var (file, code) in files)
-        {
-            var folder = FolderOf(project, file);
-            Assert.True(Allowed[project].ContainsKey(folder), $"{file}: say in {nameof(ArrowTests)} where {folder} stands");
-            foreach (var word in Word().Matches(code).Select(static match => match.Value).Distinct(StringComparer.Ordinal))
-            {
-                if (homes.TryGetValue(word, out var home) && home != folder && !Allowed[project][folder].Contains(home))
-                {
-                    wrong.Add($"{file} uses {word} of {(home.Length == 0 ? "the root" : home)}");
-                }
-            }
-        }
-
-        SourceTree.ExpectNone(wrong);
+        var arrows = FolderArrows.Of(project).Select(arrow => arrow with { From = Named(project, arrow.From), To = Named(project, arrow.To) }).ToList();
+        Assert.NotEmpty(arrows);
+        Assert.All(arrows, arrow => Assert.True(Allowed[project].ContainsKey(arrow.From), $"{arrow.File}: say in {nameof(ArrowTests)} where {arrow.From} stands"));
+        SourceTree.ExpectNone(arrows.Where(arrow => arrow.To != arrow.From && !Allowed[project][arrow.From].Contains(arrow.To)).Select(static arrow => $"{arrow}"));
     }
 
     [Fact]
@@ -163,43 +141,8 @@ public sealed partial class ArrowTests
         }
     }
 
-    /// <summary>
-    /// Each type's folder. A name that two folders declare, or that is a member's name too, says nothing and is left out.
-    /// </summary>
-    private static Dictionary<string, string> HomesOfTypes(string project, Dictionary<string, string> files)
+    private static string Named(string project, string folder)
     {
-        var homes = new Dictionary<string, string>(StringComparer.Ordinal);
-        var ambiguous = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var (file, code) in files)
-        {
-            foreach (Match match in TypeDeclaration().Matches(code))
-            {
-                var name = match.Groups["name"].Value;
-                if (homes.TryGetValue(name, out var home) && home != FolderOf(project, file))
-                {
-                    _ = ambiguous.Add(name);
-                }
-
-                homes[name] = FolderOf(project, file);
-            }
-
-            ambiguous.UnionWith(MemberDeclaration().Matches(code).Select(static match => match.Groups["name"].Value));
-        }
-
-        // Every exception has one too.
-        _ = ambiguous.Add("Message");
-        foreach (var name in ambiguous)
-        {
-            _ = homes.Remove(name);
-        }
-
-        Assert.NotEmpty(homes);
-        return homes;
-    }
-
-    private static string FolderOf(string project, string file)
-    {
-        var folder = Path.GetDirectoryName(file[(project.Length + 1)..])!;
         while (folder.Contains('/', StringComparison.Ordinal) && !Allowed[project].ContainsKey(folder))
         {
             folder = Path.GetDirectoryName(folder)!;
@@ -208,26 +151,6 @@ public sealed partial class ArrowTests
         return folder;
     }
 
-    // Comments and literals name things they do not use. Rough on purpose: a raw literal ends at its next quote.
-    [GeneratedRegex("""//[^\n]*|/\*.*?\*/|"(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])'""", RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
-    private static partial Regex NotCode();
-
-    // Types of a namespace stand at the start of a line; nested ones have no folder of their own.
-    [GeneratedRegex(
-        @"^([a-z]+\s+)*((class|struct|interface|enum|record)\s+|delegate\s+[\w<>\[\]?.]+\s+)(?<name>[A-Z]\w*)",
-        RegexOptions.Multiline | RegexOptions.ExplicitCapture)]
-    private static partial Regex TypeDeclaration();
-
-    // A property or a method: a type, then the name. Constructors and creations have a word of the language before it.
-    [GeneratedRegex(
-        @"(?<![\w.])(?!(public|private|internal|protected|static|new|return|throw|await|is|as|in|case|class|struct|record|enum|interface)\b)" +
-        @"[\w<>\[\]?.,]+\s+(?<name>[A-Z]\w*)\s*(\{\s*(get|init|set)\b|=>|\()",
-        RegexOptions.ExplicitCapture)]
-    private static partial Regex MemberDeclaration();
-
-    [GeneratedRegex(@"\b[A-Z]\w*\b")]
-    private static partial Regex Word();
-
-    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts)$|^netstandard$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Transfer)$|^netstandard$", RegexOptions.ExplicitCapture)]
     private static partial Regex OfTheFramework();
 }

@@ -97,14 +97,23 @@ public sealed partial class SourceTreeTests
         }
     }
 
-    [Fact]
-    public void EveryLogLineIsWrittenBySomebody()
+    [Theory]
+    [InlineData("src/KvNode.Server", "Log")]
+    [InlineData("src/KvNode.Transfer", "TransferLog")]
+    public void EveryLogLineIsWrittenBySomebody(string project, string catalogue)
     {
-        const string Catalogue = "src/KvNode.Server/Log.cs";
-        var lines = LogLine().Matches(SourceTree.Read(Catalogue)).Select(static match => match.Groups["name"].Value).ToArray();
+        var lines = LogLine().Matches(SourceTree.Read($"{project}/Log.cs")).Select(static match => match.Groups["name"].Value).ToArray();
         Assert.NotEmpty(lines);
-        var code = string.Concat(SourceTree.Under(["src"], ".cs").Where(static file => file != Catalogue).Select(SourceTree.Read));
-        SourceTree.ExpectNone(lines.Where(line => !code.Contains($"Log.{line}(", StringComparison.Ordinal)));
+        var code = string.Concat(SourceTree.Under([project], ".cs").Select(SourceTree.Read));
+        SourceTree.ExpectNone(lines.Where(line => !code.Contains($"{catalogue}.{line}(", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void NoTwoLogLinesShareAnEventId()
+    {
+        var ids = SourceTree.Under(["src"], "/Log.cs").SelectMany(static file => EventId().Matches(SourceTree.Read(file))).Select(static match => match.Value).ToList();
+        Assert.NotEmpty(ids);
+        Assert.Distinct(ids, StringComparer.Ordinal);
     }
 
     // Written apart, so that this file is not at fault itself; the same words as a reviewer would search for.
@@ -116,6 +125,9 @@ public sealed partial class SourceTreeTests
 
     [GeneratedRegex(@"static partial void (?<name>\w+)\(", RegexOptions.ExplicitCapture)]
     private static partial Regex LogLine();
+
+    [GeneratedRegex(@"(?<=\[LoggerMessage\()\d+")]
+    private static partial Regex EventId();
 
     [GeneratedRegex(@"^\s*\[(?:Fact|Theory)[\](]", RegexOptions.Multiline)]
     private static partial Regex TestAttribute();

@@ -1,0 +1,114 @@
+using System.Text.RegularExpressions;
+using Xunit;
+
+namespace KvNode.Tidy;
+
+/// <summary>The layout of the four projects that are the program. A new type of value or a new feature of Transfer needs no line here.</summary>
+public sealed partial class LayoutTests
+{
+    private const string Server = "src/KvNode.Server";
+    private const int ClassLinesMax = 800;
+    private const int ProjectPercentMax = 30;
+
+    /// <summary>Each project's layers, lowest first. A layer includes its subfolders, and <c>*</c> stands for all folders that are not named.</summary>
+    private static readonly Dictionary<string, string[]> Layers = new(StringComparer.Ordinal)
+    {
+        ["src/KvNode.Protocol"] = ["", "Resp", "Rdb", "Client"],
+        ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Scripting"],
+        ["src/KvNode.Transfer"] = ["", "*"],
+        [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],
+    };
+
+    public static TheoryData<string> Projects => [.. Layers.Keys];
+
+    [Theory]
+    [MemberData(nameof(Projects))]
+    public void AFolderUsesOnlyTheLayersBeforeIt(string project) =>
+        SourceTree.ExpectNone(ArrowsOf(project).Where(arrow => LayerOf(project, arrow.To) > LayerOf(project, arrow.From)).Select(static arrow => $"{arrow}"));
+
+    /// <summary>A folder and its subfolders may use each other, as a type lists the commands of its subfolder.</summary>
+    [Theory]
+    [MemberData(nameof(Projects))]
+    public void FoldersBesideEachOtherFormNoCircle(string project)
+    {
+        var arrows = ArrowsOf(project).Select(BetweenSiblings).OfType<Arrow>().ToList();
+        while (arrows.Select(static arrow => arrow.From).ToHashSet() is var users
+            && arrows.Select(static arrow => arrow.To).ToHashSet() is var used
+            && arrows.RemoveAll(arrow => !users.Contains(arrow.To) || !used.Contains(arrow.From)) > 0)
+        {
+            // An arrow to a folder that uses none, or from one that none uses, is on no circle.
+        }
+
+        SourceTree.ExpectNone(arrows.Select(static arrow => $"{arrow}"));
+    }
+
+    /// <summary>In Server a namespace is a layer.</summary>
+    [Theory]
+    [MemberData(nameof(Projects))]
+    public void ANamespaceIsAFolder(string project) => SourceTree.ExpectNone(
+        from file in SourceTree.Under([project], ".cs").Except([$"{Server}/Program.cs"])
+        let folders = FolderArrows.FolderOf(project, file).Split('/', StringSplitOptions.RemoveEmptyEntries)
+        let name = string.Join('.', [Path.GetFileName(project), .. project == Server ? folders.Take(1) : folders])
+        where !SourceTree.Read(file).Contains($"namespace {name};", StringComparison.Ordinal)
+        select $"{file} belongs to {name}");
+
+    [Fact]
+    public void OneFileOfServerNamesTransfer() => Assert.Equal(
+        [$"{Server}/Hosting/TransferFeatures.cs"], FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key));
+
+    [Theory]
+    [MemberData(nameof(Projects))]
+    public void AClassIsOneRoomWithAllItsPartialFiles(string project)
+    {
+        var types = SourceTree.Under([project], ".cs").SelectMany(static file => TypeWithBody().Matches(SourceTree.Read(file))).ToList();
+        Assert.NotEmpty(types);
+        SourceTree.ExpectNone(
+            from type in types
+            group type.Value.Count(static c => c == '\n') + 1 by type.Groups["name"].Value into parts
+            where parts.Sum() > ClassLinesMax
+            select $"{parts.Key} has {parts.Sum()} lines");
+    }
+
+    [Fact]
+    public void NoProjectHasMostOfTheCode()
+    {
+        var lines = SourceTree.Under(["src"], ".cs").GroupBy(static file => file.Split('/')[1]).ToDictionary(
+            static files => files.Key, static files => files.Sum(static file => SourceTree.Read(file).Count(static c => c == '\n')));
+        var all = lines.Values.Sum();
+        SourceTree.ExpectNone(lines.Where(pair => 100L * pair.Value > (long)ProjectPercentMax * all).Select(pair => $"{pair.Key} has {pair.Value} of {all} lines"));
+    }
+
+    /// <summary>The program's entry stands in the root, and calls Hosting.</summary>
+    private static List<Arrow> ArrowsOf(string project)
+    {
+        var arrows = FolderArrows.Of(project).Concat(FolderArrows.OfUsings(project)).Where(static arrow => arrow.File != $"{Server}/Program.cs").ToList();
+        Assert.Contains(arrows, static arrow => arrow.From != arrow.To);
+        return arrows;
+    }
+
+    private static int LayerOf(string project, string folder)
+    {
+        var parent = Path.GetDirectoryName(folder) ?? "";
+        var layer = Array.IndexOf(Layers[project], folder) is >= 0 and var own ? own : Array.IndexOf(Layers[project], Path.Combine(parent, "*"));
+        Assert.True(layer >= 0 || parent.Length > 0, $"{project}: say in {nameof(LayoutTests)} where {folder} stands");
+        return layer >= 0 ? layer : LayerOf(project, parent);
+    }
+
+    /// <returns>The arrow between the two folders at which the paths part; null when one folder contains the other.</returns>
+    private static Arrow? BetweenSiblings(Arrow arrow)
+    {
+        var from = arrow.From.Split('/', StringSplitOptions.RemoveEmptyEntries);
+        var to = arrow.To.Split('/', StringSplitOptions.RemoveEmptyEntries);
+        var shared = from.AsSpan().CommonPrefixLength(to);
+        return shared == from.Length || shared == to.Length
+            ? null
+            : arrow with { From = string.Join('/', from[..(shared + 1)]), To = string.Join('/', to[..(shared + 1)]) };
+    }
+
+    [GeneratedRegex(@"\busing KvNode\.Transfer\b|\bTransfer\.[A-Z]")]
+    private static partial Regex NamesTransfer();
+
+    // Types of a namespace begin and end at the start of a line. A record without a body ends at its semicolon.
+    [GeneratedRegex(@"^([a-z]+ )*(class|struct|interface|record) (?<name>[A-Z]\w*)[^;]*?^\{$.*?^\}", RegexOptions.Multiline | RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
+    private static partial Regex TypeWithBody();
+}
