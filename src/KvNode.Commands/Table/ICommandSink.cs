@@ -3,13 +3,13 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
 
-/// <summary>Which commands the reader of a sink gets, where Redis has several for one purpose.</summary>
+/// <summary>The commands that the reader of a sink gets, where Redis has several for one purpose.</summary>
 internal enum CommandDialect
 {
     /// <summary>The oldest ones, such as HMSET: a replica or the target of a sync may be any Redis.</summary>
     Oldest,
 
-    /// <summary>Those of Redis 7, such as HSET with several fields.</summary>
+    /// <summary>The commands of Redis 7, such as HSET with several fields.</summary>
     Current,
 }
 

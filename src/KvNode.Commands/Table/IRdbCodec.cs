@@ -38,7 +38,7 @@ internal interface IRdbCodec
     UInt128? Digest(ReadOnlySpan<byte> bytes) => null;
 }
 
-/// <summary>What <see cref="IRdbCodec.TryStore"/> accepts.</summary>
+/// <summary>The payloads that <see cref="IRdbCodec.TryStore"/> accepts.</summary>
 /// <param name="Level">The cluster level of the log entry.</param>
 internal readonly record struct RdbRules(int Level)
 {

@@ -10,7 +10,7 @@ using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>What a client has chosen for its connection: user, database, protocol, reply mode, subscriptions, tracking. Local commands see
+/// <summary>A client's choices for its connection: user, database, protocol, reply mode, subscriptions, tracking. Local commands see
 /// and change it.</summary>
 internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput, IMonitor
 {

@@ -11,7 +11,7 @@ using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>What the session does after a command, or after a pass.</summary>
+/// <summary>The session's next step after a command, or after a pass.</summary>
 internal enum Turn
 {
     /// <summary>Go on with the next command. No pass ends so.</summary>

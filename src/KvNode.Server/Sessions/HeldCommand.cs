@@ -2,7 +2,7 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
 
-/// <summary>What a <see cref="HeldCommand"/> waits for.</summary>
+/// <summary>The reason why a <see cref="HeldCommand"/> waits.</summary>
 internal enum HoldReason
 {
     /// <summary>No command is held.</summary>

@@ -38,7 +38,7 @@ internal enum Route
     Slow,
 }
 
-/// <summary>What the route of a command depends on, beside its row and its arguments.</summary>
+/// <summary>The facts that decide the route of a command, beside its row and its arguments.</summary>
 /// <param name="IsInTransaction">The client has said MULTI.</param>
 /// <param name="HasOutstanding">Operations before it are not answered yet.</param>
 /// <param name="HasManySubscriptions">To end all of them takes long.</param>

@@ -1,7 +1,7 @@
 namespace KvNode.Transfer.Mirrors;
 
 /// <summary>Scripts for a plain Redis. Each answers one string: a RESP array, because Webdis loses numbers and nulls in arrays.</summary>
-/// <remarks>The run_id of the Redis stands before each answer. A state is what <see cref="Commands.RedisStates"/> says.</remarks>
+/// <remarks>The run_id of the Redis stands before each answer. A state is what <see cref="RedisStates"/> says.</remarks>
 internal static class RedisScripts
 {
     /// <summary>Arguments: so many bytes at most, and a key and its known state again and again. Answers the number of keys that it has looked at,

@@ -28,7 +28,7 @@ internal ref struct RdbItems : IItemSource, IDisposable
     /// <summary>An item with a longer name is wrong.</summary>
     public int NameBytesMax { get; init; } = int.MaxValue;
 
-    /// <summary>What was read so far is wrong.</summary>
+    /// <summary>The items that were read so far are wrong.</summary>
     public bool IsWrong { get; private set; }
 
     /// <summary>All items were read, and are right.</summary>
