@@ -127,7 +127,11 @@ build_all() {
     ! { has_stage cluster || has_stage release; } || step release ./build.sh release
 }
 
-analyze() { step analyzers dotnet build KvNode.sln --configuration Release -p:ArtifactsPath="$root/artifacts/lint" "${no_servers[@]}"; }
+analyze() {
+    local options=(--configuration Release -p:ArtifactsPath="$root/artifacts/lint" "${no_servers[@]}")
+    step analyzers dotnet build KvNode.sln "${options[@]}" &&
+        step without-transfer dotnet build src/KvNode.Server "${options[@]}" -p:WithoutTransfer=true
+}
 
 # No step here has a deadline, so they take only the processor time that the other tests leave.
 run_in_idle_time() {

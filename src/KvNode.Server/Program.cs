@@ -8,4 +8,5 @@ if (OpenFiles.Max() < KvNode.Server.Limits.FilesMin)
     return OpenFiles.Refuse();
 }
 
+Features.Install();
 return await Application.RunAsync(args);

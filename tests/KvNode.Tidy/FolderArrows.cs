@@ -21,9 +21,11 @@ internal static partial class FolderArrows
     {
         var files = CodeOf(project);
         var homes = HomesOfTypes(project, files);
-        return files.SelectMany(pair => Word().Matches(UsingOrNamespace().Replace(pair.Value, " ")).Select(static match => match.Value)
-            .Distinct(StringComparer.Ordinal).Where(homes.ContainsKey)
-            .Select(word => new Arrow(pair.Key, FolderOf(project, pair.Key), homes[word], word)));
+        return (from pair in files
+                from word in Word().Matches(UsingOrNamespace().Replace(pair.Value, " "))
+                let name = word.Groups["name"].Value
+                where homes.ContainsKey(name) && (word.Groups["owner"] is not { Success: true } owner || homes[name].Split('/').Contains(owner.Value))
+                select new Arrow(pair.Key, FolderOf(project, pair.Key), homes[name], name)).Distinct();
     }
 
     /// <summary>For a project whose namespaces are folders. These arrows show extension members too.</summary>
@@ -77,13 +79,16 @@ internal static partial class FolderArrows
         RegexOptions.Multiline | RegexOptions.ExplicitCapture)]
     private static partial Regex TypeDeclaration();
 
-    // A property or a method: a type, then the name. Constructors and creations have a word of the language before it.
+    // A value of an enum, a nested type, or a record's parameter. Or a property or a method: a type, then the name.
+    // Constructors and creations have a word of the language before it.
     [GeneratedRegex(
+        @"(?<=\n    )(?<name>[A-Z]\w*)( = \w+)?,\n|\n +([a-z]+ )+(record|class|struct|enum) (?<name>[A-Z]\w*)|\b[A-Z]\w* (?<name>[A-Z]\w*)[,)]|" +
         @"(?<![\w.])(?!(public|private|internal|protected|static|new|return|throw|await|is|as|in|case|class|struct|record|enum|interface)\b)" +
         @"[\w<>\[\]?.,]+\s+(?<name>[A-Z]\w*)\s*(\{\s*(get|init|set)\b|=>|\()",
         RegexOptions.ExplicitCapture)]
     private static partial Regex MemberDeclaration();
 
-    [GeneratedRegex(@"\b[A-Z]\w*\b")]
+    // Behind a dot stands a member, unless the word before the dot is the type's folder.
+    [GeneratedRegex(@"(?<=(?<owner>\b\w*)\.|[^\w.]|\.\.)(?<name>[A-Z]\w*)", RegexOptions.ExplicitCapture)]
     private static partial Regex Word();
 }

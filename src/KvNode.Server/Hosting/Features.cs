@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
@@ -11,7 +10,7 @@ namespace KvNode.Server.Hosting;
 /// <summary>The features of this program. A new one adds one line here.</summary>
 internal static class Features
 {
-    [ModuleInitializer]
+    /// <summary>The program calls it before anything asks for a command.</summary>
     public static void Install() => CommandTable.SetDefault(All);
 
     /// <summary>COMMAND lists the rows in this order.</summary>

@@ -1,10 +1,14 @@
 using KvNode.Commands.Table;
+#if !WITHOUT_TRANSFER
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
+#else
+using KvNode.Commands.Settings;
+#endif
 
 namespace KvNode.Server.Hosting;
 
