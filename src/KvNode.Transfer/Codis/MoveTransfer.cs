@@ -76,13 +76,13 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
         {
             Stop(NotTheProtocol);
         }
-        catch (Exception e) when (e is IOException or ObjectDisposedException)
-        {
-            Stop("connection closed");
-        }
         catch (ReplyTooLargeException)
         {
             Stop("a value is too long to move");
+        }
+        catch (Exception e) when (e is IOException or ObjectDisposedException)
+        {
+            Stop("connection closed");
         }
     }
 

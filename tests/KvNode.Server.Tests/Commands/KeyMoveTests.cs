@@ -113,6 +113,20 @@ public sealed class KeyMoveTests : IAsyncLifetime
         Assert.Equal(keys, AsyncMoveRequest.Read(cx, hasSlot: true)!.Keys);
     }
 
+    [Fact]
+    public async Task AMoveSaysThatAValueIsTooLong()
+    {
+        using var target = Protocol.Client.RespClient.Open(_listener!.Address);
+        using var stop = new CancellationTokenSource();
+        using var writer = new RespWriter { BytesMax = 100_000 };
+        var messages = Enumerable.Range(0, 1).Select(_ =>
+        {
+            writer.Bulk(new byte[2 * writer.BytesMax]);
+            return true;
+        });
+        Assert.Equal("a value is too long to move", await new MoveTransfer(target, chunkBytes: 1, stop).RunAsync(writer, messages));
+    }
+
     /// <param name="run">Answers the commands that MIGRATE gives to its own cluster.</param>
     private async Task<string> MigrateAsync(FakeNode node, Func<string[], string> run, string options = "")
     {
