@@ -159,6 +159,11 @@ internal sealed class RespClient : IDisposable
         ReadOnlyMemory<byte> reply;
         while (!TryTake(out reply))
         {
+            if (_scanner.BytesAnnounced > BufferBytes && _buffer[_start] == (byte)'$')
+            {
+                return ReadLongString();
+            }
+
             Advance(_stream.Read(MakeRoom().Span));
         }
 
@@ -224,6 +229,21 @@ internal sealed class RespClient : IDisposable
         }
 
         return isWhole;
+    }
+
+    /// <summary>Reads the rest of a reply that is one string into its own array, so that a payload is in memory only once.</summary>
+    private ServerReply ReadLongString()
+    {
+        const int LineEndBytes = 2;
+        var held = _buffer.AsSpan(_start.._end);
+        held = held[(held.IndexOf((byte)'\n') + 1)..];
+        var text = new byte[held.Length + _scanner.BytesAnnounced - LineEndBytes];
+        held.CopyTo(text);
+        _stream.ReadExactly(text.AsSpan(held.Length));
+        _stream.ReadExactly(_buffer.AsSpan(0, LineEndBytes));
+        (_start, _end) = (0, 0);
+        _scanner.Begin(1);
+        return new ServerReply('$', text, []);
     }
 
     /// <summary>Moves the beginning of the next reply to the front of a buffer that also holds the string at hand.</summary>

@@ -56,6 +56,19 @@ public sealed class RespClientTests
     }
 
     [Fact]
+    public void ALongStringIsInMemoryOnce()
+    {
+        const int Length = 8_000_000;
+        var reply = $"${Length}\r\n{new string('a', Length)}\r\n";
+        using var server = new Server(command => command.Contains("PING", StringComparison.Ordinal) ? "+PONG\r\n" : reply);
+        using var client = Protocol.Client.RespClient.Open(server.Address);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        Assert.Equal(Length, client.Ask("DUMP").Text!.Length);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, Length, Length * 3 / 2);
+        Assert.Equal("PONG", client.Ask("PING").ToString());
+    }
+
+    [Fact]
     public void ThePartsOfAnAnswerShareOneLimit()
     {
         using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${ProtocolLimits.ReplyBytesMax - 99}\r\n", isBrief: true);
