@@ -95,21 +95,13 @@ internal ref struct RdbReader(ReadOnlySpan<byte> bytes)
         return Lzf.TryDecompress(packed, target);
     }
 
-    /// <summary>Reads a score as text.</summary>
-    /// <inheritdoc cref="TryReadString"/>
-    public bool TryReadScore(bool isBinary, RdbScratch scratch, out ReadOnlySpan<byte> text)
+    /// <summary>Reads a score: its text, or the 8 bytes of a binary one, little-endian.</summary>
+    public bool TryReadScore(bool isBinary, out ReadOnlySpan<byte> score)
     {
-        text = default;
+        score = default;
         if (isBinary)
         {
-            if (!TryTake(sizeof(double), out var bytes) || double.IsNaN(BinaryPrimitives.ReadDoubleLittleEndian(bytes)))
-            {
-                return false;
-            }
-
-            var target = scratch.Take(RespDouble.TextBytesMax);
-            text = target[..RespDouble.Format(BinaryPrimitives.ReadDoubleLittleEndian(bytes), target)];
-            return true;
+            return TryTake(sizeof(double), out score) && !double.IsNaN(BinaryPrimitives.ReadDoubleLittleEndian(score));
         }
 
         if (!TryTake(1, out var length))
@@ -117,8 +109,8 @@ internal ref struct RdbReader(ReadOnlySpan<byte> bytes)
             return false;
         }
 
-        text = length[0] == InfinityCode ? "inf"u8 : "-inf"u8;
-        return length[0] >= InfinityCode || TryTake(length[0], out text);
+        score = length[0] == InfinityCode ? "inf"u8 : "-inf"u8;
+        return length[0] >= InfinityCode || TryTake(length[0], out score);
     }
 
     /// <summary>Passes over a string.</summary>

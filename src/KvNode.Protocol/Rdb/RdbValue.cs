@@ -28,6 +28,9 @@ internal ref struct RdbValue
     public readonly bool HasMore => IsQuickList(_form) ? _pieces.HasMore :
         IsPlain(_form) || _form == RdbForm.IntSet ? _read < _count : !_packed.IsEmpty && _packed[0] != End;
 
+    /// <summary>The element for a score is 8 bytes, little-endian. In the other forms it is text.</summary>
+    public readonly bool HasBinaryScores => _form == RdbForm.BinaryScores;
+
     /// <summary>As many elements as announced were read, and nothing stands behind them.</summary>
     public readonly bool IsComplete => IsQuickList(_form) ? _pieces.IsComplete :
         (_read == _count || _count == Unknown)
@@ -84,7 +87,7 @@ internal ref struct RdbValue
         for (; elements < count; elements++)
         {
             var length = 0L;
-            if (!(IsScore(form, elements) ? strings.TryReadScore(form == RdbForm.BinaryScores, scratch, out _) : strings.TrySkipString(out length)))
+            if (!(IsScore(form, elements) ? strings.TryReadScore(form == RdbForm.BinaryScores, out _) : strings.TrySkipString(out length)))
             {
                 break;
             }
@@ -104,8 +107,7 @@ internal ref struct RdbValue
         return _form switch
         {
             RdbForm.ZipLists or RdbForm.ListPacks => _pieces.TryRead(scratch, out element),
-            RdbForm.TextScores or RdbForm.BinaryScores when isValue =>
-                _strings.TryReadScore(_form == RdbForm.BinaryScores, scratch, out element),
+            RdbForm.TextScores or RdbForm.BinaryScores when isValue => _strings.TryReadScore(HasBinaryScores, out element),
             RdbForm.String or RdbForm.Strings or RdbForm.TextScores or RdbForm.BinaryScores => _strings.TryReadString(scratch, out element),
             RdbForm.ZipMap => ZipMap.TryRead(ref _packed, isValue, out element),
             RdbForm.ZipList => ZipList.TryRead(ref _packed, scratch, out element),

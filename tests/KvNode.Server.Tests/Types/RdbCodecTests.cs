@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -42,6 +43,15 @@ public sealed class RdbCodecTests
     }
 
     [Fact]
+    public void ASyncSendsAScoreAsThePayloadSpellsIt()
+    {
+        const string Head = "*4\r\n$4\r\nZADD\r\n$1\r\nk\r\n";
+        Assert.Equal(Head + "$3\r\n0.1\r\n$1\r\na\r\n", CommandsFor([3, 1, 1, (byte)'a', 3, .. "0.1"u8]));
+        Assert.Equal(Head + "$3\r\n0.1\r\n$1\r\na\r\n", CommandsFor([17, 15, 15, 0, 0, 0, 2, 0, 0x81, (byte)'a', 2, 0x83, .. "0.1"u8, 4, 0xFF]));
+        Assert.Equal(Head + "$19\r\n0.10000000000000001\r\n$1\r\na\r\n", CommandsFor([5, 1, 1, (byte)'a', .. BytesOf(0.1)]));
+    }
+
+    [Fact]
     public void APayloadHasNoStringThatTheStoreRefuses() => Assert.Equal(StoreLimits.ValueBytesMax, RdbReader.StringBytesMax);
 
     private static byte[] BytesOf(double score)
@@ -49,6 +59,14 @@ public sealed class RdbCodecTests
         var bytes = new byte[sizeof(double)];
         BinaryPrimitives.WriteDoubleLittleEndian(bytes, score);
         return bytes;
+    }
+
+    private static string CommandsFor(byte[] value)
+    {
+        using var commands = new ChangeWriter();
+        Assert.True(DataType.CodecOf(value)!.TryRewrite("k"u8, value, commands));
+        commands.Close();
+        return Wire.Text(commands.Written);
     }
 
     private static UInt128 DigestOf(byte[] value) => Assert.NotNull(DataType.CodecOf(value)!.Digest(value));

@@ -33,7 +33,7 @@ internal sealed class BagType() : PlainType(ItemParts.Both, (RdbType, RdbForm.St
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("BAGSET"u8, key, ref items, sink);
 
     /// <summary>Anybody can send a payload to RESTORE, so its counts are checked as those of a command are.</summary>
-    public override bool TryReadValue(ref ReadOnlySpan<byte> element, RdbScratch scratch) => BagValue.IsCount(element);
+    public override bool TryReadValue(ref ReadOnlySpan<byte> element, bool isBinaryScore, RdbScratch scratch) => BagValue.IsCount(element);
 
     protected override long Store(WriteView db, ReadOnlySpan<byte> key, ref RdbItems items)
     {

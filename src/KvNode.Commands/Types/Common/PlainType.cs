@@ -104,7 +104,7 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
                 return false;
             }
 
-            Rewrite(key, ref items, sink);
+            RewritePayload(key, ref items, sink);
             return items.IsWrong ? throw new RdbFormatException("a value is damaged") : true;
         }
         finally
@@ -141,8 +141,12 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
     }
 
     /// <summary>Turns an element of a payload into the value that the store keeps; the reverse of <see cref="WriteValue"/>.</summary>
-    /// <param name="scratch">It may hold the element, and may take the value.</param>
-    public virtual bool TryReadValue(ref ReadOnlySpan<byte> element, RdbScratch scratch) => true;
+    /// <param name="isBinaryScore">See <see cref="RdbValue.HasBinaryScores"/>.</param>
+    /// <param name="scratch">It may take the value.</param>
+    public virtual bool TryReadValue(ref ReadOnlySpan<byte> element, bool isBinaryScore, RdbScratch scratch) => true;
+
+    /// <summary>Writes the commands that make the value of a payload.</summary>
+    protected virtual void RewritePayload(ReadOnlySpan<byte> key, ref RdbItems items, ICommandSink sink) => Rewrite(key, ref items, sink);
 
     protected virtual void WriteValue(RespWriter to, ReadOnlySpan<byte> value) => RdbWriter.WriteString(to, value);
 

@@ -10,10 +10,12 @@ internal ref struct RdbItems : IItemSource, IDisposable
     private readonly RdbScratch _packed = new();
     private readonly RdbScratch _names = new();
     private readonly RdbScratch _values = new();
+    private readonly RdbScratch _stored = new();
     private readonly PlainType _type;
     private readonly bool _overwrites;
     private RdbValue _elements;
     private ReadOnlySpan<byte> _name;
+    private ReadOnlySpan<byte> _element;
     private ReadOnlySpan<byte> _value;
 
     /// <param name="bytes">One of the type's bytes, and the value.</param>
@@ -45,6 +47,12 @@ internal ref struct RdbItems : IItemSource, IDisposable
     /// <summary>The part of the value that <see cref="Read"/> has not taken.</summary>
     public readonly ReadOnlySpan<byte> Value => _value;
 
+    /// <summary>The value as the payload has it.</summary>
+    public readonly ReadOnlySpan<byte> Element => _element;
+
+    /// <inheritdoc cref="RdbValue.HasBinaryScores"/>
+    public readonly bool HasBinaryScores => _elements.HasBinaryScores;
+
     public int ValueLength { get; private set; }
 
     public bool MoveNext()
@@ -55,7 +63,7 @@ internal ref struct RdbItems : IItemSource, IDisposable
         }
 
         IsWrong = (_type.Parts != ItemParts.Value && !(_elements.TryRead(_names, out _name) && _name.Length <= NameBytesMax))
-            || (_type.Parts != ItemParts.Name && !(_elements.HasMore && _elements.TryRead(_values, out _value) && _type.TryReadValue(ref _value, _values)));
+            || (_type.Parts != ItemParts.Name && !(_elements.HasMore && TryReadValue()));
         ValueLength = _value.Length;
         return !IsWrong;
     }
@@ -82,5 +90,13 @@ internal ref struct RdbItems : IItemSource, IDisposable
         _packed.Dispose();
         _names.Dispose();
         _values.Dispose();
+        _stored.Dispose();
+    }
+
+    private bool TryReadValue()
+    {
+        var isRead = _elements.TryRead(_values, out _element);
+        _value = _element;
+        return isRead && _type.TryReadValue(ref _value, HasBinaryScores, _stored);
     }
 }

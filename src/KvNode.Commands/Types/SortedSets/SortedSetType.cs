@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets.Geo;
@@ -74,13 +75,28 @@ internal sealed class SortedSetType() : PlainType(
         }
     }
 
-    public override bool TryReadValue(ref ReadOnlySpan<byte> element, RdbScratch scratch)
+    public override bool TryReadValue(ref ReadOnlySpan<byte> element, bool isBinaryScore, RdbScratch scratch)
     {
-        var isNumber = RespDouble.TryParse(element, out var score);
+        var isNumber = isBinaryScore ? BinaryPrimitives.TryReadDoubleLittleEndian(element, out var score) : RespDouble.TryParse(element, out score);
         var value = scratch.Take(ScoreBytes.Length);
         ScoreBytes.Write(value, score);
         element = value;
         return isNumber;
+    }
+
+    /// <summary>A score that is text goes as it stands: printed anew, 0.1 would have 17 digits.</summary>
+    protected override void RewritePayload(ReadOnlySpan<byte> key, ref RdbItems items, ICommandSink sink)
+    {
+        if (items.HasBinaryScores)
+        {
+            Rewrite(key, ref items, sink);
+            return;
+        }
+
+        while (items.MoveNext())
+        {
+            sink.Add("ZADD"u8, key, items.Element, items.Name);
+        }
     }
 
     protected override void WriteValue(RespWriter to, ReadOnlySpan<byte> value) => RdbWriter.WriteScore(to, ScoreBytes.Read(value));
