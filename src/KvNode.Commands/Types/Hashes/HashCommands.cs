@@ -184,22 +184,7 @@ internal static class HashCommands
         cx.Reply.Bulk(digits);
     }
 
-    private static void Delete(ref WriteContext cx)
-    {
-        using var hash = cx.Hash(cx.Args[1]);
-        if (hash.IsWrongType)
-        {
-            return;
-        }
-
-        var deleted = 0;
-        for (var i = 2; i < cx.Args.Count; i++)
-        {
-            deleted += hash.Remove(cx.Args[i]) ? 1 : 0;
-        }
-
-        cx.Reply.Integer(deleted);
-    }
+    private static void Delete(ref WriteContext cx) => MemberHandlers.Remove(cx.Hash(cx.Args[1]), cx.Args, cx.Reply);
 
     private static void Get(ref ReadContext cx)
     {
@@ -237,14 +222,7 @@ internal static class HashCommands
         }
     }
 
-    private static void Length(ref ReadContext cx)
-    {
-        using var hash = cx.Hash(cx.Args[1]);
-        if (!hash.IsWrongType)
-        {
-            cx.Reply.Integer(hash.Count);
-        }
-    }
+    private static void Length(ref ReadContext cx) => MemberHandlers.Count(cx.Hash(cx.Args[1]), cx.Reply);
 
     private static void LengthOfValue(ref ReadContext cx)
     {

@@ -6,7 +6,7 @@ namespace KvNode.Commands.Types.Hashes;
 
 /// <summary>A hash at a key, or the empty hash where there is none. Dispose it: that writes the key, once for all changes.</summary>
 /// <remarks>One item <c>m field</c> for each field. In a read view it can only be read.</remarks>
-internal ref struct HashValue : ICollectionValue
+internal ref struct HashValue : IMemberValue
 {
     private Collection _items;
 

@@ -88,22 +88,7 @@ internal static class SetCommands
         cx.Reply.Integer(added);
     }
 
-    private static void Remove(ref WriteContext cx)
-    {
-        using var set = cx.Set(cx.Args[1]);
-        if (set.IsWrongType)
-        {
-            return;
-        }
-
-        var removed = 0;
-        for (var i = 2; i < cx.Args.Count; i++)
-        {
-            removed += set.Remove(cx.Args[i]) ? 1 : 0;
-        }
-
-        cx.Reply.Integer(removed);
-    }
+    private static void Remove(ref WriteContext cx) => MemberHandlers.Remove(cx.Set(cx.Args[1]), cx.Args, cx.Reply);
 
     private static void Pop(ref WriteContext cx)
     {
@@ -187,14 +172,7 @@ internal static class SetCommands
         }
     }
 
-    private static void Count(ref ReadContext cx)
-    {
-        using var set = cx.Set(cx.Args[1]);
-        if (!set.IsWrongType)
-        {
-            cx.Reply.Integer(set.Count);
-        }
-    }
+    private static void Count(ref ReadContext cx) => MemberHandlers.Count(cx.Set(cx.Args[1]), cx.Reply);
 
     private static IEnumerator<Pause>? Members(ref ReadContext cx)
     {

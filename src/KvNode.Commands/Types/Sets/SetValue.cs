@@ -6,7 +6,7 @@ namespace KvNode.Commands.Types.Sets;
 
 /// <summary>A set at a key, or the empty set where there is none. Dispose it: that writes the key, once for all changes.</summary>
 /// <remarks>One item <c>m member</c> without a value for each member. In a read view it can only be read.</remarks>
-internal ref struct SetValue : ICollectionValue
+internal ref struct SetValue : IMemberValue
 {
     private Collection _items;
 

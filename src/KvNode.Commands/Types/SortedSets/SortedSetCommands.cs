@@ -125,22 +125,7 @@ internal static class SortedSetCommands
         }
     }
 
-    private static void Remove(ref WriteContext cx)
-    {
-        using var set = cx.SortedSet(cx.Args[1]);
-        if (set.IsWrongType)
-        {
-            return;
-        }
-
-        var removed = 0;
-        for (var i = 2; i < cx.Args.Count; i++)
-        {
-            removed += set.Remove(cx.Args[i]) ? 1 : 0;
-        }
-
-        cx.Reply.Integer(removed);
-    }
+    private static void Remove(ref WriteContext cx) => MemberHandlers.Remove(cx.SortedSet(cx.Args[1]), cx.Args, cx.Reply);
 
     private static void Score(ref ReadContext cx)
     {
@@ -178,14 +163,7 @@ internal static class SortedSetCommands
         }
     }
 
-    private static void Count(ref ReadContext cx)
-    {
-        using var set = cx.SortedSet(cx.Args[1]);
-        if (!set.IsWrongType)
-        {
-            cx.Reply.Integer(set.Count);
-        }
-    }
+    private static void Count(ref ReadContext cx) => MemberHandlers.Count(cx.SortedSet(cx.Args[1]), cx.Reply);
 
     private static void Rank(ref ReadContext cx, bool isReverse)
     {

@@ -11,7 +11,7 @@ namespace KvNode.Commands.Types.SortedSets;
 /// Each member has two items: <c>m member</c> with its score, and <c>s score member</c> without a value. Members of one score are in
 /// byte order. In a read view it can only be read.
 /// </remarks>
-internal ref struct SortedSetValue : ICollectionValue
+internal ref struct SortedSetValue : IMemberValue
 {
     private const byte ByScore = (byte)'s';
 
