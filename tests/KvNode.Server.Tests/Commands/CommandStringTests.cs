@@ -50,7 +50,7 @@ public class CommandStringTests
         using var runner = new CommandRunner();
         runner.Store.PutHash("h");
         Assert.Equal(WrongType, runner.Run("SET h 1 GET"));
-        Assert.Equal("(Hash)", runner.Store.Find("h"));
+        Assert.Equal("(hash)", runner.Store.Find("h"));
         Assert.Equal("+OK\r\n", runner.Run("SET h 1"));
         Assert.Equal("$1\r\n1\r\n", runner.Run("GET h"));
     }

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
@@ -59,12 +60,12 @@ internal sealed class TestKeyspace : IDisposable
         _ = hash.Set("field"u8, "value"u8);
     });
 
-    /// <summary>The string at the key, <c>(Hash)</c> or another kind; null when there is none.</summary>
+    /// <summary>The string at the key, <c>(hash)</c> or another kind; null when there is none.</summary>
     public string? Find(string key)
     {
         using var view = Store.OpenView();
         return !view.TryGet(Wire.Bytes(key), out var value, out var kind) ? null
-            : kind == ValueKind.String ? Wire.Text(value) : $"({kind})";
+            : kind == ValueKind.String ? Wire.Text(value) : $"({Wire.Text(DataType.Of(kind).Name)})";
     }
 
     public void Write(Action<WriteView> write)
