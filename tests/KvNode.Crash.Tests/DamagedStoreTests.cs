@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

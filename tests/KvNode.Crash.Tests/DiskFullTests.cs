@@ -1,6 +1,3 @@
-using KvNode.Commands;
-using KvNode.Protocol.Client;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Net.Sockets;
-using KvNode.Commands;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

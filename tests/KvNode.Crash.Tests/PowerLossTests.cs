@@ -1,5 +1,3 @@
-using KvNode.Commands;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Protocol.Client;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

@@ -1,7 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
-using KvNode.Protocol.Client;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
 using KvNode.Testing;

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
 

@@ -1,4 +1,3 @@
-using KvNode.Commands;
 using KvNode.Server.Hosting;
 using KvNode.Server.Upgrade;
 using KvNode.Testing;

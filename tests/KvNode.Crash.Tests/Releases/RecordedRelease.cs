@@ -1,6 +1,4 @@
 using System.Net;
-using KvNode.Commands;
-using KvNode.Server.Hosting;
 using KvNode.Testing;
 
 namespace KvNode.Crash.Tests;

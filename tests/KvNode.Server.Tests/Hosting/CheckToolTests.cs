@@ -4,7 +4,6 @@ using System.Text.RegularExpressions;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
-using KvNode.Protocol.Client;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Storage;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands.Table;
-using KvNode.Protocol.Client;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
 using KvNode.Testing;

@@ -1,6 +1,5 @@
 using System.Net;
 using KvNode.Commands.Table;
-using KvNode.Protocol.Client;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
 using KvNode.Testing;

@@ -4,7 +4,6 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Lists;
 using KvNode.Commands.Types.Strings;
-using KvNode.Protocol.Client;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;

@@ -1,7 +1,7 @@
+#if NEXT_CLUSTER_LEVEL
 using KvNode.Commands;
 using KvNode.Commands.Table;
 
-#if NEXT_CLUSTER_LEVEL
 namespace KvNode.Server.Admin;
 
 /// <summary>Commands that the next version might add. They are only in a build with <c>-p:NextClusterLevel=true</c>,
