@@ -5,7 +5,7 @@ using KvNode.Protocol;
 namespace KvNode.Server;
 
 /// <summary>
-/// Every bound of the server in one place. A bound with a flag is a <see cref="Bounds"/>, one that nobody can turn is a
+/// The bounds of sessions, connections and the node. A bound with a flag is a <see cref="Bounds"/>, one that nobody can turn is a
 /// constant. Sizes are bytes, times are seconds unless the name says otherwise.
 /// </summary>
 /// <remarks>
@@ -53,10 +53,10 @@ internal static class Limits
     /// <summary>Keys that one client watches.</summary>
     public const int WatchedBytesMax = 16 * MiB;
 
-    /// <summary>So does one whose reply has more items, or that passes more deleted ones on a walk.</summary>
+    /// <summary>A read runs on a thread of its own if its reply has more items, or if it passes more deleted ones on a walk.</summary>
     public const int PromptItemsMax = 8 * KiB;
 
-    /// <summary>Such threads at one time; further commands wait.</summary>
+    /// <summary>Commands on threads of their own at one time; further ones wait.</summary>
     public const int SlowCommandsMax = 8;
 
     /// <summary>Threads that wait for cold pages. The reads of further clients are started when one of them is free.</summary>

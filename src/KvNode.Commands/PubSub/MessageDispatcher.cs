@@ -11,7 +11,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
     /// <summary>Deliveries that are gathered before the clients get them.</summary>
     private const int GatheredMax = 64 * 1024;
 
-    // The running courier's.
+    // Only the running dispatch uses it.
     private readonly List<Subscription> _subscriptions = [];
     private readonly List<Subscriptions> _clients = [];
     private int _gathered;

@@ -5,7 +5,7 @@ namespace KvNode.Commands.PubSub;
 /// <summary>The connection of a client that subscribes.</summary>
 internal interface ISubscriber
 {
-    /// <summary>Sends messages, in their order. The courier's thread; must not block.</summary>
+    /// <summary>Sends messages, in their order. The dispatcher's thread; must not block.</summary>
     void Push(ReadOnlySpan<Delivery> deliveries);
 
     /// <summary>Ends the connection at once. Any thread.</summary>
@@ -24,7 +24,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 
     public ISubscriber Subscriber { get; } = subscriber;
 
-    /// <summary>The messages that the client gets next. The courier's.</summary>
+    /// <summary>The messages that the client gets next. The dispatcher's.</summary>
     public List<Delivery> Inbox { get; } = [];
 
     /// <summary>Channels, patterns and shard channels.</summary>

@@ -48,7 +48,7 @@ internal sealed class TransferFeatures : IFeature
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
 
-    /// <summary>Other nodes would keep these records up to date at each write, and this one would not.</summary>
+    /// <summary>The letters are those of Transfer in the <see cref="SystemDatabase"/>. Other nodes would update these records at each write.</summary>
     public void Load(Storage.KeyspaceView view)
     {
         using var system = new SystemDatabase(view);

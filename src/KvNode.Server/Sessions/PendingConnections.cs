@@ -4,14 +4,14 @@ namespace KvNode.Server.Sessions;
 /// Connections that were accepted and have not said yet who they are, in the order they came. A feature of each connection,
 /// so that whoever waits for its first words can say so, and whoever accepts can ask the oldest to go when room runs short.
 /// </summary>
-/// <remarks>Any thread. A peer says who it is in its first segment, a client with room is no newcomer: what stays here is mute.</remarks>
+/// <remarks>Any thread. A peer says who it is in its first segment, a client with room is not pending: what stays here is mute.</remarks>
 internal sealed class PendingConnections
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<Stay> _stays = new();
 
     /// <summary>Begins a wait, which ends when the stay is disposed.</summary>
-    /// <param name="time">Bounds the wait; cancelled when the newcomer is asked to go. Disposed after the stay.</param>
+    /// <param name="time">Bounds the wait; cancelled when the connection is asked to go. Disposed after the stay.</param>
     public Stay Enter(CancellationTokenSource time)
     {
         var stay = new Stay(this, time);
@@ -47,8 +47,8 @@ internal sealed class PendingConnections
         }
     }
 
-    /// <summary>One newcomer's wait.</summary>
-    internal sealed class Stay(PendingConnections newcomers, CancellationTokenSource time) : IDisposable
+    /// <summary>The wait of one connection.</summary>
+    internal sealed class Stay(PendingConnections pending, CancellationTokenSource time) : IDisposable
     {
         /// <summary>In the list until it ends.</summary>
         public LinkedListNode<Stay> Place { get; set; } = null!;
@@ -56,7 +56,7 @@ internal sealed class PendingConnections
         /// <summary>It did not go by itself.</summary>
         public bool AskedToGo { get; private set; }
 
-        public void Dispose() => newcomers.Leave(Place);
+        public void Dispose() => pending.Leave(Place);
 
         // Under the lock, without which the source might be disposed meanwhile; what waits for it goes on elsewhere.
         internal void End()

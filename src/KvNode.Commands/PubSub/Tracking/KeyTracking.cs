@@ -9,7 +9,7 @@ namespace KvNode.Commands.PubSub.Tracking;
 internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, long? bytesMax = null)
 {
     private readonly Lock _lock = new();
-    private readonly InvalidationDispatcher _courier = new();
+    private readonly InvalidationDispatcher _dispatcher = new();
     private readonly TrackedKeys _keys = new(keysMax, bytesMax ?? CommandLimits.TrackedBytesMax);
     private readonly PrefixClients _prefixes = new();
     private readonly HashSet<TrackingClient> _clients = [];
@@ -104,7 +104,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
                     var message = MessageOf(excess.Key);
                     foreach (var owner in excess.Clients)
                     {
-                        _courier.Take(owner, message);
+                        _dispatcher.Take(owner, message);
                     }
                 }
             }
@@ -118,7 +118,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
         {
             if (options.Has(TrackingModes.Broadcast) ? PrefixClients.Covers(options, key) : _keys.Remove(key, client))
             {
-                _courier.Take(client, MessageOf(key));
+                _dispatcher.Take(client, MessageOf(key));
             }
         }
     }
@@ -201,7 +201,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
             }
             else
             {
-                _courier.Take(client, null);
+                _dispatcher.Take(client, null);
             }
         }
 
@@ -235,7 +235,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
     {
         if (!isOwn)
         {
-            _courier.Take(client, keys);
+            _dispatcher.Take(client, keys);
         }
         else if (client.Options is { } options && !options.Has(TrackingModes.NoLoop))
         {

@@ -81,7 +81,7 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
 
     public bool HasOwn => _hasOwn;
 
-    /// <summary>Messages on their way to the client. The courier's.</summary>
+    /// <summary>Messages on their way to the client. The dispatcher's.</summary>
     public List<byte[]?> Inbox { get; } = [];
 
     /// <summary>The keys that the present command reads are to be remembered.</summary>
