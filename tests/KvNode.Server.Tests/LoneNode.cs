@@ -311,7 +311,7 @@ internal sealed class LoneNode : IDisposable
 
         public long LargestBuffer { get; private set; }
 
-        public int ClusterLevel => 1;
+        public int ClusterLevel => KvNode.Commands.ClusterLevel.OfThisProgram;
 
         public long TimeMs { get; set; }
 

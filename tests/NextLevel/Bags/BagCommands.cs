@@ -69,6 +69,12 @@ internal static class BagCommands
 
     private static void Set(ref WriteContext cx)
     {
+        // A write does not rely on its row's Check: an entry of the log may come from any program.
+        if (!PairsFit(cx.Args, cx.Reply))
+        {
+            return;
+        }
+
         using var bag = cx.Bag(cx.Args[1]);
         if (bag.IsWrongType)
         {
