@@ -125,6 +125,13 @@ public sealed class SnapshotRoundTripTests
     {
         var records = Enumerable.Range(0, 20_000)
             .Select(i => new SnapshotRecord(Encoding.ASCII.GetBytes($"key:{i:D8}"), new byte[100])).ToList();
+
+        // The first round fills the shared pool of buffers, and other tests may empty it again.
+        Assert.InRange(Enumerable.Range(0, 5).Min(_ => AllocatedInRoundTrip(records)), 0, 2 << 20);
+    }
+
+    private static long AllocatedInRoundTrip(List<SnapshotRecord> records)
+    {
         var file = new MemoryStream(1 << 22);
         var piece = new byte[65_536];
         var before = GC.GetAllocatedBytesForCurrentThread();
@@ -146,7 +153,7 @@ public sealed class SnapshotRoundTripTests
             }
         }
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 << 20);
+        return GC.GetAllocatedBytesForCurrentThread() - before;
     }
 
     [Fact]
