@@ -37,8 +37,11 @@ expect "Biggest string found '\"cli:big\"' has 3" redis-cli -p "$node" --memkeys
 
 latency=$(redis-cli -p "$node" --raw --latency)
 [[ $latency =~ ^[0-9]+\ [0-9]+\ [0-9.]+\ [1-9][0-9]*$ ]] || fail "--latency prints '$latency', and not least, most, average and count"
-# It goes on for ever, and holds back what it prints to a pipe.
-first_line() { stdbuf -oL redis-cli -p "$node" --stat -i 0.1 | grep -m 1 requests; }
+# It goes on for ever, also without a reader, and holds back what it prints to a pipe.
+first_line() {
+    grep -m 1 requests < <(exec stdbuf -oL redis-cli -p "$node" --stat -i 0.1 2>&1)
+    kill $!
+}
 expect 'requests' first_line
 
 # A load without an error is there as a whole, also after the leader's death.
