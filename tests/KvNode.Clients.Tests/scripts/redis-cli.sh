@@ -39,7 +39,8 @@ latency=$(redis-cli -p "$node" --raw --latency)
 [[ $latency =~ ^[0-9]+\ [0-9]+\ [0-9.]+\ [1-9][0-9]*$ ]] || fail "--latency prints '$latency', and not least, most, average and count"
 # It goes on for ever, also without a reader, and holds back what it prints to a pipe.
 first_line() {
-    grep -m 1 requests < <(exec stdbuf -oL redis-cli -p "$node" --stat -i 0.1 2>&1)
+    exec 3< <(exec stdbuf -oL redis-cli -p "$node" --stat -i 0.1)
+    grep -m 1 requests <&3 || true
     kill $!
 }
 expect 'requests' first_line
