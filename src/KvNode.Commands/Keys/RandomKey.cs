@@ -1,4 +1,4 @@
-using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
@@ -66,7 +66,7 @@ internal static class RandomKey
             // No key may have the byte that is drawn: then it is the next one that a key has.
             last[common] = (byte)Random.Shared.Next(first[common], last[common] + 1);
             _ = TryTakeEnd(db, new KeyRange { Start = last.AsSpan(0, common + 1) }, descending: false, out var drawn);
-            range = RandomItems.Narrow(range, drawn.AsSpan(0, common + 1));
+            range = DrawsByName.Narrow(range, drawn.AsSpan(0, common + 1));
         }
 
         return range;

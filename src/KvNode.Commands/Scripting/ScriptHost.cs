@@ -173,7 +173,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         // The estimate may take long itself, so a script beyond its limit gets no more of them.
         if (Walked <= CommandLimits.WriteCostMax && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: true))
         {
-            Walked += CommandCost.OfValues(spec, args, _view);
+            Walked += CommandCost.OfValues(spec, args, _view, _level);
         }
 
         return Walked <= CommandLimits.WriteCostMax

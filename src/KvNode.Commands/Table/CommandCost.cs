@@ -30,11 +30,12 @@ internal static class CommandCost
     public static bool IsLong(CommandArgs args) =>
         args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;
 
-    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
     {
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
         var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
-        cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (spec.Work?.Invoke(args, view) ?? 0);
+        var work = level < ClusterLevel.Second ? spec.Level1Work ?? spec.Work : spec.Work;
+        cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (work?.Invoke(args, view) ?? 0);
         if (!ReadsValues(spec, args))
         {
             return cost;
@@ -69,8 +70,8 @@ internal static class CommandCost
     }
 
     /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
-    public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view) =>
-        Estimate(spec, args, view) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
+    public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram) =>
+        Estimate(spec, args, view, level) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
 
     /// <summary>The part that does not depend on what is stored.</summary>
     public static long OfArguments(CommandArgs args) => OfArguments(args.Count);

@@ -8,8 +8,8 @@ namespace KvNode.Commands.Table;
 /// <param name="bytesMax">A list that needs more fails as a reply of that length does.</param>
 internal sealed class MemberList(int bytesMax)
 {
-    // A member takes so many bytes beside its own.
-    private const int EntryBytes = 16;
+    /// <summary>A member takes so many bytes beside its own.</summary>
+    public const int EntryBytes = 16;
 
     private readonly List<Entry> _entries = [];
     private byte[] _bytes = [];
@@ -81,6 +81,17 @@ internal sealed class MemberList(int bytesMax)
         if (_entries.Count > 0)
         {
             _entries.RemoveRange(merged + 1, _entries.Count - merged - 1);
+        }
+    }
+
+    /// <summary>Gives each order of the members the same chance.</summary>
+    public void Shuffle(ref SeededRandom random)
+    {
+        var entries = CollectionsMarshal.AsSpan(_entries);
+        for (var i = entries.Length - 1; i > 0; i--)
+        {
+            var other = random.Next(i + 1);
+            (entries[i], entries[other]) = (entries[other], entries[i]);
         }
     }
 

@@ -41,6 +41,19 @@ internal struct TransactionCost
     /// <param name="most">The estimate ends when it is beyond.</param>
     public static long Estimate(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax)
     {
+        view.IsEstimatingStep = true;
+        try
+        {
+            return Sum(table, commands, view, most);
+        }
+        finally
+        {
+            view.IsEstimatingStep = false;
+        }
+    }
+
+    private static long Sum(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most)
+    {
         var grown = new Dictionary<int, Grown>();
         var ranges = new ArgRange[16];
         var (cost, ofScripts) = (0L, 0L);

@@ -25,6 +25,7 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
     [InlineData("list", "LINDEX {key} {old}; LRANGE {key} {old} {old}; LSET {key} {old} v")]
     [InlineData("set", "SADD {key} {new}; SREM {key} {new}")]
     [InlineData("set", "SISMEMBER {key} {old}; SCARD {key}; SSCAN {key} 0 COUNT 5; SRANDMEMBER {key}")]
+    [InlineData("set", "SPOP {key} 2; SADD {key} {new} {new}x")]
     [InlineData("zset", "ZADD {key} {old} {new}; ZREM {key} {new}")]
     [InlineData("zset", "ZINCRBY {key} 1 {old}; ZSCORE {key} {old}")]
     [InlineData("zset", "ZRANGEBYSCORE {key} {old} +inf LIMIT 0 3; ZREVRANGE {key} 0 2; ZRANGE {key} 0 2")]

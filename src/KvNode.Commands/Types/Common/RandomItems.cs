@@ -1,41 +1,31 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;
 
-/// <summary>Draws fields or members of a collection. The same seed draws the same ones from the same collection, on every node.</summary>
-/// <remarks>A collection of up to <see cref="EvenItemsMax"/> items is drawn from evenly. In a larger one nobody knows which item is the n-th, so
-/// a draw goes down as in a tree: among the names with a common beginning it draws the next byte, a few times. Names behind long gaps then come
-/// more often.</remarks>
-internal ref struct RandomItems
+/// <summary>Draws fields or members of a collection, each with the same chance.</summary>
+/// <remarks>It draws ranks, and finds their items. So the same seed draws the same ones from the same collection, on every node.</remarks>
+/// <param name="order">Has one item for each field or member.</param>
+/// <param name="valueBytes">If not 0, an item's name begins with its value of this length, as a score stands before its member.</param>
+internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 {
-    private const int EvenItemsMax = 1024;
-    private const int LevelsMax = 8;
-    private const int LeafItems = 64;
+    private const int SampledItems = 64;
     private const int PassedItemCost = 8;
+    private const int DrawCost = 16;
     private const int ReplyBytesMin = 6;
 
-    /// <summary>More items are drawn in one walk over all.</summary>
-    private const int SingleDrawsMax = 16;
+    /// <summary>More different items are answered in the collection's order, and not gathered before.</summary>
+    private const int GatheredMax = 16;
 
-    private readonly ItemsOfKey _items;
-    private readonly long _count;
-    private readonly byte[][] _all = [];
-    private SeededRandom _random;
+    /// <summary>If at least one in so many items is wanted, each rank gets a draw of its own. That needs no memory.</summary>
+    private const int DenseShare = 64;
 
-    private RandomItems(ItemsOfKey items, long count, long draws, ulong seed)
-    {
-        _items = items;
-        _count = count;
-        _random = new SeededRandom(seed);
-        if (count <= EvenItemsMax && draws > 1)
-        {
-            _all = Take(items, default, (int)count);
-        }
-    }
+    /// <summary>A node counts a collection once, so no size may be a reason to refuse a draw.</summary>
+    private const long CountingCostMax = 2 * CommandLimits.PromptCostMax;
 
     /// <summary>Reads <c>[count [word]]</c> from the third argument on. False after the error has been written.</summary>
     /// <param name="word">The option that asks for values, or nothing.</param>
@@ -73,28 +63,48 @@ internal ref struct RandomItems
         return true;
     }
 
-    /// <summary>Answers SRANDMEMBER and its like.</summary>
-    /// <param name="members">The number of fields or members that the key has.</param>
-    /// <param name="count">See <see cref="TryReadCount"/>.</param>
-    /// <param name="writeValue">Null: no values are wanted.</param>
-    public static IEnumerator<Pause>? Answer(ref ReadContext cx, long members, long? count, ValueWriter? writeValue)
+    /// <summary>The estimated length of so many fields or members together: the first few stand for all.</summary>
+    public static long LengthOf(KeyspaceView db, ReadOnlySpan<byte> key, long count)
     {
-        var hasValues = writeValue is not null;
-        var (items, seed, reply) = (cx.Db.ItemsOf(cx.Args[1]), cx.Seed, cx.Reply);
-        if (count > SingleDrawsMax)
+        var (met, bytes) = (0L, 0L);
+        using var items = db.ItemsOf(key).Members();
+        for (; met < Math.Min(count, SampledItems) && items.MoveNext(); met++)
         {
-            var most = Math.Min(count.Value, members);
-            MemberReply.WriteHeader(reply, most, hasValues);
-            return Write(items, members, most, seed, reply, writeValue);
+            bytes += items.Name.Length;
         }
 
-        var drawn = Draw(items, members, count ?? 1, seed, reply);
+        return bytes * count / Math.Max(met, 1);
+    }
+
+    public static void WriteOne(RespWriter reply, MemberList drawn) =>
+        reply.BulkOrNull(drawn.Count > 0, drawn.Count > 0 ? drawn[0] : default);
+
+    /// <summary>Answers SRANDMEMBER and its like.</summary>
+    /// <param name="count">See <see cref="TryReadCount"/>.</param>
+    /// <param name="writeValue">Null: no values are wanted.</param>
+    public IEnumerator<Pause>? Answer(ref ReadContext cx, long? count, ValueWriter? writeValue)
+    {
+        if (cx.Level < ClusterLevel.Second)
+        {
+            return DrawsByName.Answer(ref cx, order.Count, count, writeValue);
+        }
+
+        var (hasValues, reply) = (writeValue is not null, cx.Reply);
+        if (count > GatheredMax)
+        {
+            var most = Math.Min(count.Value, order.Count);
+            MemberReply.WriteHeader(reply, most, hasValues);
+            return Write(most, cx.Seed, reply, writeValue);
+        }
+
+        var drawn = Draw(count ?? 1, cx.Seed, reply);
         if (count is null)
         {
             WriteOne(reply, drawn);
             return null;
         }
 
+        var items = cx.Db.ItemsOf(cx.Args[1]);
         MemberReply.WriteHeader(reply, drawn.Count, hasValues);
         for (var i = 0; i < drawn.Count; i++)
         {
@@ -109,178 +119,118 @@ internal ref struct RandomItems
     }
 
     /// <summary>The cost of drawing as many items as the command's third argument says.</summary>
-    public static long EstimateWork(CommandArgs args, KeyspaceView db)
+    public long EstimateWork(CommandArgs args, KeyspaceView db)
     {
-        var draws = 1L;
-        _ = args.Count > 2 && CommandNumbers.TryParse(args[2], out draws);
-        var count = db.CountItems(args[1]);
-        var walked = count <= EvenItemsMax ? count : draws is >= 0 and <= SingleDrawsMax ? draws * LeafItems : count;
-        return draws < 0 ? PassedItemCost * Math.Clamp(-draws, count, ProtocolLimits.ReplyBytesMax)
-            : (PassedItemCost * walked) + LengthOf(db, args[1], Math.Min(draws, count));
+        var wanted = 1L;
+        _ = args.Count > 2 && CommandNumbers.TryParse(args[2], out wanted);
+        var draws = wanted < 0 ? -Math.Max(wanted, -ProtocolLimits.ReplyBytesMax) : Math.Min(wanted, order.Count);
+        var (passed, uncounted) = order.EstimateVisit(draws);
+        return (PassedItemCost * passed) + Math.Min(PassedItemCost * uncounted, CountingCostMax)
+            + (wanted < 0 ? DrawCost * draws : LengthOf(db, args[1], draws));
     }
 
-    /// <summary>The estimated length of so many fields or members together: the first few stand for all.</summary>
-    public static long LengthOf(KeyspaceView db, ReadOnlySpan<byte> key, long count)
+    /// <summary>Draws different items, as many as wanted and as the list holds. If the number is negative, items may come again.</summary>
+    /// <param name="reply">For as many repeated items as it could not hold, the call fails as the reply would.</param>
+    /// <returns>The items in random order; in the collection's order if all were wanted.</returns>
+    public MemberList Draw(long wanted, ulong seed, RespWriter reply)
     {
-        var (met, bytes) = (0L, 0L);
-        using var items = db.ItemsOf(key).Members();
-        for (; met < Math.Min(count, LeafItems) && items.MoveNext(); met++)
-        {
-            bytes += items.Name.Length;
-        }
-
-        return bytes * count / Math.Max(met, 1);
-    }
-
-    /// <summary>Draws different items, as many as wanted and there are. If the number is negative, items may come again.</summary>
-    /// <param name="count">Number of items that can be drawn.</param>
-    /// <param name="reply">For as many items as it could not hold, the call fails as the reply would.</param>
-    public static MemberList Draw(ItemsOfKey items, long count, long wanted, ulong seed, RespWriter reply)
-    {
-        var random = new RandomItems(items, count, Math.Abs(wanted), seed);
         var drawn = new MemberList(ProtocolLimits.ReplyBytesMax);
-        if (count == 0)
+        if (order.Count == 0)
         {
             return drawn;
         }
 
-        if (wanted == 1)
-        {
-            drawn.Add(random.Next());
-            return drawn;
-        }
-
-        if (wanted >= 0)
-        {
-            random.DrawDifferent(wanted, drawn);
-            return drawn;
-        }
-
-        if (-wanted > reply.BytesMax / ReplyBytesMin)
+        if (-wanted > Math.Min(reply.BytesMax / ReplyBytesMin, ProtocolLimits.ReplyBytesMax / MemberList.EntryBytes))
         {
             throw new ReplyTooLargeException(reply.BytesMax);
         }
 
-        for (; wanted < 0; wanted++)
+        var random = new SeededRandom(seed);
+        var draws = wanted < 0 ? -wanted : Math.Min(wanted, order.Count);
+        using var items = order.Visit(draws);
+        foreach (var rank in wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next()))
         {
-            drawn.Add(random.Next());
+            items.MoveTo(rank);
+            if (wanted > 0 && !drawn.HasRoomFor(items.Name[valueBytes..]))
+            {
+                break;
+            }
+
+            drawn.Add(items.Name[valueBytes..]);
+        }
+
+        if (wanted < order.Count)
+        {
+            drawn.Shuffle(ref random);
         }
 
         return drawn;
     }
 
-    /// <summary>Writes many different items, one at a step, in the order of their names. Nothing is kept, however many they are.</summary>
+    /// <summary>Writes many different items, and passes at most one at a step.</summary>
     /// <param name="wanted">At most as many as there are.</param>
-    private static IEnumerator<Pause> Write(ItemsOfKey items, long count, long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue)
+    private IEnumerator<Pause> Write(long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue)
     {
-        var random = new SeededRandom(seed);
-        using var walk = items.Members();
-        for (; wanted > 0 && walk.MoveNext(); count--)
+        using var items = order.Visit(wanted);
+        foreach (var rank in DifferentRanks(order.Count, wanted, seed))
         {
-            if (IsTaken(ref random, count, wanted))
+            while (!items.StepTo(rank))
             {
-                MemberReply.WriteName(reply, walk.Name, writeValue is not null);
-                writeValue?.Invoke(reply, walk.Value);
-                wanted--;
+                yield return default;
             }
 
+            MemberReply.WriteName(reply, items.Name[valueBytes..], writeValue is not null);
+            writeValue?.Invoke(reply, valueBytes == 0 ? items.Value : items.Name[..valueBytes]);
             yield return default;
         }
     }
 
-    public static void WriteOne(RespWriter reply, MemberList drawn) =>
-        reply.BulkOrNull(drawn.Count > 0, drawn.Count > 0 ? drawn[0] : default);
-
-    /// <summary>The names of a range that begin with a prefix. All names of the range share the prefix, except for its last byte.</summary>
-    public static KeyRange Narrow(KeyRange range, ReadOnlySpan<byte> prefix) => prefix[^1] == byte.MaxValue
-        ? new KeyRange { Start = prefix, End = range.End, HasEnd = range.HasEnd }
-        : new KeyRange { Start = prefix, End = (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)], HasEnd = true };
-
-    private byte[] Next()
+    /// <summary>Ascending ranks, of which some may be equal.</summary>
+    private static long[] AnyRanks(long count, long wanted, ulong seed)
     {
-        if (_all.Length > 0)
+        var random = new SeededRandom(seed);
+        var ranks = new long[wanted];
+        foreach (ref var rank in ranks.AsSpan())
         {
-            return _all[_random.Next(_all.Length)];
+            rank = Below(count, ref random);
         }
 
-        if (_count > EvenItemsMax)
-        {
-            var leaf = Take(_items, Descend(), LeafItems);
-            return leaf[_random.Next(leaf.Length)];
-        }
-
-        using var items = _items.Members();
-        for (var passed = _random.Next((int)_count); passed >= 0; passed--)
-        {
-            _ = items.MoveNext();
-        }
-
-        return items.Name.ToArray();
+        Array.Sort(ranks);
+        return ranks;
     }
 
-    /// <summary>Draws different items; all of them if there are no more. It stops when the list is full.</summary>
-    private void DrawDifferent(long wanted, MemberList taken)
-    {
-        if (wanted <= SingleDrawsMax && _count > EvenItemsMax)
-        {
-            for (var draws = wanted * SingleDrawsMax; draws > 0 && taken.Count < wanted; draws--)
-            {
-                var item = Next();
-                if (!taken.Has(item))
-                {
-                    taken.Add(item);
-                }
-            }
+    /// <summary>Ascending ranks. Each set of so many has the same chance.</summary>
+    private static IEnumerable<long> DifferentRanks(long count, long wanted, ulong seed) =>
+        wanted < count / DenseShare ? SparseRanks(count, wanted, seed) : DenseRanks(count, wanted, seed);
 
-            return;
+    /// <summary>Floyd's algorithm.</summary>
+    private static long[] SparseRanks(long count, long wanted, ulong seed)
+    {
+        var random = new SeededRandom(seed);
+        var taken = new HashSet<long>();
+        for (var last = count - wanted; last < count; last++)
+        {
+            _ = taken.Add(Below(last + 1, ref random)) || taken.Add(last);
         }
 
-        using var items = _items.Members();
-        for (var left = _count; left > 0 && taken.Count < wanted && items.MoveNext() && taken.HasRoomFor(items.Name); left--)
+        long[] ranks = [.. taken];
+        Array.Sort(ranks);
+        return ranks;
+    }
+
+    /// <summary>Selection sampling: a rank is taken with the chance that so many of those that are left are still wanted.</summary>
+    private static IEnumerable<long> DenseRanks(long count, long wanted, ulong seed)
+    {
+        var random = new SeededRandom(seed);
+        for (var rank = 0L; wanted > 0; rank++)
         {
-            if (IsTaken(ref _random, left, wanted - taken.Count))
+            if (Below(count - rank, ref random) < wanted)
             {
-                taken.Add(items.Name);
+                wanted--;
+                yield return rank;
             }
         }
     }
 
-    /// <summary>An item is taken with the chance that so many of those that are left are still wanted.</summary>
-    private static bool IsTaken(ref SeededRandom random, long left, long wanted) => (long)(random.Next() % (ulong)left) < wanted;
-
-    private static byte[][] Take(ItemsOfKey items, in KeyRange range, int most)
-    {
-        var taken = new List<byte[]>();
-        using var names = items.Members(range);
-        while (taken.Count < most && names.MoveNext())
-        {
-            taken.Add(names.Name.ToArray());
-        }
-
-        return [.. taken];
-    }
-
-    /// <summary>A range with at least one name.</summary>
-    private KeyRange Descend()
-    {
-        var range = default(KeyRange);
-        for (var level = 0; level < LevelsMax; level++)
-        {
-            var first = Take(_items, range, 1)[0];
-            var last = Take(_items, new KeyRange { Start = range.Start, End = range.End, HasEnd = range.HasEnd, Descending = true }, 1)[0];
-            var common = first.AsSpan().CommonPrefixLength(last);
-            if (common == first.Length)
-            {
-                // Other names begin with this one: the few that are left are as good as equal.
-                return range;
-            }
-
-            // No name may have the byte that is drawn: then it is the next one that a name has.
-            last[common] = (byte)(first[common] + _random.Next(last[common] - first[common] + 1));
-            var drawn = Take(_items, new KeyRange { Start = last.AsSpan(0, common + 1) }, 1)[0].AsSpan(0, common + 1);
-            range = Narrow(range, drawn);
-        }
-
-        return range;
-    }
+    private static long Below(long bound, ref SeededRandom random) => (long)(random.Next() % (ulong)bound);
 }

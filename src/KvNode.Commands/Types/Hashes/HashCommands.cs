@@ -1,8 +1,10 @@
 using System.Globalization;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Hashes;
 
@@ -42,7 +44,8 @@ internal static class HashCommands
             Since = "6.2.0",
             Tips = ["nondeterministic_output"],
             LeavesItems = true,
-            Work = RandomItems.EstimateWork,
+            Work = EstimateDraw,
+            Level1Work = DrawsByName.EstimateWork,
         },
     ];
 
@@ -253,6 +256,12 @@ internal static class HashCommands
         return LongReplies.Write(cx.Reply, hash.Scan(), hasNames, hasValues);
     }
 
+    private static long EstimateDraw(CommandArgs args, KeyspaceView db)
+    {
+        using var hash = db.Hash(args[1]);
+        return hash.Draws.EstimateWork(args, db);
+    }
+
     private static IEnumerator<Pause>? Draw(ref ReadContext cx)
     {
         if (!RandomItems.TryReadCount(cx.Args, "WITHVALUES"u8, cx.Reply, out var count, out var withValues))
@@ -261,7 +270,7 @@ internal static class HashCommands
         }
 
         using var hash = cx.Hash(cx.Args[1]);
-        return hash.IsWrongType ? null : RandomItems.Answer(ref cx, hash.Count, count, withValues ? HashType.AnswerValue : null);
+        return hash.IsWrongType ? null : hash.Draws.Answer(ref cx, count, withValues ? HashType.AnswerValue : null);
     }
 
     private static bool PairsFit(CommandArgs args, RespWriter reply) =>

@@ -19,6 +19,8 @@ internal ref struct HashValue : IMemberValue
 
     public readonly long Count => _items.Items;
 
+    public readonly RandomItems Draws => new(_items.OrderOf(Collection.Member, Count));
+
     public readonly bool TryGet(ReadOnlySpan<byte> field, out ReadOnlySpan<byte> value) => _items.TryGet(Collection.Member, field, out value);
 
     /// <returns>True when the field is new.</returns>

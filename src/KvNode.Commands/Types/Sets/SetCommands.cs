@@ -1,5 +1,8 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Common.Level1;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Sets;
 
@@ -18,7 +21,8 @@ internal static class SetCommands
             Complexity = "O(N) where N is the number of members passed.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
-            Work = RandomItems.EstimateWork,
+            Work = EstimateDraw,
+            Level1Work = DrawsByName.EstimateWork,
             Event = KeyEvent.Emptying("spop"),
         },
         new WriteCommand("SMOVE", 4, new KeySpec(1, 2, 1), CommandFlags.Fast, "set", "Moves a member from one set to another.", Move)
@@ -45,7 +49,8 @@ internal static class SetCommands
             Complexity = "O(N) where N is the number of members passed.",
             Tips = ["nondeterministic_output"],
             LeavesItems = true,
-            Work = RandomItems.EstimateWork,
+            Work = EstimateDraw,
+            Level1Work = DrawsByName.EstimateWork,
         },
     ];
 
@@ -104,7 +109,9 @@ internal static class SetCommands
         }
 
         var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.NowMs << 20);
-        var drawn = RandomItems.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply);
+        var drawn = cx.Level < ClusterLevel.Second
+            ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
+            : set.Draws.Draw(wanted, seed, cx.Reply);
         for (var i = 0; i < drawn.Count; i++)
         {
             _ = set.Remove(drawn[i]);
@@ -186,6 +193,12 @@ internal static class SetCommands
         return LongReplies.Write(cx.Reply, set.Scan(), hasNames: true, hasValues: false);
     }
 
+    private static long EstimateDraw(CommandArgs args, KeyspaceView db)
+    {
+        using var set = db.Set(args[1]);
+        return set.Draws.EstimateWork(args, db);
+    }
+
     private static IEnumerator<Pause>? Draw(ref ReadContext cx)
     {
         if (!RandomItems.TryReadCount(cx.Args, default, cx.Reply, out var count, out _))
@@ -194,7 +207,7 @@ internal static class SetCommands
         }
 
         using var set = cx.Set(cx.Args[1]);
-        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, writeValue: null);
+        return set.IsWrongType ? null : set.Draws.Answer(ref cx, count, writeValue: null);
     }
 
     private static void NotifyMove(in CommandEvents events)

@@ -18,6 +18,8 @@ internal ref struct SetValue : IMemberValue
 
     public readonly long Count => _items.Items;
 
+    public readonly RandomItems Draws => new(_items.OrderOf(Collection.Member, Count));
+
     public readonly bool Contains(ReadOnlySpan<byte> member) => _items.TryGet(Collection.Member, member, out _);
 
     /// <returns>True when the member is new.</returns>

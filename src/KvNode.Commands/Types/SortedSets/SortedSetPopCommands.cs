@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -47,7 +48,8 @@ internal static class SortedSetPopCommands
             Since = "6.2.0",
             Tips = ["nondeterministic_output"],
             LeavesItems = true,
-            Work = RandomItems.EstimateWork,
+            Work = EstimateDraw,
+            Level1Work = DrawsByName.EstimateWork,
         },
         BlockingPop("BZPOPMIN", "Takes the member with the least score out of the first sorted set that has any, or waits for one.", isFront: true),
         BlockingPop("BZPOPMAX", "Takes the member with the greatest score out of the first sorted set that has any, or waits for one.", isFront: false),
@@ -149,6 +151,12 @@ internal static class SortedSetPopCommands
     private static long EstimatePop(KeyspaceView db, ReadOnlySpan<byte> key, long members) =>
         (members * PopCost) + RandomItems.LengthOf(db, key, members);
 
+    private static long EstimateDraw(CommandArgs args, KeyspaceView db)
+    {
+        using var set = db.SortedSet(args[1]);
+        return set.Draws.EstimateWork(args, db);
+    }
+
     private static IEnumerator<Pause>? Draw(ref ReadContext cx)
     {
         if (!RandomItems.TryReadCount(cx.Args, "WITHSCORES"u8, cx.Reply, out var count, out var hasScores))
@@ -157,6 +165,6 @@ internal static class SortedSetPopCommands
         }
 
         using var set = cx.SortedSet(cx.Args[1]);
-        return set.IsWrongType ? null : RandomItems.Answer(ref cx, set.Count, count, hasScores ? SortedSetType.AnswerScore : null);
+        return set.IsWrongType ? null : set.Draws.Answer(ref cx, count, hasScores ? SortedSetType.AnswerScore : null);
     }
 }

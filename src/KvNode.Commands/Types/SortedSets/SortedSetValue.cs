@@ -113,6 +113,9 @@ internal ref struct SortedSetValue : IMemberValue
     /// <param name="rank">As for <see cref="ScanFromRank"/>.</param>
     public readonly long TakeUncounted(long rank = long.MaxValue) => Order.TakeUncounted(rank);
 
+    /// <summary>Draws go by the order of scores: a node counts one kind of item in a collection.</summary>
+    public readonly RandomItems Draws => new(Order, ScoreBytes.Length);
+
     private readonly ItemOrder Order => _items.OrderOf(ByScore, Count);
 
     /// <summary>Walks on from the member of this rank.</summary>

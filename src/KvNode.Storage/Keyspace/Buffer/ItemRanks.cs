@@ -15,12 +15,14 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     public const int StretchItems = 256;
 
-    /// <summary>Longer names are the start of no stretch.</summary>
+    /// <summary>A stretch starts at no longer name. So one byte more of an item's name decides its stretch, and the rest is not kept.</summary>
     public const int NameBytesMax = 1024;
+
+    /// <summary>The most changes that are remembered.</summary>
+    public const int ChangesMax = 8192;
 
     // One with more items makes walks long: then all are counted anew.
     private const int StretchItemsMax = 4096;
-    private const int ChangesMax = 8192;
 
     private readonly Lock _gate = new();
     private readonly List<Change> _changes = [];
@@ -28,6 +30,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private List<int> _counts = [];
     private byte[] _last = [];
     private bool _isCounted;
+    private int _changesMax = ChangesMax;
 
     // The moment of the view whose items were counted.
     private ulong _countedAt;
@@ -37,6 +40,32 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     /// <summary>It is of no more use.</summary>
     public bool IsLost { get; private set; }
+
+    /// <summary>A measure of the work to count the items again.</summary>
+    public int Stretches => _counts.Count;
+
+    /// <summary>The part of a name that decides its stretch.</summary>
+    public static ReadOnlySpan<byte> Cut(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, NameBytesMax + 1)];
+
+    /// <summary>Finds the shortest start for a stretch that holds a name and not the one before it.</summary>
+    /// <returns>False when both have too long a beginning in common.</returns>
+    public static bool TrySeparate(ReadOnlySpan<byte> before, ReadOnlySpan<byte> name, out byte[] start)
+    {
+        var length = Cut(before).CommonPrefixLength(name) + 1;
+        start = length <= NameBytesMax ? name[..length].ToArray() : [];
+        return start.Length > 0;
+    }
+
+    /// <summary>From now on at most so many changes are remembered.</summary>
+    public void LimitChanges(int changesMax)
+    {
+        lock (_gate)
+        {
+            _changesMax = changesMax;
+            MakeRoom();
+            _changes.TrimExcess();
+        }
+    }
 
     /// <summary>The counts can answer for a view of this moment.</summary>
     public bool IsCountedAt(ulong sequence)
@@ -96,13 +125,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
                 return;
             }
 
-            if (_changes.Count == ChangesMax)
-            {
-                _forgotten = _changes[(ChangesMax / 2) - 1].Sequence;
-                _changes.RemoveRange(0, ChangesMax / 2);
-            }
-
-            _changes.Add(new Change(sequence, name.ToArray(), difference));
+            MakeRoom();
+            _changes.Add(new Change(sequence, Cut(name).ToArray(), difference));
             if (_isCounted)
             {
                 Apply(_changes[^1].Name, difference);
@@ -190,14 +214,24 @@ internal sealed class ItemRanks(byte kind, ulong since)
         }
     }
 
+    private void MakeRoom()
+    {
+        if (_changes.Count >= _changesMax)
+        {
+            var dropped = _changes.Count - (_changesMax / 2);
+            _forgotten = _changes[dropped - 1].Sequence;
+            _changes.RemoveRange(0, dropped);
+        }
+    }
+
     private void Apply(byte[] name, int difference)
     {
         var stretch = StretchOf(name);
         if (difference > 0 && stretch == _counts.Count - 1 && _counts[stretch] >= StretchItems
-            && name.Length <= NameBytesMax && name.AsSpan().SequenceCompareTo(_last) > 0)
+            && name.AsSpan().SequenceCompareTo(_last) > 0 && TrySeparate(_last, name, out var start))
         {
             // The new item is behind all others: a queue grows there.
-            _starts.Add(name);
+            _starts.Add(start);
             _counts.Add(1);
             _last = name;
             return;
@@ -209,7 +243,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
             _last = name;
         }
 
-        IsLost |= _counts[stretch] > StretchItemsMax;
+        IsLost |= difference > 0 && _counts[stretch] > StretchItemsMax;
     }
 
     private int StretchOf(ReadOnlySpan<byte> name)
@@ -237,26 +271,26 @@ internal sealed class ItemRanks(byte kind, ulong since)
 /// <summary>Counts items by stretches, in their order.</summary>
 internal sealed class ItemCounter
 {
-    private byte[] _last = [];
+    private readonly byte[] _last = new byte[ItemRanks.NameBytesMax + 1];
     private int _lastLength;
 
     public List<byte[]> Starts { get; } = [];
 
     public List<int> Counts { get; } = [];
 
-    /// <summary>The last name.</summary>
+    /// <summary>The last name, after <see cref="ItemRanks.Cut"/>.</summary>
     public ReadOnlySpan<byte> Last => _last.AsSpan(0, _lastLength);
 
     public void Add(ReadOnlySpan<byte> name)
     {
-        if (Counts.Count == 0 || (Counts[^1] >= ItemRanks.StretchItems && name.Length <= ItemRanks.NameBytesMax))
+        name = ItemRanks.Cut(name);
+        if ((Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems) && ItemRanks.TrySeparate(Last, name, out var start))
         {
-            Starts.Add(name.ToArray());
+            Starts.Add(start);
             Counts.Add(0);
         }
 
         Counts[^1]++;
-        _last = _last.Length < name.Length ? new byte[2 * name.Length] : _last;
         name.CopyTo(_last);
         _lastLength = name.Length;
     }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 
 namespace KvNode.Storage;
 
@@ -9,7 +10,11 @@ namespace KvNode.Storage;
 /// </remarks>
 internal sealed class RankedCollections
 {
+    /// <summary>A write command pays once for so many collections. PERSISTED: it decides what a script costs.</summary>
     public const int CollectionsMax = 64;
+
+    /// <summary>So many are remembered. Together they keep as many changes as <see cref="CollectionsMax"/> would.</summary>
+    public const int RememberedMax = 1024;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, ItemRanks> _byCollection = [];
@@ -19,6 +24,7 @@ internal sealed class RankedCollections
     private volatile bool _hasAny;
     private bool _isWriting;
     private ulong _published;
+    private int _changesMax = ItemRanks.ChangesMax;
 
     public bool TryFind(ulong id, [NotNullWhen(true)] out ItemRanks? ranks)
     {
@@ -53,12 +59,14 @@ internal sealed class RankedCollections
                 return new ItemRanks(kind, ulong.MaxValue);
             }
 
-            if (_byCollection.Count >= CollectionsMax)
+            if (_byCollection.Count >= RememberedMax)
             {
-                _byCollection.Clear();
+                ForgetSmallerHalf();
             }
 
+            ShareChanges();
             ranks = new ItemRanks(kind, writer ?? _published);
+            ranks.LimitChanges(_changesMax);
             _byCollection[id] = ranks;
             _hasAny = true;
             return ranks;
@@ -105,6 +113,36 @@ internal sealed class RankedCollections
             foreach (var ranks in _byCollection.Values)
             {
                 ranks.UndoTo(sequence);
+            }
+        }
+    }
+
+    /// <summary>The smaller collections are soon counted again.</summary>
+    private void ForgetSmallerHalf()
+    {
+        var sizes = new List<(int Stretches, ulong Id)>(_byCollection.Count);
+        foreach (var (id, ranks) in _byCollection)
+        {
+            sizes.Add((ranks.IsLost ? 0 : ranks.Stretches, id));
+        }
+
+        sizes.Sort();
+        for (var i = 0; i < sizes.Count / 2; i++)
+        {
+            _ = _byCollection.Remove(sizes[i].Id);
+        }
+    }
+
+    /// <summary>Makes room for the changes of one more collection.</summary>
+    private void ShareChanges()
+    {
+        var share = ItemRanks.ChangesMax * CollectionsMax / (int)BitOperations.RoundUpToPowerOf2((uint)_byCollection.Count + 1);
+        if (share < _changesMax)
+        {
+            _changesMax = share;
+            foreach (var ranks in _byCollection.Values)
+            {
+                ranks.LimitChanges(share);
             }
         }
     }

@@ -45,6 +45,17 @@ internal sealed class LayerStack
         }
     }
 
+    /// <inheritdoc cref="KeyspaceView.IsEstimatingStep"/>
+    public bool IsEstimatingStep
+    {
+        get;
+        set
+        {
+            field = value;
+            _counted.Clear();
+        }
+    }
+
     /// <summary>A write command pays once for the ranks in a collection, whether this node has counted them already or not: it must cost the
     /// same on all nodes. It pays anew after as many others as a node remembers.</summary>
     public bool HasPaidForRanks(ulong id) => _counted.Contains(id);

@@ -7,6 +7,9 @@ public readonly struct ItemOrder
     // So many items from either end are passed one by one.
     private const int FewItems = 256;
 
+    // A draw walks so many items without counts.
+    private const int DrawnByWalkMax = 1024;
+
     private readonly KeyspaceView _view;
     private readonly ulong _id;
     private readonly byte _kind;
@@ -14,26 +17,28 @@ public readonly struct ItemOrder
 
     internal ItemOrder(KeyspaceView view, ulong id, byte kind, long count) => (_view, _id, _kind, _count) = (view, id, kind, count);
 
+    public long Count => _count;
+
     /// <summary>There are so few items that each question walks them.</summary>
     public bool IsSmall => _count <= ItemRanks.ItemsMin;
 
     /// <summary>A question needs no walk over a large part of the collection.</summary>
-    public bool IsQuick => IsSmall
-        || (Layers.IsWriting ? Layers.HasPaidForRanks(_id) : Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence));
+    public bool IsQuick => IsSmall || IsCounted;
 
     /// <summary>So many items have to be counted to find a rank. A write command is told so once, and pays for them.</summary>
-    public long TakeUncounted(long rank)
-    {
-        if (rank <= FewItems || IsQuick)
-        {
-            return 0;
-        }
+    public long TakeUncounted(long rank) => rank <= FewItems || IsSmall ? 0 : PayForCounting();
 
-        Layers.PayForRanks(_id);
-        return _count;
-    }
+    /// <summary>Opens a walk that stops at so many ranks.</summary>
+    public RankCursor Visit(long stops) => new(this, Jumps(stops));
+
+    /// <summary>About how many items such a walk passes, and how many have to be counted before, as in <see cref="TakeUncounted"/>.</summary>
+    public (long Passed, long Uncounted) EstimateVisit(long stops) =>
+        stops == 0 ? default : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
 
     private LayerStack Layers => _view.Layers;
+
+    private bool IsCounted => ((Layers.IsWriting || Layers.IsEstimatingStep) && Layers.HasPaidForRanks(_id))
+        || (!Layers.IsWriting && Layers.Top.Notes.Ranked.TryFind(_id, out var ranks) && ranks.IsCountedAt(Layers.Sequence));
 
     /// <summary>The number of items before a name, which need not be one of theirs.</summary>
     public long CountBefore(scoped ReadOnlySpan<byte> name)
@@ -93,6 +98,29 @@ public readonly struct ItemOrder
         }
     }
 
+    /// <summary>Opens a walk at the first item of the stretch that holds a rank.</summary>
+    /// <param name="first">The rank of that item.</param>
+    /// <returns>Null when the counts cannot answer for this view.</returns>
+    internal ItemCursor? ScanStretch(long rank, out long first)
+    {
+        var isFound = CountedRanks().TryFind(rank, Layers.Sequence, out var start, out var left);
+        first = rank - left;
+        return isFound ? Scan(start, [], descending: false) : null;
+    }
+
+    private bool Jumps(long stops) => _count > DrawnByWalkMax && stops < _count / FewItems;
+
+    private long PayForCounting()
+    {
+        if (IsCounted)
+        {
+            return 0;
+        }
+
+        Layers.PayForRanks(_id);
+        return _count;
+    }
+
     private static void Pass(ItemCursor items, long count)
     {
         try
@@ -109,7 +137,7 @@ public readonly struct ItemOrder
         }
     }
 
-    /// <summary>The counts; they may not answer for this _view.</summary>
+    /// <summary>The counts; they may not answer for this view.</summary>
     private ItemRanks CountedRanks()
     {
         var ranks = Layers.Top.Notes.Ranked.Watch(_id, _kind, Layers.IsPublished ? null : Layers.Sequence);

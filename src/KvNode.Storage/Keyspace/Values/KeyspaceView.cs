@@ -113,6 +113,14 @@ public abstract class KeyspaceView
         set => Layers.DeletedItemsMax = value;
     }
 
+    /// <summary>The estimates that follow are of commands that run in one step. Only the first of them that asks for ranks in a collection pays for
+    /// counting its items. It is never for the write view.</summary>
+    public bool IsEstimatingStep
+    {
+        get => Layers.IsEstimatingStep;
+        set => Layers.IsEstimatingStep = value;
+    }
+
     /// <summary>Set: the view does not wait for the disk. A read that needs a cold page notes it here and throws <see cref="ColdPageException"/>.
     /// It is for a thread that others wait for, and never for the write view. Each new view is without it.</summary>
     public ColdPages? Cold

@@ -1,0 +1,227 @@
+using System.Text.Json.Nodes;
+using KvNode.Commands;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Sets;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>SRANDMEMBER, SPOP, HRANDFIELD and ZRANDMEMBER. All seeds are fixed.</summary>
+public sealed class DrawTests : IDisposable
+{
+    private readonly CommandRunner _runner = new();
+    private readonly ClusterState _state = new(CommandTable.Default);
+    private ulong _seed;
+
+    public void Dispose() => _runner.Dispose();
+
+    [Theory]
+    [InlineData("SRANDMEMBER k", 2000)]
+    [InlineData("HRANDFIELD k", 1024)]
+    [InlineData("ZRANDMEMBER k", 1025)]
+    [InlineData("SRANDMEMBER k 16", 10_240)]
+    [InlineData("ZRANDMEMBER k 17", 10_240)]
+    [InlineData("HRANDFIELD k 200", 10_240)]
+    [InlineData("SRANDMEMBER k -20", 10_240)]
+    [InlineData("SRANDMEMBER k -5000", 2000)]
+    public void EachMemberHasTheSameChance(string command, int members)
+    {
+        var names = Fill(_runner, command[0], members);
+        var drawn = new List<string>();
+        while (drawn.Count < 5 * members)
+        {
+            var some = Read(command);
+            Assert.True(command.Contains('-', StringComparison.Ordinal) || some.Distinct().Count() == some.Length);
+            drawn.AddRange(some);
+        }
+
+        Chance.ExpectEven(names, drawn);
+    }
+
+    [Theory]
+    [InlineData("SPOP k")]
+    [InlineData("SPOP k 3")]
+    [InlineData("SPOP k 100")]
+    public void EachMemberIsPoppedWithTheSameChance(string command)
+    {
+        var names = Fill(_runner, 'S', 2000);
+        var drawn = new List<string>();
+        while (drawn.Count < 5 * names.Length)
+        {
+            var some = Names(_runner.Run(command));
+            Assert.Equal($":{some.Length}\r\n", _runner.Run($"SADD k {string.Join(' ', some)}"));
+            drawn.AddRange(some);
+        }
+
+        Chance.ExpectEven(names, drawn);
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(-30)]
+    public void TheFirstOfSeveralIsAnyMember(int count)
+    {
+        var names = Fill(_runner, 'S', 100);
+        Chance.ExpectEven(names, [.. Enumerable.Range(0, 1000).Select(_ => Read($"SRANDMEMBER k {count}")[0])]);
+    }
+
+    [Theory]
+    [InlineData("ZRANDMEMBER k 5 WITHSCORES", "ZSCORE")]
+    [InlineData("ZRANDMEMBER k 18 WITHSCORES", "ZSCORE")]
+    [InlineData("HRANDFIELD k -5 WITHVALUES", "HGET")]
+    [InlineData("HRANDFIELD k 18 WITHVALUES", "HGET")]
+    public void AMemberComesWithItsOwnValue(string command, string lookUp)
+    {
+        _ = Fill(_runner, command[0], 6000);
+        Assert.All(Read(command).Chunk(2), pair => Assert.Equal([pair[1]], Names(_runner.Run($"{lookUp} k {pair[0]}"))));
+    }
+
+    /// <summary>One node flushes, counts for readers and takes writes back. The other one does none of that.</summary>
+    [Theory]
+    [InlineData(0, 0, 10_240)]
+    [InlineData(0, 2000, 1500)]
+    [InlineData(1012, 0, 1500)]
+    [InlineData(2000, 0, 1500)]
+    public void NodesPopTheSameMembers(int sharedBytes, int tailBytes, int members)
+    {
+        using var other = new CommandRunner();
+        var left = new HashSet<string>(StringComparer.Ordinal);
+        for (var (round, next) = (0, 0); round < 60 || left.Count > 0; round++)
+        {
+            var count = round == 0 ? members : round < 60 ? 20 : 0;
+            var added = Enumerable.Range(next, count).Select(i => $"{new string('p', sharedBytes)}{i:d5}{new string('t', tailBytes)}").ToArray();
+            next += count;
+            left.UnionWith(added);
+            _ = Both($"SADD k {string.Join(' ', added)}");
+            if (round % 7 == 0)
+            {
+                _runner.Store.Store.Checkpoint();
+            }
+
+            Assert.Contains(Read("SRANDMEMBER k")[0], left);
+            _runner.Store.Write(db =>
+            {
+                var mark = db.Mark();
+                Pop(db, "SPOP k 2");
+                db.UndoTo(mark);
+            });
+            other.Store.Write(static _ => { });
+            Assert.All(Names(Both($"SPOP k {(round < 60 ? 1 + (round % 4) : 700)}")), name => Assert.True(left.Remove(name)));
+        }
+
+        Assert.Equal(":0\r\n", Both("EXISTS k"));
+
+        string Both(string command)
+        {
+            var reply = _runner.Run(command);
+            Assert.Equal(reply, other.Run(command));
+            return reply;
+        }
+    }
+
+    [Theory]
+    [InlineData(100_000, 0)]
+    [InlineData(10_240, 1100)]
+    public void AVisitCostsByItsStops(int members, int tailBytes)
+    {
+        const int Stops = 10;
+        var tail = new string('t', tailBytes);
+        _runner.Store.Write(db =>
+        {
+            using var set = db.Set("k"u8);
+            for (var i = 0; i < members; i++)
+            {
+                _ = set.Add(Wire.Bytes($"{i:d6}{tail}"));
+            }
+        });
+        using var view = _runner.Store.Store.OpenView();
+        using var items = new Collection(view, "k"u8, SetType.Tag).OrderOf(Collection.Member, members).Visit(Stops);
+        for (var rank = (members / Stops) - 1; rank < members; rank += members / Stops)
+        {
+            items.MoveTo(rank);
+            Assert.Equal($"{rank:d6}{tail}", Wire.Text(items.Name));
+        }
+
+        Assert.InRange(items.Steps, Stops, Stops * ItemRanks.StretchItems);
+    }
+
+    [Fact]
+    public void ATransactionPaysOnceForCounting()
+    {
+        _ = Fill(_runner, 'S', 20_000);
+        using var view = _runner.Store.Store.OpenView();
+        var pop = Wire.Encode(Wire.Bytes("SPOP"), Wire.Bytes("k")).Raw;
+        var one = TransactionCost.Estimate(CommandTable.Default, pop, view);
+        Assert.InRange(TransactionCost.Estimate(CommandTable.Default, [.. Enumerable.Repeat(pop, 50).SelectMany(static raw => raw)], view), one, 2 * one);
+    }
+
+    [Fact]
+    public void ALargeCollectionStaysCountedAmongManySmallOnes()
+    {
+        var ranked = new RankedCollections();
+        var counter = new ItemCounter();
+        counter.Add("name"u8);
+        var large = ranked.Watch(1, Collection.Member, writer: 0);
+        large.Take(counter, 0);
+        for (var id = 2UL; id < 10 * RankedCollections.RememberedMax; id++)
+        {
+            _ = ranked.Watch(id, Collection.Member, writer: 0);
+        }
+
+        Assert.True(ranked.TryFind(1, out var found) && found == large);
+        Assert.False(ranked.TryFind(2, out _));
+    }
+
+    private static string[] Names(string reply) =>
+        Wire.ToJson(reply) is JsonArray array ? [.. array.Select(static name => name!.ToString())] : [Wire.ToJson(reply).ToString()];
+
+    /// <summary>Half of the members are on disk, and half in the write buffer.</summary>
+    private static string[] Fill(CommandRunner runner, char type, int members)
+    {
+        var names = Enumerable.Range(0, members).Select(static i => $"user:{i}").ToArray();
+        for (var half = 0; half < 2; half++)
+        {
+            runner.Store.Store.Checkpoint();
+            var words = names.Select((name, i) => type switch { 'S' => name, 'H' => $"{name} {i}", _ => $"{i % 77} {name}" }).Where((_, i) => i % 2 == half);
+            _ = runner.Run($"{type switch { 'S' => "SADD", 'H' => "HSET", _ => "ZADD" }} k {string.Join(' ', words)}");
+        }
+
+        return names;
+    }
+
+    private void Pop(WriteView db, string line)
+    {
+        using var reply = new RespWriter();
+        var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
+        var cx = new WriteContext(new CommandArgs(raw, ranges), db, reply) { Channels = new Channels(), State = _state, Level = ClusterLevel.Second };
+        _ = CommandTable.Default.TryFindRow(cx.Args, out var command);
+        ((WriteCommand)command!).Run(ref cx);
+    }
+
+    private string[] Read(string line)
+    {
+        using var reply = new RespWriter();
+        using var view = _runner.Store.Store.OpenView();
+        var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
+        var cx = new ReadContext(new CommandArgs(raw, ranges), view, reply, _runner.Cursors) { State = _state, Seed = ++_seed };
+        _ = CommandTable.Default.TryFindRow(cx.Args, out var command);
+        ((ReadCommand)command!).Run(ref cx);
+        return Names(Wire.Text(reply.Written));
+    }
+}
+
+internal static class Chance
+{
+    /// <summary>A chi-square test that allows six standard deviations.</summary>
+    public static void ExpectEven(string[] names, List<string> drawn)
+    {
+        var counts = names.ToDictionary(static name => name, static _ => 0, StringComparer.Ordinal);
+        drawn.ForEach(name => counts[name]++);
+        var expected = (double)drawn.Count / names.Length;
+        var chiSquare = counts.Values.Sum(count => (count - expected) * (count - expected) / expected);
+        Assert.InRange(chiSquare, 0, names.Length + (6 * Math.Sqrt(2.0 * names.Length)));
+    }
+}
