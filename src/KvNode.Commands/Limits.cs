@@ -24,7 +24,7 @@ internal static class CommandLimits
     /// <summary>Cursors of SCAN that a node remembers, two for each walk. A walk whose cursor was forgotten begins anew.</summary>
     public const int ScanCursorsMax = 64 * KiB;
 
-    /// <summary>Most bytes of the keys that they stand for.</summary>
+    /// <summary>Most bytes of the keys or members that they stand for; the newest cursor always.</summary>
     public const int ScanCursorBytesMax = 64 * MiB;
 
     /// <summary>The longest needle of DELIF.</summary>

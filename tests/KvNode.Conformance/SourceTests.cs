@@ -144,30 +144,6 @@ public sealed class SourceTests : IDisposable
         Assert.Equal("\"1\"", client.Text("GET", "near"));
     }
 
-    /// <summary>A member can be longer there than here, and a collection must not lose the ones behind it.</summary>
-    [Theory]
-    [InlineData("SADD k a b {0} z", ":4")]
-    [InlineData("HSET k a 1 b 2 {0} 3 z 4", ":4")]
-    [InlineData("ZADD k 1 a 2 b 3 {0} 4 z", ":4")]
-    public void NoCollectionIsCopiedInPart(string command, string reply)
-    {
-        using var redis = Start();
-        using var source = redis.Connect();
-        using var client = _node.Connect();
-        Assert.Equal("+OK", client.Text("SET", "old", "1"));
-        Assert.Equal(reply, source.Text([.. command.Split(' ').Select(static word => (RespArgument)(word == "{0}" ? new string('m', 65_537) : word))]));
-        Assert.Equal("+OK", source.Text("SET", "other", "1"));
-        Assert.Equal("+OK", client.Text("REPLICAOF", "127.0.0.1", $"{redis.Port}"));
-        Until(() => client.Call("INFO", "replication").Text.Contains(
-            "master_link_problem:its key 'k' has a member or a field of 65537 bytes", StringComparison.Ordinal));
-        Assert.Equal("\"1\"", client.Text("GET", "old"));
-
-        Assert.Equal("+OK", client.Text("CONFIG", "SET", "replicaof-skip-unknown", "yes"));
-        Until(() => client.Text("GET", "other") == "\"1\"");
-        Assert.Equal(":0", client.Text("EXISTS", "k", "old"));
-        Assert.Contains("master_skipped:1\r\n", client.Call("INFO", "replication").Text, StringComparison.Ordinal);
-    }
-
     /// <summary>It has more bytes than one write of a client may go through.</summary>
     [Fact]
     public void AStreamOfAnyLengthIsCopied()

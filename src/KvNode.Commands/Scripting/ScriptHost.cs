@@ -1,5 +1,6 @@
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -85,7 +86,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         {
             _reply.Error(refusal);
         }
-        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default) && IsWithinCost(spec!, args))
+        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default) && ShortNames.Fit(spec!, args, _level, _reply)
+            && IsWithinCost(spec!, args))
         {
             Run(spec!, args);
         }

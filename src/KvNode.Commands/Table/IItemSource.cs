@@ -24,7 +24,7 @@ internal interface IItemSource
     /// <summary>Goes to the next item; false at the end. The first call goes to the first.</summary>
     bool MoveNext();
 
-    /// <summary>Takes the next bytes of the item's value, <see cref="StoreLimits.KeyBytesMax"/> at most.</summary>
+    /// <summary>Takes the next bytes of the item's value, all at once.</summary>
     ReadOnlySpan<byte> Read(int length);
 
     /// <summary>Writes the next bytes of the item's value as one word. A snapshot never has a long one in memory.</summary>

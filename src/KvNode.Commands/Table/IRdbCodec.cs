@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -50,4 +51,7 @@ internal readonly record struct RdbRules(int Level)
 
     /// <summary>See <see cref="ListPack.TryRead"/>.</summary>
     public bool TakesShortLengths => Level >= ClusterLevel.Second;
+
+    /// <summary>The longest member, field, or name of a group or a consumer.</summary>
+    public int NameBytesMax => ShortNames.BytesMaxAt(Level);
 }

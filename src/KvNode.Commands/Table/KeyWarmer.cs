@@ -24,10 +24,7 @@ internal static class KeyWarmer
             isCollection = true;
             for (var i = at + 1; isAlone && i < args.Count; i++)
             {
-                if (args[i].Length <= StoreLimits.KeyBytesMax)
-                {
-                    view.WarmMember(id, args[i]);
-                }
+                view.WarmMember(id, args[i]);
             }
         }
 

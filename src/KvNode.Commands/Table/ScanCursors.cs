@@ -149,7 +149,7 @@ internal sealed class ScanCursors(ulong? first = null)
         _oldestFirst.AddLast(added);
         _positions[position.Cursor] = added;
         _bytes += position.Next.Length;
-        while (_positions.Count > CommandLimits.ScanCursorsMax || _bytes > CommandLimits.ScanCursorBytesMax)
+        while (_positions.Count > CommandLimits.ScanCursorsMax || (_bytes > CommandLimits.ScanCursorBytesMax && _positions.Count > 1))
         {
             Forget(_oldestFirst.First!.Value.Cursor);
         }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
@@ -56,7 +57,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return null;
         }
 
-        return spec is not null && IsKnownToAll(spec, reply) ? spec : null;
+        return spec is not null && IsKnownToAll(spec, args, reply) ? spec : null;
     }
 
     /// <summary>Clients of Redis Cluster have one database.</summary>
@@ -77,13 +78,14 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
     public bool AdmitsDeferred(PendingCommand command, RespWriter reply) =>
-        CommandTable.AdmitResolved(command.Spec, command.Args, reply, services.RespLimits.ValueBytesMax) is not null && IsKnownToAll(command.Spec, reply);
+        CommandTable.AdmitResolved(command.Spec, command.Args, reply, services.RespLimits.ValueBytesMax) is not null
+        && IsKnownToAll(command.Spec, command.Args, reply);
 
     /// <summary>For a command that another one gives in the client's place, whatever its rights.</summary>
     /// <returns>Null: it is refused.</returns>
     public PendingCommand? AdmitInner(byte[] raw, RespWriter reply) =>
-        services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is { } spec && IsKnownToAll(spec, reply)
-        && new PendingCommand(spec, raw) is var command && AdmitsCost(command, reply) ? command : null;
+        services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is { } spec
+        && new PendingCommand(spec, raw) is var command && IsKnownToAll(spec, command.Args, reply) && AdmitsCost(command, reply) ? command : null;
 
     /// <summary>Estimates a write. Once it is in the log every node must apply it: this is the last place that can refuse it.</summary>
     public bool AdmitsCost(PendingCommand command, RespWriter reply)
@@ -185,8 +187,20 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return true;
     }
 
-    /// <summary>False: a member's program is too old for the command.</summary>
-    private bool IsKnownToAll(CommandSpec spec, RespWriter reply) => spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply);
+    /// <summary>False: a member's program is too old for the command, or for a name in it.</summary>
+    private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
+        (spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply)) && (!ShortNames.MayRefuse(args) || NamesFit(spec, args, reply));
+
+    private bool NamesFit(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        if (ShortNames.Fit(spec, args, services.Engine.ClusterLevel, reply))
+        {
+            return true;
+        }
+
+        Reject(spec);
+        return false;
+    }
 
     private bool RefuseLevel(CommandSpec spec, RespWriter reply)
     {

@@ -6,11 +6,14 @@ public static class StoreLimits
     /// <summary>Databases, numbered from 0.</summary>
     public const int Databases = 16;
 
-    /// <summary>Longest key and longest member of a collection, in bytes.</summary>
+    /// <summary>Longest key, in bytes.</summary>
     public const int KeyBytesMax = 65_536;
 
     /// <summary>Longest value any node may be configured to accept, in bytes.</summary>
     public const int ValueBytesMax = 512 * 1024 * 1024;
+
+    /// <summary>Longest member, field or other name that a client gives to an item of a collection, in bytes.</summary>
+    public const int MemberBytesMax = ValueBytesMax;
 
     /// <summary>From here on a value is long: copying it takes a good part of a millisecond.</summary>
     public const int LongValueBytes = 1024 * 1024;

@@ -107,13 +107,16 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
     }
 }
 
-/// <summary>Writes records as they stand in a <c>state.bin</c>, in pieces as large as the caller wants them. Memory is constant.</summary>
+/// <summary>Writes records as they stand in a <c>state.bin</c>, in pieces as large as the caller wants them. Memory is constant,
+/// beside one copy of the longest name of an item.</summary>
 /// <remarks>A source that breaks its promises is a mistake of ours and throws: no reader would take the file.</remarks>
 internal sealed class RecordEncoder(IRecordSource source)
 {
-    // Kind, database, tag, revision, expire-at, lengths, count and metadata: less than 120 bytes beside the key.
-    private readonly byte[] _head = new byte[StoreLimits.KeyBytesMax + 120];
+    // Kind, database, tag, revision, expire-at, lengths, count and metadata: they take less than this beside the key.
+    private const int HeadBytesMax = 120;
+
     private readonly byte[] _previousKey = new byte[StoreLimits.KeyBytesMax];
+    private byte[] _head = new byte[HeadBytesMax + StoreLimits.KeyBytesMax];
     private int _previousKeyLength = -1;
     private int _previousDatabase;
 
@@ -244,8 +247,14 @@ internal sealed class RecordEncoder(IRecordSource source)
     {
         _isItem = true;
         _headLength = 0;
-        Promise(source.ItemName.Length <= Collection.NameBytesMax, "a member over the limit");
-        AppendBytes(source.ItemName);
+        var name = source.ItemName;
+        Promise(name.Length <= Collection.NameBytesMax, "a member over the limit");
+        if (_head.Length < HeadBytesMax + name.Length)
+        {
+            _head = new byte[HeadBytesMax + name.Length];
+        }
+
+        AppendBytes(name);
         BeginValue(source.ItemValue.Length);
     }
 

@@ -2,7 +2,7 @@ namespace KvNode.Storage.Snapshots;
 
 /// <summary>
 /// Reads a <c>state.bin</c>, key by key and item by item, values in pieces; constant memory (about 0.5 MiB) whatever the
-/// file claims.
+/// file claims. The name of an item is held whole, and takes memory as its bytes arrive.
 /// </summary>
 /// <remarks>
 /// Nothing may be trusted before <see cref="MoveNext"/> has returned false: only then are count, checksum and the
@@ -12,12 +12,12 @@ public sealed class SnapshotReader : ISnapshotRecords
 {
     private readonly BufferedInput _input;
     private readonly ValueLayouts _layouts;
-    private readonly byte[] _item = new byte[Collection.NameBytesMax];
     private readonly byte[] _metadata = new byte[ValueHead.MetadataBytesMax];
 
     // Two buffers that change roles: the key in hand and the one before it.
     private byte[] _key = new byte[StoreLimits.KeyBytesMax];
     private byte[] _previousKey = new byte[StoreLimits.KeyBytesMax];
+    private byte[] _item = new byte[StoreLimits.KeyBytesMax];
     private int _keyLength = -1;
     private int _itemLength;
     private long _itemsLeft;
@@ -106,7 +106,7 @@ public sealed class SnapshotReader : ISnapshotRecords
 
         _itemsLeft--;
         _input.Skip(_valueLeft, "a value");
-        _itemLength = ReadBytes(_item, _input.ReadUInt32("a member"), "a member");
+        _itemLength = ReadBytes(ref _item, _input.ReadUInt32("a member"), Collection.NameBytesMax, "a member");
         ReadValueLength();
         return true;
     }
@@ -196,7 +196,7 @@ public sealed class SnapshotReader : ISnapshotRecords
     {
         (_key, _previousKey) = (_previousKey, _key);
         var previousLength = _keyLength;
-        _keyLength = ReadBytes(_key, length, "a key");
+        _keyLength = ReadBytes(ref _key, length, StoreLimits.KeyBytesMax, "a key");
         var isFirst = previousLength < 0 || database > Database;
         if (database < Database || (!isFirst && _previousKey.AsSpan(0, previousLength).SequenceCompareTo(Key) >= 0))
         {
@@ -206,17 +206,26 @@ public sealed class SnapshotReader : ISnapshotRecords
         Database = database;
     }
 
+    /// <param name="target">Grows with the bytes that are there, not with those that are claimed.</param>
     /// <param name="length">The number that was just read.</param>
-    private int ReadBytes(byte[] target, uint length, string what)
+    private int ReadBytes(ref byte[] target, uint length, int lengthMax, string what)
     {
         var at = _input.Position - sizeof(uint);
-        if (length > target.Length)
+        if (length > lengthMax)
         {
             throw new SnapshotFormatException(
-                $"{what} of {length} bytes at byte {at} of the content: over the limit of {target.Length}");
+                $"{what} of {length} bytes at byte {at} of the content: over the limit of {lengthMax}");
         }
 
-        _input.ReadExactly(target.AsSpan(0, (int)length), what);
+        var read = 0;
+        while (target.Length < length)
+        {
+            _input.ReadExactly(target.AsSpan(read), what);
+            read = target.Length;
+            Array.Resize(ref target, (int)Math.Min(length, 2L * read));
+        }
+
+        _input.ReadExactly(target.AsSpan(read, (int)length - read), what);
         return (int)length;
     }
 

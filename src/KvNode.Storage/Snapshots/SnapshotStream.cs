@@ -5,7 +5,7 @@ namespace KvNode.Storage.Snapshots;
 
 /// <summary>
 /// Writes a <c>state.bin</c> by being read: each call compresses as many more records as it needs. Memory is constant
-/// (about 0.7 MiB), whatever the number of records and the size of their values.
+/// (about 0.7 MiB), whatever the number of records and the size of their values. The longest name of an item comes on top.
 /// </summary>
 /// <remarks>One thread at a time, not bound to one thread. Owns the source.</remarks>
 public sealed class SnapshotStream : IDisposable

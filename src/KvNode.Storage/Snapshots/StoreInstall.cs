@@ -12,7 +12,7 @@ namespace KvNode.Storage.Snapshots;
 /// <para>Threads. One at a time calls, and it need not be the same: the bytes go through a bounded pipe to a thread of
 /// this object's own, which alone writes to the new files. The store may be read and written meanwhile, but no batch may
 /// be in progress during <see cref="Commit"/>.</para>
-/// <para>Memory: about 50 MiB and twice the largest value, whatever the snapshot's size. Disk: the new state beside the
+/// <para>Memory: about 50 MiB and twice the largest value or member, whatever the snapshot's size. Disk: the new state beside the
 /// old one.</para>
 /// <para>An <see cref="IOException"/> (damaged, not as the manifest says, disk full) ends this install; the store is as
 /// before and another install may be begun. A <see cref="Native.SyncFailedException"/> must end the process.</para>
@@ -48,6 +48,7 @@ public sealed class StoreInstall : IDisposable
     private readonly Pipe _pipe = new(s_pipeOptions);
     private readonly Thread _loader;
     private byte[] _value = [];
+    private byte[] _itemName = [];
 
     // Keys for the index of expiry, and their memory.
     private readonly List<byte[]> _expiring = [];
@@ -193,7 +194,7 @@ public sealed class StoreInstall : IDisposable
         finally
         {
             _pipe.Reader.Complete();
-            _value = [];
+            _value = _itemName = [];
         }
     }
 
@@ -318,12 +319,15 @@ public sealed class StoreInstall : IDisposable
         writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
 
         // Ids and names ascend, so the table of items is filled from front to back.
-        var name = new byte[sizeof(ulong) + Collection.NameBytesMax];
         while (reader.MoveNextItem())
         {
-            Reserve(writer, reader.ItemName.Length + reader.ValueLength);
+            var nameBytes = Collection.PrefixBytes + reader.ItemName.Length;
+            _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
+
+            // The links of a long name fill branch pages too.
+            Reserve(writer, (long)nameBytes + (Layout.LinksOf(nameBytes) * (long)Layout.LinkBytes) + reader.ValueLength);
             var length = ReadValue(reader, default);
-            writer.PutStored(Tables.Items, Collection.NameItem(name, id, reader.Layout, reader.ItemName), _value.AsSpan(0, length));
+            writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, reader.Layout, reader.ItemName), _value.AsSpan(0, length));
         }
     }
 

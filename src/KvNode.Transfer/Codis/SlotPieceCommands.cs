@@ -220,7 +220,7 @@ internal static class SlotPieceCommands
             return Missing(args);
         }
 
-        if (RefusalOfItems(args, form) is { IsEmpty: false } refusal)
+        if (RefusalOfItems(args, form, new RdbRules(cx.Level)) is { IsEmpty: false } refusal)
         {
             return refusal;
         }
@@ -231,12 +231,12 @@ internal static class SlotPieceCommands
         return default;
     }
 
-    private static ReadOnlySpan<byte> RefusalOfItems(CommandArgs args, PieceForm form)
+    private static ReadOnlySpan<byte> RefusalOfItems(CommandArgs args, PieceForm form, RdbRules rules)
     {
         var step = form.Type.Width;
         for (var i = FirstAt; i < args.Count; i += step)
         {
-            if (form.Type.Parts != ItemParts.Value && args[i].Length > StoreLimits.KeyBytesMax)
+            if (form.Type.Parts != ItemParts.Value && args[i].Length > rules.NameBytesMax)
             {
                 return "member is too long"u8;
             }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -59,7 +60,7 @@ internal static class WrapperCommands
             // The proxy asks for the sake of a key. Commands about the node or its users do not belong here.
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
-        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default))
+        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default) && ShortNames.Fit(command, args, cx.Level, cx.Reply))
         {
             cx.Db.BeginInnerCommand();
             var inner = cx.ForInner(args);

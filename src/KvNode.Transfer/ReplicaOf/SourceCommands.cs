@@ -134,7 +134,7 @@ internal static class SourceCommands
         }
         else
         {
-            cx.Reply.Error(Encoding.UTF8.GetBytes($"ERR {ProblemOf(cx.Args[1], cx.Args[3])}"));
+            cx.Reply.Error(Encoding.UTF8.GetBytes($"ERR {ProblemOf(cx.Args[1], cx.Args[3], new RdbRules(cx.Level))}"));
         }
     }
 
@@ -163,12 +163,12 @@ internal static class SourceCommands
     }
 
     /// <summary>Says why a value cannot be stored. People read it, and it decides nothing.</summary>
-    private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbRules rules)
     {
         var name = MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
         var longest = (DataType.CodecOf(value) as PlainType)?.LongestName(value);
-        return longest > StoreLimits.KeyBytesMax
-            ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {StoreLimits.KeyBytesMax}"
+        return longest > rules.NameBytesMax
+            ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {rules.NameBytesMax}"
             : $"its key '{name}' has a value that KvNode cannot read";
     }
 }

@@ -171,7 +171,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
 
         _backoff.Reset();
         _state.Progress = new SourceProgress { IsConnected = true, Skipped = isFullSync ? _state.Progress.Skipped : 0 };
-        using var writes = new SourceWrites(log, skipped, () => _host.TimeMs);
+        using var writes = new SourceWrites(log, skipped, _host);
         using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs);
         stream.Run();
     }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using Microsoft.Extensions.Logging;
@@ -9,7 +10,7 @@ namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>Brings the writes of a source into the log.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the connection.</param>
-internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<long> timeMs) : IStreamTarget, IDisposable
+internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeatureHost host) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _refusal = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
@@ -27,7 +28,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<lon
         if (Problem(spec, args, database) is not { } problem)
         {
             _rewritten.Reset();
-            log.Add(database, RelativeTimes.TryReplaceInRestore(args, timeMs(), _rewritten) ? _rewritten.Written : args.Raw);
+            log.Add(database, RelativeTimes.TryReplaceInRestore(args, host.TimeMs, _rewritten) ? _rewritten.Written : args.Raw);
         }
         else if (skipped is null)
         {
@@ -60,7 +61,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, Func<lon
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
             : database >= StoreLimits.Databases
                 ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"
-            : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max)
+            : !CommandTable.Fits(spec, args, _refusal, (int)CommandLimits.ValueBytes.Max) || !ShortNames.Fit(spec, args, host.Level, _refusal)
                 ? $"it has written what KvNode refuses ({spec.Name}): {Encoding.Latin1.GetString(_refusal.Written).Trim()}"
             : null;
     }

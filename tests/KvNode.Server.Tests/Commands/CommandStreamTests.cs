@@ -58,7 +58,6 @@ public sealed class CommandStreamTests
         _ = runner.Run("XGROUP CREATE s g 0");
         Assert.Equal([CommandLimits.DeliveredEntriesMax, 500], Enumerable.Range(0, 2).Select(_ => Delivered(runner.Run("XREADGROUP GROUP g c COUNT 1000000 STREAMS s >"))));
         Assert.Equal(CommandLimits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
-        Assert.Equal($"-ERR name is longer than {CommandLimits.KeyBytesMax} bytes\r\n", runner.Run($"XGROUP CREATE s {new string('g', CommandLimits.KeyBytesMax + 1)} 0"));
         _ = runner.Run("XADD s MAXLEN 0 * f v");
         Assert.Equal(":501\r\n", runner.Run("XLEN s"));
         _ = runner.Run("XADD s MAXLEN 0 * f v");

@@ -81,7 +81,7 @@ internal abstract class PlainType(ItemParts parts, params (byte Type, RdbForm Fo
     /// <summary>Refuses a value without items, and a name that is too long for the store.</summary>
     public bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules)
     {
-        var items = new RdbItems(this, bytes, rules) { NameBytesMax = StoreLimits.KeyBytesMax };
+        var items = new RdbItems(this, bytes, rules) { NameBytesMax = rules.NameBytesMax };
         try
         {
             return rules.Level >= Level && !items.IsWrong && Store(db, key, ref items) > 0 && items.IsComplete;

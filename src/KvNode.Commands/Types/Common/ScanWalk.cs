@@ -35,6 +35,10 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     private int _elements;
     private ulong _next;
 
+    // Of the name that was visited last: its length, and its bytes if it is longer than a key.
+    private int _lastLength;
+    private byte[] _lastLong = [];
+
     /// <summary>The names that this call and the following ones may find.</summary>
     public KeyRange Range => new() { Start = _start, End = _end, HasEnd = _end is not null };
 
@@ -89,17 +93,28 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     {
         if (_visited >= _count || _visitedBytes >= StretchBytes || _found.Length >= DrainBytes)
         {
-            _next = cursors.Remember(_cursor, name.ToArray());
+            _next = cursors.Remember(_cursor, PositionOf(name));
             return false;
         }
 
         _visitedBytes += VisitBytes + name.Length;
+        _lastLength = name.Length;
+        if (name.Length > StoreLimits.KeyBytesMax)
+        {
+            _lastLong = name.ToArray();
+        }
+
         return true;
     }
 
     /// <summary>True if a key or field that exists is wanted.</summary>
     public bool Matches(ReadOnlySpan<byte> name)
     {
+        if (name.Length > CommandLimits.PromptBytesMax && _matcher is not null && view.IsPrompt)
+        {
+            throw new LongWalkException("a pattern meets a long name");
+        }
+
         _visited++;
         return _matcher is null || _matcher.Matches(name);
     }
@@ -130,6 +145,18 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     }
 
     public void Dispose() => _found.Dispose();
+
+    /// <summary>The start of the next call. Of a name that is longer than a key, a beginning that comes after the last name is enough.</summary>
+    private byte[] PositionOf(ReadOnlySpan<byte> name)
+    {
+        if (name.Length <= StoreLimits.KeyBytesMax)
+        {
+            return name.ToArray();
+        }
+
+        var shared = _lastLength > StoreLimits.KeyBytesMax ? name.CommonPrefixLength(_lastLong) : _lastLength;
+        return name[..(shared + 1)].ToArray();
+    }
 
     /// <summary>Returns the error, or nothing.</summary>
     private ReadOnlySpan<byte> ReadOption(ReadOnlySpan<byte> word, ReadOnlySpan<byte> operand, bool hasTypes)

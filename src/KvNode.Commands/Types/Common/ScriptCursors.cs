@@ -43,6 +43,12 @@ internal static class ScriptCursors
         using var system = new SystemDatabase(view);
         foreach (var (cursor, next) in cursors.Newest(KeptMax))
         {
+            if (next.Length > StoreLimits.ValueBytesMax - sizeof(ulong))
+            {
+                // No string can hold it, so the walk begins anew.
+                continue;
+            }
+
             var stored = new byte[sizeof(ulong) + next.Length];
             BinaryPrimitives.WriteUInt64BigEndian(stored, cursor);
             next.CopyTo(stored, sizeof(ulong));

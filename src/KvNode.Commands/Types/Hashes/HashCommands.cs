@@ -16,16 +16,16 @@ internal static class HashCommands
     public static CommandSpec[] Table { get; } =
     [
         Write("HSET", -4, "key field value [field value ...]", "Sets fields of a hash to their values; returns how many are new.",
-            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: false), KeyEvent.Plain("hset"), PairsFit, isLong: true),
+            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: false), KeyEvent.Plain("hset"), IsInPairs, isLong: true),
         Write("HMSET", -4, "key field value [field value ...]", "Sets fields of a hash to their values; the old form of HSET.",
-            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: true), KeyEvent.Plain("hset"), PairsFit, isLong: true),
-        Write("HSETNX", 4, "key field value", "Sets a field that a hash does not have.", KeyAccess.Insert, SetNew, KeyEvent.Plain("hset"), FieldsFit),
+            KeyAccess.Update, static (ref cx) => SetFields(ref cx, isOld: true), KeyEvent.Plain("hset"), IsInPairs, isLong: true),
+        Write("HSETNX", 4, "key field value", "Sets a field that a hash does not have.", KeyAccess.Insert, SetNew, KeyEvent.Plain("hset")),
         Write("HINCRBY", 4, "key field increment", "Adds to the number in a field.",
-            KeyAccess.Access | KeyAccess.Update, Add, KeyEvent.Plain("hincrby"), FieldsFit),
+            KeyAccess.Access | KeyAccess.Update, Add, KeyEvent.Plain("hincrby")),
         Write("HINCRBYFLOAT", 4, "key field increment", "Adds a number with decimals to the one in a field.",
-            KeyAccess.Access | KeyAccess.Update, AddFloat, KeyEvent.Plain("hincrbyfloat"), FieldsFit, since: "2.6.0"),
+            KeyAccess.Access | KeyAccess.Update, AddFloat, KeyEvent.Plain("hincrbyfloat"), since: "2.6.0"),
         Write("HDEL", -3, "key field [field ...]", "Deletes fields; a hash without fields is gone. Returns how many there were.",
-            KeyAccess.Delete, Delete, KeyEvent.Emptying("hdel"), check: null, isLong: true),
+            KeyAccess.Delete, Delete, KeyEvent.Emptying("hdel"), isLong: true),
         Read("HGET", 3, "key field", "Returns the value of a field.", Get),
         Read("HMGET", -3, "key field [field ...]", "Returns the values of several fields.", GetSeveral, isLong: true),
         Read("HEXISTS", 3, "key field", "Tells whether a hash has a field.", Exists, KeyAccess.ReadOnly),
@@ -50,7 +50,7 @@ internal static class HashCommands
     ];
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, KeyAccess access, WriteHandler run, KeyEventRule keyEvent, ArgumentCheck? check,
+        string name, int arity, string syntax, string summary, KeyAccess access, WriteHandler run, KeyEventRule keyEvent, ArgumentCheck? check = null,
         bool isLong = false, string since = "2.0.0") =>
         new(name, arity, KeySpec.At(1), (name == "HDEL" ? CommandFlags.None : CommandFlags.DenyOutOfSpace) | CommandFlags.Fast, "hash", summary, run)
         {
@@ -273,21 +273,5 @@ internal static class HashCommands
         return hash.IsWrongType ? null : hash.Draws.Answer(ref cx, count, withValues ? HashType.AnswerValue : null);
     }
 
-    private static bool PairsFit(CommandArgs args, RespWriter reply) =>
-        args.Count % 2 == 0 ? FieldsFit(args, reply, step: 2) : RespError.WrongArity(reply, args[0]);
-
-    private static bool FieldsFit(CommandArgs args, RespWriter reply) => FieldsFit(args, reply, step: 1);
-
-    private static bool FieldsFit(CommandArgs args, RespWriter reply, int step)
-    {
-        for (var i = 2; i < args.Count; i += step)
-        {
-            if (args[i].Length > CommandLimits.KeyBytesMax)
-            {
-                return reply.Refuse(RespError.Compose("ERR field is longer than "u8, CommandLimits.KeyBytesMax, " bytes"u8));
-            }
-        }
-
-        return true;
-    }
+    private static bool IsInPairs(CommandArgs args, RespWriter reply) => args.Count % 2 == 0 || RespError.WrongArity(reply, args[0]);
 }

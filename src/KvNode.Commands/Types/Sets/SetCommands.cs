@@ -12,7 +12,7 @@ internal static class SetCommands
     public static CommandSpec[] Table { get; } =
     [
         Write("SADD", -3, "key member [member ...]", "Adds members to a set; returns how many are new.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, KeyEvent.Plain("sadd"), static (args, reply) => MemberArguments.MembersFit(args, reply, step: 1)),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Add, KeyEvent.Plain("sadd")),
         Write("SREM", -3, "key member [member ...]", "Takes members out of a set; returns how many there were.",
             CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("srem")),
         new WriteCommand("SPOP", -2, KeySpec.At(1), CommandFlags.Fast, "set", "Takes members out of a set at random, and returns them.", Pop)
@@ -30,7 +30,6 @@ internal static class SetCommands
             Syntax = "source destination member",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            Check = static (args, reply) => MemberArguments.MemberFits(args[3], reply),
             Event = NotifyMove,
         },
         Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
@@ -55,14 +54,12 @@ internal static class SetCommands
     ];
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        ArgumentCheck? check = null) =>
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent) =>
         new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, "set", summary, run)
         {
             Syntax = syntax,
             Complexity = "O(N) where N is the number of members.",
             KeyAccess = KeyAccess.ReadWrite | access,
-            Check = check,
             Event = keyEvent,
         };
 

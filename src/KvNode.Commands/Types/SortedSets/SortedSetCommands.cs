@@ -1,6 +1,5 @@
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -14,10 +13,10 @@ internal static class SortedSetCommands
     [
         Write("ZADD", -4, "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
             "Adds members to a sorted set, or changes their scores; returns how many are new.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Update, Add, NotifyAdd, MembersFit),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Update, Add, NotifyAdd),
         Write("ZINCRBY", 4, "key increment member", "Adds a number to the score of a member, and returns the sum.",
             CommandFlags.DenyOutOfSpace, KeyAccess.Access | KeyAccess.Update,
-            static (ref cx) => AddPairs(ref cx, AddRules.Increments, at: 2), KeyEvent.Plain("zincr"), MembersFit),
+            static (ref cx) => AddPairs(ref cx, AddRules.Increments, at: 2), KeyEvent.Plain("zincr")),
         Write("ZREM", -3, "key member [member ...]", "Takes members out of a sorted set; returns how many there were.",
             CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("zrem")),
         Read("ZSCORE", 3, "key member", "Returns the score of a member.", KeyAccess.Access, Score),
@@ -28,15 +27,13 @@ internal static class SortedSetCommands
     ];
 
     private static WriteCommand Write(
-        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        ArgumentCheck? check = null) =>
+        string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent) =>
         new(name, arity, KeySpec.At(1), flags | CommandFlags.Fast, Group, summary, run)
         {
             Syntax = syntax,
             Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
             Since = "1.2.0",
             KeyAccess = KeyAccess.ReadWrite | access,
-            Check = check,
             Event = keyEvent,
         };
 
@@ -58,8 +55,6 @@ internal static class SortedSetCommands
             Since = "2.0.0",
             Work = MemberRange.EstimateRank,
         };
-
-    private static bool MembersFit(CommandArgs args, RespWriter reply) => MemberArguments.MembersFit(args, reply, step: 2);
 
     private static void Add(ref WriteContext cx)
     {

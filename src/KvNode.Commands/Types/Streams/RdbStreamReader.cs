@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -56,7 +55,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules)
     private bool TryReadGroup(ref StreamValue stream)
     {
         using var scratch = new RdbScratch();
-        if (!_reader.TryReadString(scratch, out var name) || name.Length > StoreLimits.KeyBytesMax || stream.TryGetGroup(name, out _)
+        if (!_reader.TryReadString(scratch, out var name) || name.Length > rules.NameBytesMax || stream.TryGetGroup(name, out _)
             || !TryReadId(out var last))
         {
             return false;
@@ -98,7 +97,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules)
     private bool TryReadConsumer(ref StreamValue stream, ref StreamGroup group, Dictionary<StreamId, (long TimeMs, long Count)> deliveries)
     {
         using var scratch = new RdbScratch();
-        if (!_reader.TryReadString(scratch, out var name) || name.Length > StoreLimits.KeyBytesMax || stream.TryGetConsumer(group, name, out _)
+        if (!_reader.TryReadString(scratch, out var name) || name.Length > rules.NameBytesMax || stream.TryGetConsumer(group, name, out _)
             || !TryReadTime(out var seenMs) || (_type == RdbTypes.StreamWithActiveTimes && !TryReadTime(out _)) || !_reader.TryReadCount(out var pending))
         {
             return false;

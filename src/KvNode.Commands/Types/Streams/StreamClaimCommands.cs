@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -47,7 +48,7 @@ internal static class StreamClaimCommands
         var latestMs = cx.State.IsReplaying ? long.MaxValue : cx.NowMs;
         var stream = cx.Stream(cx.Args[1]);
         if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group)
-            && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && StreamReplies.IsShort(cx.Args[3], cx.Reply))
+            && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             group.LastId = request.LastId > group.LastId ? request.LastId : group.LastId;
             var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
@@ -73,7 +74,7 @@ internal static class StreamClaimCommands
         }
 
         var stream = cx.Stream(cx.Args[1]);
-        if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && StreamReplies.IsShort(cx.Args[3], cx.Reply))
+        if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
             ClaimFrom(ref stream, ref group, ref claims, first, count);

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -90,7 +91,7 @@ internal static class StreamGroupCommands
 
         using var stream = cx.Stream(cx.Args[2]);
         if (stream.IsWrongType || (!makesStream && !Exists(stream, cx.Reply)) || !TryReadId(ref cx, stream.LastId, out var id)
-            || !StreamReplies.IsShort(cx.Args[3], cx.Reply))
+            || !ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             return;
         }
@@ -146,7 +147,7 @@ internal static class StreamGroupCommands
     private static void CreateConsumer(ref WriteContext cx)
     {
         using var stream = cx.Stream(cx.Args[2]);
-        if (stream.IsWrongType || !TryFindGroup(stream, ref cx, out var group) || !StreamReplies.IsShort(cx.Args[4], cx.Reply))
+        if (stream.IsWrongType || !TryFindGroup(stream, ref cx, out var group) || !ShortNames.Fit(cx.Args[4], cx.Level, cx.Reply))
         {
             return;
         }

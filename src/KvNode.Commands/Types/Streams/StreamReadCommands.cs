@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -233,7 +234,7 @@ internal static class StreamReadCommands
             }
         }
 
-        return StreamReplies.IsShort(cx.Args[request.GroupAt + 1], cx.Reply);
+        return ShortNames.Fit(cx.Args[request.GroupAt + 1], cx.Level, cx.Reply);
     }
 
     /// <summary>Delivers from one stream.</summary>

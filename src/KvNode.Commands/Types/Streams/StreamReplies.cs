@@ -60,11 +60,6 @@ internal static class StreamReplies
         }
     }
 
-    /// <summary>False after the error for a name of a group or a consumer that the store does not take.</summary>
-    public static bool IsShort(ReadOnlySpan<byte> name, RespWriter reply) =>
-        name.Length <= CommandLimits.KeyBytesMax
-            || reply.Refuse(RespError.Compose("ERR name is longer than "u8, CommandLimits.KeyBytesMax, " bytes"u8));
-
     /// <param name="after">The end of the text, behind the group's name.</param>
     public static void NoGroup(RespWriter reply, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, ReadOnlySpan<byte> after = default) =>
         RespError.Naming(reply, "NOGROUP No such key '"u8, key, "' or consumer group '"u8, group, after.IsEmpty ? "'"u8 : after);

@@ -294,8 +294,7 @@ internal ref partial struct StreamValue
 
     private readonly bool TryFindName(ulong group, ReadOnlySpan<byte> name, out ulong number)
     {
-        ReadOnlySpan<byte> value = default;
-        var isFound = name.Length <= StoreLimits.KeyBytesMax && _items.TryGet(NameKind, ItemOfName(group, name), out value);
+        var isFound = _items.TryGet(NameKind, ItemOfName(group, name), out var value);
         number = isFound ? BinaryPrimitives.ReadUInt64BigEndian(value) : 0;
         return isFound;
     }

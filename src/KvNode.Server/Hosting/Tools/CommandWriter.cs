@@ -15,9 +15,10 @@ namespace KvNode.Server.Hosting;
 internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : ICommandSink, IItemSource, IDisposable
 {
     private const int ItemsMax = 100;
+    private const int PieceBytes = 64 * 1024;
 
     private readonly RespWriter _written = new();
-    private readonly byte[] _piece = new byte[StoreLimits.KeyBytesMax];
+    private byte[] _piece = new byte[PieceBytes];
     private int _database;
     private bool _inCommand;
 
@@ -110,7 +111,8 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
 
     public ReadOnlySpan<byte> Read(int length)
     {
-        var piece = _piece.AsSpan(0, Math.Min(length, _piece.Length));
+        _piece = _piece.Length < length ? new byte[length] : _piece;
+        var piece = _piece.AsSpan(0, length);
         for (var rest = piece; !rest.IsEmpty;)
         {
             rest = record.ReadValue(rest) is > 0 and var count ? rest[count..] : throw new SnapshotFormatException("corrupt: a value is too short for its type");
@@ -122,9 +124,9 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
     public void CopyTo(RespWriter command, int length)
     {
         command.BulkHeader(length);
-        for (; length > 0; length -= _piece.Length)
+        for (; length > 0; length -= PieceBytes)
         {
-            command.Raw(Read(length));
+            command.Raw(Read(Math.Min(length, PieceBytes)));
             WriteOutIfLong();
         }
 

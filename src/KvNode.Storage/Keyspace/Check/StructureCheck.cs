@@ -9,8 +9,8 @@ namespace KvNode.Storage;
 internal sealed class StructureCheck(
     LmdbTransaction transaction, DiskDatabases databases, Findings findings, CancellationToken cancellation)
 {
-    // Bucket id -> key bytes before its rests; an entry leaves when its bucket is met.
-    private readonly Dictionary<ulong, int> _links = [];
+    // Bucket id -> key bytes before its rests, and the longest key of its table; an entry leaves when its bucket is met.
+    private readonly Dictionary<ulong, (int Prefix, int KeyBytesMax)> _links = [];
     private readonly byte[] _previous = new byte[Layout.LinkBytes];
     private ulong _nextBucketId;
     private DiskState _state;
@@ -33,7 +33,7 @@ internal sealed class StructureCheck(
         {
             if (table != Tables.Buckets)
             {
-                CheckTable(databases[table]);
+                CheckTable(table);
             }
         }
 
@@ -111,9 +111,9 @@ internal sealed class StructureCheck(
         }
     }
 
-    private void CheckTable(uint table)
+    private void CheckTable(int table)
     {
-        using var cursor = transaction.OpenCursor(table);
+        using var cursor = transaction.OpenCursor(databases[table]);
         var previousLength = 0;
         for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
         {
@@ -121,7 +121,7 @@ internal sealed class StructureCheck(
             CheckOrder(cursor.Key, ref previousLength);
             if (Layout.IsLink(cursor.Key))
             {
-                CheckLink(cursor, parent: 0, Layout.LinkBytes);
+                CheckLink(cursor, parent: 0, Layout.LinkBytes, Layout.KeyBytesMaxOf(table));
             }
         }
     }
@@ -131,7 +131,7 @@ internal sealed class StructureCheck(
         using var cursor = transaction.OpenCursor(databases[Tables.Buckets]);
         var previousLength = 0;
         var bucket = 0UL;
-        var prefix = 0;
+        (int Prefix, int KeyBytesMax) link = (0, Layout.TableKeyBytesMax);
         for (var more = cursor.Move(LmdbCursorOperation.First); more; more = cursor.Move(LmdbCursorOperation.Next))
         {
             cancellation.ThrowIfCancellationRequested();
@@ -146,20 +146,21 @@ internal sealed class StructureCheck(
             if (id != bucket)
             {
                 bucket = id;
-                if (!_links.Remove(id, out prefix))
+                if (!_links.Remove(id, out link))
                 {
+                    link = (0, Layout.ItemBytesMax);
                     findings.Add($"bucket {id} exists but nothing links to it");
                 }
             }
 
-            var total = prefix + cursor.Key.Length - Layout.BucketIdBytes;
-            if (total > Layout.TableKeyBytesMax)
+            var total = link.Prefix + cursor.Key.Length - Layout.BucketIdBytes;
+            if (total > link.KeyBytesMax)
             {
                 findings.Add($"bucket {id} holds a key of {total} bytes");
             }
             else if (Layout.IsLink(cursor.Key))
             {
-                CheckLink(cursor, id, total);
+                CheckLink(cursor, id, total, link.KeyBytesMax);
             }
         }
     }
@@ -175,7 +176,7 @@ internal sealed class StructureCheck(
         key[..previousLength].CopyTo(_previous);
     }
 
-    private void CheckLink(LmdbCursor cursor, ulong parent, int prefix)
+    private void CheckLink(LmdbCursor cursor, ulong parent, int prefix, int keyBytesMax)
     {
         if (cursor.Value.Length != Layout.BucketIdBytes)
         {
@@ -188,7 +189,7 @@ internal sealed class StructureCheck(
         {
             findings.Add($"the link {KeyText.Show(cursor.Key)} leads to bucket {id}, not between {parent} and {_nextBucketId}");
         }
-        else if (!_links.TryAdd(id, prefix))
+        else if (!_links.TryAdd(id, (prefix, keyBytesMax)))
         {
             findings.Add($"bucket {id} is linked twice");
         }

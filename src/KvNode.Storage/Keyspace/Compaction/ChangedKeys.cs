@@ -17,15 +17,15 @@ internal sealed class ChangedKeys(string path) : IDisposable
 {
     private const int HeadBytes = 1 + sizeof(int);
 
-    // Holds the longest key, and is not yet a large object for the garbage collector.
+    // Not yet a large object for the garbage collector. A longer name of an item is a block by itself.
     private const int BlockBytes = 80_000;
 
     // A change writes at least one page, unless its neighbour has written that one.
     private const int PageBytes = 4096;
     private const long WrittenBytesOfBlock = 4L << 20;
 
-    private readonly byte[] _block = new byte[BlockBytes];
     private readonly List<(int Length, long Bytes)> _blocksInFile = [];
+    private byte[] _block = new byte[BlockBytes];
     private int _length;
     private long _writtenBytes;
     private long _bytesBeforeBlock;
@@ -52,9 +52,15 @@ internal sealed class ChangedKeys(string path) : IDisposable
     /// <summary>An error of the file must not fail the flush, so <see cref="ReadBlocks"/> throws it.</summary>
     public void Add(byte table, ReadOnlySpan<byte> key, int valueBytes)
     {
-        if (_length + HeadBytes + key.Length > BlockBytes || _writtenBytes >= WrittenBytesOfBlock)
+        if (_length > 0 && (_length + HeadBytes + key.Length > BlockBytes || _writtenBytes >= WrittenBytesOfBlock))
         {
             MoveBlockToFile();
+        }
+
+        var blockBytes = Math.Max(BlockBytes, HeadBytes + key.Length);
+        if (_block.Length != blockBytes)
+        {
+            _block = new byte[blockBytes];
         }
 
         _block[_length] = table;
@@ -74,6 +80,7 @@ internal sealed class ChangedKeys(string path) : IDisposable
         var offset = 0L;
         foreach (var (length, bytes) in _blocksInFile)
         {
+            buffer = buffer.Length < length ? new byte[length] : buffer;
             if (RandomAccess.Read(_file!, buffer.AsSpan(0, length), offset) != length)
             {
                 throw new IOException("the file of changed keys is cut short");

@@ -32,6 +32,9 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         All,
     }
 
+    // A walk for a thread that others wait for ends after so many links: 2 MiB of names.
+    private const int PromptLinksMax = 4096;
+
     private readonly DiskReader _reader = reader;
     private readonly TreeCursor _keys = reader.OpenTableCursor(table);
     private TreeCursor? _buckets;
@@ -41,6 +44,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     private byte[] _key = [];
     private int _keyLength;
     private int _depth;
+    private long _linksPassed;
     private Place _place;
 
     private Verified _verified;
@@ -169,12 +173,27 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         {
             _disposed = true;
             _place = Place.None;
+            if (_linksPassed > 0)
+            {
+                ForgetLinks();
+            }
+
             _reader.TakeBack(this);
         }
     }
 
     /// <summary>Makes a cursor of an earlier picture one of the reader's present picture. Reader only.</summary>
     internal void Renew() => _disposed = false;
+
+    /// <summary>An idle cursor does not keep the memory of a long name.</summary>
+    private void ForgetLinks()
+    {
+        _linksPassed = 0;
+        if (_key.Length > 2 * Layout.TableKeyBytesMax)
+        {
+            (_key, _path) = ([], []);
+        }
+    }
 
     private void VerifyUnlessLong()
     {
@@ -233,6 +252,13 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         while (Layout.IsLink(Level().Key))
         {
             Enter();
+
+            // A chain that was written at once has its buckets side by side. A step finds the next one faster than a search, and reads ahead.
+            if (_depth > 1 && _path[_depth - 1] == _path[_depth - 2] + 1 && _buckets!.MoveNext() && InBucket())
+            {
+                continue;
+            }
+
             BinaryPrimitives.WriteUInt64BigEndian(id, _path[_depth - 1]);
             if (!_buckets!.SeekAtOrAfter(id) || !InBucket())
             {
@@ -332,9 +358,15 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         var level = Level();
         var chunk = _depth == 0 ? level.Key : level.Key[Layout.BucketIdBytes..];
         var prefix = PrefixBytes(_depth);
-        if (level.Value.Length != Layout.BucketIdBytes || prefix + chunk.Length > Layout.TableKeyBytesMax)
+        if (level.Value.Length != Layout.BucketIdBytes || prefix + chunk.Length > Layout.KeyBytesMaxOf(Table)
+            || (_depth > 0 && Layout.ReadId(level.Value) <= _path[_depth - 1]))
         {
             throw Damaged("a link's value is not a bucket id, or the chain is too long");
+        }
+
+        if (++_linksPassed > PromptLinksMax && Table == Tables.Items)
+        {
+            _reader.EndWalkIfPrompt();
         }
 
         EnsureKeyRoom(prefix + chunk.Length);
@@ -397,7 +429,7 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
     {
         if (_key.Length < length)
         {
-            Array.Resize(ref _key, Math.Max(length, Math.Min(_key.Length * 2, Layout.TableKeyBytesMax)));
+            Array.Resize(ref _key, Math.Max(length, Math.Min(_key.Length * 2, Layout.KeyBytesMaxOf(Table))));
         }
     }
 }

@@ -116,7 +116,7 @@ internal readonly struct DiskDatabases
         Span<byte> record = stackalloc byte[DatabasesRecord.Bytes];
         Layout.WriteFormat(record, Layout.FormatVersion);
         Put(transaction, system, Layout.FormatKey, record[..Layout.FormatBytes]);
-        BinaryPrimitives.WriteUInt32BigEndian(record, Layout.Level);
+        BinaryPrimitives.WriteUInt32BigEndian(record, Layout.FirstLevel);
         Put(transaction, system, Layout.LevelKey, record[..sizeof(uint)]);
         Layout.WriteState(record, new DiskState { NextCollectionId = Layout.FirstId }, Layout.FirstId);
         PutSealed(transaction, system, Layout.StateKey, record[..Layout.StateBytes]);

@@ -35,6 +35,9 @@ internal sealed class DiskReader(
         set => _trees.Cold = value;
     }
 
+    /// <summary>Others wait for the thread that reads, so a walk over many long names ends early. Each new picture is without it.</summary>
+    public bool IsPrompt { get; set; }
+
     /// <inheritdoc cref="MappedFile.HasColdPages"/>
     public bool HasColdPages => _trees.File.HasColdPages;
 
@@ -185,6 +188,15 @@ internal sealed class DiskReader(
     /// <returns>The exception to throw.</returns>
     internal DiskFormatException Report(string finding) => _verifier.Report(new DiskFormatException(finding));
 
+    /// <summary>Ends the caller's work as a cold page does, at any step, if the reader <see cref="IsPrompt"/>.</summary>
+    internal void EndWalkIfPrompt()
+    {
+        if (IsPrompt)
+        {
+            _trees.ThrowCold();
+        }
+    }
+
     internal TreeCursor OpenTableCursor(byte table) => new(_trees, table);
 
     internal void TakeBack(DiskCursor cursor)
@@ -203,6 +215,7 @@ internal sealed class DiskReader(
         var state = _transaction.Number;
         _trees.Begin(state);
         Leaves = owner?.LeavesOf(state);
+        IsPrompt = false;
         _open = true;
     }
 

@@ -6,8 +6,8 @@ namespace KvNode.Storage;
 // Keys of 511 bytes and more: chains of links through the buckets (see Layout).
 internal sealed partial class DiskWriter
 {
-    // A key of 65,568 bytes crosses 1 + (65,568 - 511) / 503 links.
-    private const int LinksMax = 1 + ((Layout.TableKeyBytesMax - Layout.LinkBytes) / Layout.ChunkBytes);
+    // The path of a longer chain is not kept on the stack.
+    private const int StackLinksMax = 256;
 
     private byte[] _firstKey = [];
 
@@ -56,6 +56,17 @@ internal sealed partial class DiskWriter
         return at + part.Length;
     }
 
+    /// <summary>A program of the first level must refuse the store from the transaction on that stores an item which it would not find.</summary>
+    private void RaiseLevelFor(byte table, ReadOnlySpan<byte> key)
+    {
+        if (table == Tables.Items && key.Length > Layout.FirstLevelItemBytesMax)
+        {
+            Span<byte> level = stackalloc byte[sizeof(uint)];
+            BinaryPrimitives.WriteUInt32BigEndian(level, Layout.LongNamesLevel);
+            PutSystem(Layout.LevelKey, level);
+        }
+    }
+
     private void PutLong(TableCursor table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
     {
         Span<byte> physical = stackalloc byte[Layout.LinkBytes];
@@ -91,6 +102,7 @@ internal sealed partial class DiskWriter
                 id = _nextBucketId++;
                 BinaryPrimitives.WriteUInt64BigEndian(idBytes, id);
                 Check(Buckets.Put(target, idBytes), "put");
+                WriteIfDue(0);
             }
             else
             {
@@ -132,12 +144,13 @@ internal sealed partial class DiskWriter
 
     private bool DeleteLong(LmdbCursor table, ReadOnlySpan<byte> key)
     {
-        if (key.Length > Layout.TableKeyBytesMax || !table.SeekExact(Layout.FirstPhysical(key)))
+        if (!table.SeekExact(Layout.FirstPhysical(key)))
         {
             return false;
         }
 
-        Span<ulong> path = stackalloc ulong[LinksMax];
+        var links = Layout.LinksOf(key.Length);
+        var path = links <= StackLinksMax ? stackalloc ulong[StackLinksMax] : new ulong[links];
         if (!TryFindLong(key, Layout.ReadId(table.Value), path, out var depth))
         {
             return false;
@@ -171,6 +184,7 @@ internal sealed partial class DiskWriter
             }
 
             Check(cursor.Delete(), "delete");
+            WriteIfDue(0);
         }
     }
 }

@@ -76,12 +76,12 @@ internal sealed partial class DiskWriter : IDisposable
     }
 
     /// <summary>Stores a record, replacing what the key held.</summary>
-    /// <param name="key">0 (tables of user keys) or 1 to 65,568 bytes.</param>
+    /// <param name="key">0 (tables of user keys) or 1 to <see cref="Layout.KeyBytesMaxOf"/> bytes.</param>
     /// <param name="value">Copied.</param>
     /// <param name="tail">Stands behind the value; may be empty.</param>
     public void Put(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail = default)
     {
-        Invariant.Check(key.Length <= Layout.TableKeyBytesMax, "a key is within its limit");
+        Invariant.Check(key.Length <= Layout.KeyBytesMaxOf(table), "a key is within its limit");
         var transaction = Active();
         _watcher?.Change(table, key, value.Length);
         if (key.IsEmpty)
@@ -96,6 +96,7 @@ internal sealed partial class DiskWriter : IDisposable
         }
         else
         {
+            RaiseLevelFor(table, key);
             PutLong(Cursor(table), key, value, tail);
         }
 
@@ -129,7 +130,7 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
-    /// <summary>Deletes items of a collection, each for one of the budget.</summary>
+    /// <summary>Deletes items of a collection, each for its <see cref="Layout.RemovalsOf"/> of the budget.</summary>
     /// <returns>True when none is left.</returns>
     public bool TryDeleteItems(ReadOnlySpan<byte> collectionId, ref int budget)
     {
@@ -145,6 +146,7 @@ internal sealed partial class DiskWriter : IDisposable
             if (Layout.IsLink(items.Key))
             {
                 _ = TryGetFirst(Tables.Items, items.Key, out var key) && Delete(Tables.Items, key);
+                budget -= Layout.RemovalsOf(key.Length) - 1;
                 more = items.SeekAtOrAfter(collectionId);
             }
             else
@@ -327,6 +329,7 @@ internal sealed partial class DiskWriter : IDisposable
         Urgency = null;
         (_valueBytes, _pagesKept) = (0, 0);
         Array.Clear(_cursors);
+        _firstKey = _firstKey.Length > StoreLimits.LongValueBytes ? [] : _firstKey;
     }
 
     private void EnsureThread()

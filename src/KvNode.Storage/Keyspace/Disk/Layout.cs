@@ -28,8 +28,14 @@ internal static class Layout
     /// <summary>PERSISTED in sys "format".</summary>
     public const uint FormatVersion = 5;
 
-    /// <summary>PERSISTED in sys "level": the highest cluster level whose records this program knows.</summary>
-    public const uint Level = 1;
+    /// <summary>PERSISTED in sys "level" of a new store.</summary>
+    public const uint FirstLevel = 1;
+
+    /// <summary>PERSISTED in sys "level" once the store has held an item beyond <see cref="FirstLevelItemBytesMax"/>.</summary>
+    public const uint LongNamesLevel = 2;
+
+    /// <summary>The highest cluster level whose records this program knows.</summary>
+    public const uint Level = LongNamesLevel;
 
     /// <summary>LMDB's limit, compiled into it. A physical key of this length is a link to a bucket.</summary>
     public const int LinkBytes = 511;
@@ -45,8 +51,14 @@ internal static class Layout
     /// <summary>Key bytes a link in a bucket consumes.</summary>
     public const int ChunkBytes = LinkBytes - BucketIdBytes;
 
-    /// <summary>Longest key of any table: a user key or a member, and what a table may put in front of it.</summary>
+    /// <summary>Longest key of any table but that of items: a user key, and what a table may put in front of it.</summary>
     public const int TableKeyBytesMax = StoreLimits.KeyBytesMax + 32;
+
+    /// <summary>Longest key of an item: id, kind, 8 bytes that order it, and a member.</summary>
+    public const int ItemBytesMax = ItemPrefixBytes + sizeof(double) + StoreLimits.MemberBytesMax;
+
+    /// <summary>The same for programs of <see cref="FirstLevel"/>. They would not find a longer item.</summary>
+    public const int FirstLevelItemBytesMax = ItemPrefixBytes + sizeof(double) + StoreLimits.KeyBytesMax;
 
     /// <summary>Id of the first bucket and of the first collection; 0 is never one.</summary>
     public const ulong FirstId = 1;
@@ -73,6 +85,14 @@ internal static class Layout
     public const int StateBytes = 64;
 
     public static ReadOnlySpan<byte> FormatMagic => "KVND"u8;
+
+    public static int KeyBytesMaxOf(int table) => table == Tables.Items ? ItemBytesMax : TableKeyBytesMax;
+
+    /// <summary>The number of links in the chain of a key of this length.</summary>
+    public static int LinksOf(int keyBytes) => keyBytes < LinkBytes ? 0 : 1 + ((keyBytes - LinkBytes) / ChunkBytes);
+
+    /// <summary>The work of removing a key, in short records: one more for each page of its chain.</summary>
+    public static int RemovalsOf(int keyBytes) => 1 + (keyBytes / 4096);
 
     public static void WriteFormat(Span<byte> target, uint version)
     {

@@ -126,10 +126,10 @@ internal sealed class FlushPass
         return isMore || budget <= 0;
     }
 
-    private static void ReportIfDue(Action<int> progress, int done, int nextValueBytes)
+    private static void ReportIfDue(Action<int> progress, int done, int nextBytes)
     {
         const int LongBytes = 8 << 10;
-        if (done % FlushWarmer.Keys == 0 || nextValueBytes >= LongBytes)
+        if (done % FlushWarmer.Keys == 0 || nextBytes >= LongBytes)
         {
             progress(done);
         }
@@ -245,7 +245,7 @@ internal sealed class FlushPass
                 _warmer.Warm(ahead, items);
             }
 
-            ReportIfDue(progress, done, items.Current.IsTombstone ? 0 : items.Current.Value.Length);
+            ReportIfDue(progress, done, items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
             if (!items.Current.IsTombstone)
             {
                 _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);

@@ -37,7 +37,9 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
         _next.Clear();
         for (var more = ahead.MoveTo(position); more && _next.Count < Keys; more = ahead.MoveNext())
         {
-            _next.Add(Tables.Items, ahead.Current.Key);
+            // The rounds end long before the chain of a long name does.
+            var name = ahead.Current.Key;
+            _next.Add(Tables.Items, name[..Math.Min(name.Length, Layout.TableKeyBytesMax)]);
         }
 
         Warm(_next, 0);
@@ -61,9 +63,10 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
         }
 
         using var records = writer.Before.OpenCursor(table);
-        for (var more = records.SeekAtOrAfter(prefix); more && recordsMax-- > 0 && records.Key.StartsWith(prefix); more = records.MoveNext())
+        for (var more = records.SeekAtOrAfter(prefix); more && recordsMax > 0 && records.Key.StartsWith(prefix); more = records.MoveNext())
         {
             _ = records.Value;
+            recordsMax -= Layout.RemovalsOf(records.Key.Length);
         }
     }
 

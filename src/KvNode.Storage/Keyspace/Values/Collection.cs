@@ -12,7 +12,7 @@ public ref struct Collection
     internal const int PrefixBytes = Layout.ItemPrefixBytes;
 
     /// <summary>The longest name of an item behind the collection's id: its kind, 8 bytes that order it, and a member.</summary>
-    internal const int NameBytesMax = 1 + sizeof(double) + StoreLimits.KeyBytesMax;
+    internal const int NameBytesMax = Layout.ItemBytesMax - sizeof(ulong);
 
     /// <summary>Items of this kind have the names that clients give: fields and members. PERSISTED.</summary>
     public const byte Member = (byte)'m';

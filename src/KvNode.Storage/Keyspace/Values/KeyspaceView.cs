@@ -110,7 +110,7 @@ public abstract class KeyspaceView
     public int DeletedItemsMax
     {
         get => Layers.DeletedItemsMax;
-        set => Layers.DeletedItemsMax = value;
+        set => (Layers.DeletedItemsMax, Layers.Disk.IsPrompt) = (value, value < int.MaxValue);
     }
 
     /// <summary>The estimates that follow are of commands that run in one step. Only the first of them that asks for ranks in a collection pays for
@@ -128,6 +128,9 @@ public abstract class KeyspaceView
         get => Layers.Disk.Cold;
         set => Layers.Disk.Cold = value;
     }
+
+    /// <summary>Others wait for the view's thread, which has set <see cref="DeletedItemsMax"/>. A walk over megabytes of long names then throws too.</summary>
+    public bool IsPrompt => Layers.Disk.IsPrompt;
 
     /// <summary>Keys that all walks of the view have met so far: a measure of work. For a write command it is the same on all nodes.</summary>
     public long KeysWalked { get; internal set; }
@@ -215,8 +218,9 @@ public abstract class KeyspaceView
         return id;
     }
 
-    /// <summary>The same for a field or a member.</summary>
-    public void WarmMember(ulong id, ReadOnlySpan<byte> member) => _ = Layers.Disk.Find(Tables.Items, NameItem(id, Collection.Member, member), out _);
+    /// <summary>The same for a field or a member. Of a long one only the beginning is warmed.</summary>
+    public void WarmMember(ulong id, ReadOnlySpan<byte> member) =>
+        _ = Layers.Disk.Find(Tables.Items, NameItem(id, Collection.Member, member[..Math.Min(member.Length, StoreLimits.KeyBytesMax)]), out _);
 
     /// <summary>Lets <see cref="EarliestExpiryMs"/> speak only of the keys that are found from now on.</summary>
     public void ResetEarliestExpiry() => EarliestExpiryMs = long.MaxValue;
@@ -306,6 +310,12 @@ public abstract class KeyspaceView
         var length = Collection.PrefixBytes + member.Length;
         if (length > _itemName.Length)
         {
+            if (length > StoreLimits.LongValueBytes)
+            {
+                // The view lives long, and would keep the memory.
+                return Collection.NameItem(GC.AllocateUninitializedArray<byte>(length), collectionId, kind, member);
+            }
+
             _itemName = new byte[Math.Max(length, 2 * _itemName.Length)];
         }
 

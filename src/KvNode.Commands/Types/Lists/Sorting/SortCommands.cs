@@ -73,8 +73,8 @@ internal static class SortCommands
             return null;
         }
 
-        return SortedElements.Read(cx.Db, cx.Args, options, cx.Reply) is not { } elements ? null
-            : Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Reply);
+        return SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply) is not { } elements ? null
+            : Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Level, cx.Reply);
     }
 
     private static void SortAndStore(ref WriteContext cx)
@@ -87,19 +87,19 @@ internal static class SortCommands
         var values = new MemberList(ProtocolLimits.ReplyBytesMax);
         try
         {
-            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Reply) is not { } elements)
+            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply) is not { } elements)
             {
                 return;
             }
 
             if (options.StoreAt == 0)
             {
-                Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Reply).WriteAll();
+                Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Level, cx.Reply).WriteAll();
                 return;
             }
 
             // The patterns may name the key that is about to be replaced.
-            Gather(cx.Db, PatternsOf(cx.Args, options), elements, values);
+            Gather(cx.Db, PatternsOf(cx.Args, options), elements, cx.Level, values);
         }
         catch (ReplyTooLargeException)
         {
@@ -134,26 +134,26 @@ internal static class SortCommands
         return patterns;
     }
 
-    private static void Gather(KeyspaceView db, byte[][] patterns, SortedElements elements, MemberList values)
+    private static void Gather(KeyspaceView db, byte[][] patterns, SortedElements elements, int level, MemberList values)
     {
         for (var i = 0; i < elements.Count; i++)
         {
             foreach (var pattern in patterns)
             {
-                _ = SortPattern.TryFind(db, pattern, elements[i], out var found);
+                _ = SortPattern.TryFind(db, pattern, elements[i], level, out var found);
                 values.Add(found);
             }
         }
     }
 
-    private static IEnumerator<Pause> Answer(KeyspaceView db, byte[][] patterns, SortedElements elements, RespWriter reply)
+    private static IEnumerator<Pause> Answer(KeyspaceView db, byte[][] patterns, SortedElements elements, int level, RespWriter reply)
     {
         reply.ArrayHeader((long)elements.Count * patterns.Length);
         for (var i = 0; i < elements.Count; i++)
         {
             foreach (var pattern in patterns)
             {
-                reply.BulkOrNull(SortPattern.TryFind(db, pattern, elements[i], out var found), found);
+                reply.BulkOrNull(SortPattern.TryFind(db, pattern, elements[i], level, out var found), found);
             }
 
             yield return default;

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 
@@ -8,7 +9,7 @@ namespace KvNode.Commands.Types.Lists.Sorting;
 internal static class SortPattern
 {
     /// <returns>False when there is no such key or field.</returns>
-    public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, out ReadOnlySpan<byte> value)
+    public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> value)
     {
         value = element;
         if (pattern is [(byte)'#'])
@@ -28,7 +29,7 @@ internal static class SortPattern
         var hasField = arrow >= 0 && arrow + 2 < after.Length;
         var field = hasField ? after[(arrow + 2)..] : default;
         after = hasField ? after[..arrow] : after;
-        if (pattern.Length + element.Length > CommandLimits.KeyBytesMax || field.Length > CommandLimits.KeyBytesMax)
+        if (star + element.Length + after.Length > CommandLimits.KeyBytesMax || !ShortNames.MayFind(pattern, element, level))
         {
             return false;
         }

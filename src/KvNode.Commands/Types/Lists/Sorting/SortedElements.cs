@@ -46,7 +46,7 @@ internal sealed class SortedElements
     public ReadOnlySpan<byte> this[int index] => _elements[_indexes[index]];
 
     /// <returns>Null after the error.</returns>
-    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, RespWriter reply)
+    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, int level, RespWriter reply)
     {
         if (!db.TryGetInfo(args[1], out var info))
         {
@@ -67,7 +67,7 @@ internal sealed class SortedElements
         {
             var element = type.Parts == ItemParts.Value ? items.Value : items.Name;
             var text = element;
-            var hasText = by.IsEmpty || SortPattern.TryFind(db, by, element, out text);
+            var hasText = by.IsEmpty || SortPattern.TryFind(db, by, element, level, out text);
             texts?.Add(text, hasText ? 1 : 0);
             var score = options.KeepsOrder && ownOrder == OwnOrder.Score ? ScoreBytes.Read(items.Value) : 0;
             if (!options.IsAlpha && !options.KeepsOrder && hasText && !TryReadScore(text, out score))

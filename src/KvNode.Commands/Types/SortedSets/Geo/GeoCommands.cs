@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets.Geo;
@@ -16,7 +15,6 @@ internal static class GeoCommands
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             LeavesItems = true,
-            Check = static (args, reply) => MemberArguments.MembersFit(args, reply, step: 3),
             Event = KeyEvent.Plain("zadd"),
         },
         Read("GEODIST", -4, "key member1 member2 [M | KM | FT | MI]", "Returns the distance between two members.", Distance),
