@@ -3,12 +3,12 @@ using Xunit;
 
 namespace KvNode.Storage.Tests;
 
-/// <summary>Deleted items stay in the write buffer until a flush, and each walk passes them. Without an early flush, a collection whose
-/// members come and go would become slower and slower.</summary>
+/// <summary>Deleted items of the disk have a tombstone in the write buffer until a flush, and each walk passes those between close members.
+/// An early flush ends that.</summary>
 public sealed class WornBufferTests : IDisposable
 {
     private const int Members = 40_000;
-    private const int Apart = 400;
+    private const int Apart = 20;
 
     private static readonly byte[] Key = "set"u8.ToArray();
 
@@ -32,7 +32,9 @@ public sealed class WornBufferTests : IDisposable
     [Fact]
     public void WalksThatLoseTimeOnDeletedItemsBringAFlush()
     {
-        Change(added: Enumerable.Range(0, Members), removed: Enumerable.Range(0, Members).Where(static number => number % Apart != 0));
+        Change(added: Enumerable.Range(0, Members), removed: []);
+        _store.Checkpoint();
+        Change(added: [], removed: Enumerable.Range(0, Members).Where(static number => number % Apart != 0));
         Assert.Equal(Members, Steps());
         Walk();
         Change(added: [Members], removed: []);

@@ -156,6 +156,7 @@ public sealed class SortedSetTests : IDisposable
         {
             using var batch = new TestBatch(_store, ++_index);
             batch.View.BeginCommand();
+            batch.View.DeletedItemsMax = 2 * DeadRun.StepsMin;
             for (var i = 0; i < 500 && taken < Members - 10; i++, taken++)
             {
                 using var set = batch.View.SortedSet(Key);
@@ -164,19 +165,7 @@ public sealed class SortedSetTests : IDisposable
                 Assert.Equal(taken, members.Score);
                 set.Remove(members.Member, members.Score);
             }
-
-            var layers = batch.View.Layers;
-            var collection = ValueHead.CollectionId(layers.TryGetKey(batch.View.Table, Key, out var head) ? head : default);
-            Assert.True(layers.Top.Notes.Dead.TryFind(
-                collection, Collection.NameItem(new byte[64], collection, (byte)'s', Name(taken - 100)), layers.Sequence, out _));
         }
-    }
-
-    private static byte[] Name(int score)
-    {
-        var name = new byte[ScoreBytes.Length];
-        ScoreBytes.Write(name, score);
-        return name;
     }
 
     private static byte[] Member(int number) => [(byte)(number >> 16), (byte)(number >> 8), (byte)number];

@@ -141,6 +141,9 @@ internal sealed unsafe class KeyLog(Arena arena)
     /// <summary>Keys so far.</summary>
     public int Count => Volatile.Read(ref _count);
 
+    /// <summary>The key at a position below <see cref="Count"/>.</summary>
+    public BufferKey* this[int at] => ((BufferKey**)Volatile.Read(ref _chunks)[at / ChunkKeys])[at % ChunkKeys];
+
     public void Add(BufferKey* key)
     {
         var chunk = _count / ChunkKeys;

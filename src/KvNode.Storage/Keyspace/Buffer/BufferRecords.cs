@@ -25,6 +25,10 @@ internal unsafe struct BufferKey
     [FieldOffset(13)]
     public bool IsLasting;
 
+    /// <summary>Of an item. The writer's.</summary>
+    [FieldOffset(14)]
+    public ItemPlace Place;
+
     /// <summary>The table, directly in front of the key's bytes: both together are what sorts.</summary>
     [FieldOffset(15)]
     public byte Table;
@@ -51,6 +55,19 @@ internal unsafe struct BufferKey
 
         return version;
     }
+}
+
+/// <summary>Whether a <see cref="SkipList"/> needs an item after it was deleted.</summary>
+internal enum ItemPlace : byte
+{
+    /// <summary>A lower layer may have the item. Its tombstone hides that one, and stays in the list.</summary>
+    Covering,
+
+    /// <summary>No lower layer has the item. Only views from before its deletion need it in the list.</summary>
+    Fresh,
+
+    /// <summary>The item was fresh, is deleted, and has left the list. The hash table still finds it.</summary>
+    Unlinked,
 }
 
 /// <summary>One value a key has had; the value's bytes follow. Immutable once published.</summary>

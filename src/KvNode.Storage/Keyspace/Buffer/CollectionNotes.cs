@@ -5,26 +5,16 @@ namespace KvNode.Storage;
 /// <remarks>All buffers of a store share it, until a snapshot replaces them: ids of collections then begin anew.</remarks>
 internal sealed class CollectionNotes
 {
-    public DeadStretches Dead { get; } = new();
-
     public RankedCollections Ranked { get; } = new();
 
     /// <summary>The writer has stored a new item.</summary>
     /// <param name="name">With the collection's id and the kind of the item.</param>
-    public void NoteAdded(ulong sequence, ulong id, ReadOnlySpan<byte> name)
-    {
-        Dead.Split(id, name);
-        Ranked.Note(sequence, id, name, 1);
-    }
+    public void NoteAdded(ulong sequence, ulong id, ReadOnlySpan<byte> name) => Ranked.Note(sequence, id, name, 1);
 
     /// <summary>The writer has deleted an item.</summary>
     /// <inheritdoc cref="NoteAdded"/>
     public void NoteDeleted(ulong sequence, ulong id, ReadOnlySpan<byte> name) => Ranked.Note(sequence, id, name, -1);
 
     /// <summary>The writer takes back its writes after a sequence number.</summary>
-    public void UndoTo(ulong sequence)
-    {
-        Dead.Clear();
-        Ranked.UndoTo(sequence);
-    }
+    public void UndoTo(ulong sequence) => Ranked.UndoTo(sequence);
 }

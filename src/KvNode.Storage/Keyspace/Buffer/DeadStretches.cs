@@ -1,119 +1,224 @@
-using System.Collections.Concurrent;
-
 namespace KvNode.Storage;
 
-/// <summary>Stretches of collections in which all items are deleted. A walk jumps over them, so the first item of a queue is found at
-/// once, however many there were before it.</summary>
-/// <remarks>The writer learns and splits them. Any thread finds them; a view uses only what holds for its own moment.</remarks>
-internal sealed class DeadStretches
+/// <summary>Stretches of names in which all layers together have only deleted or expired records. A walk that has passed one notes it, and
+/// later walks jump over it.</summary>
+/// <remarks>
+/// <para>Writes do not look at the stretches. The buffer logs each key that may have come to life, and walks check that log before they jump.</para>
+/// <para>Invariant: a stretch has no live record for a view that it <see cref="Stretch.HoldsFor"/>, if the log is checked up to that view's position.</para>
+/// <para>Any thread that holds a reference to the buffer.</para>
+/// </remarks>
+internal sealed unsafe class DeadStretches(KeyLog log)
 {
-    /// <summary>A walk that has passed so many deleted items one by one notes them.</summary>
-    public const int StepsMin = 32;
+    /// <summary>Longer names are cut, and the stretch becomes a little shorter.</summary>
+    public const int NameBytesMax = 1024;
 
-    private const int CollectionsMax = 1024;
-    private const int StretchesMax = 16;
-    private const int NameBytesMax = 1024;
+    private const int StretchesMax = 16 * 1024;
+    private const int BytesMax = 4 * 1024 * 1024;
 
-    private readonly ConcurrentDictionary<ulong, Stretch[]> _byCollection = new();
+    // One search checks so many keys of the log. The walk goes on step by step meanwhile, so no walk waits for a long log.
+    private const int ChecksPerSearch = 32;
 
-    // Most collections have none, and no write should pay for that.
+    // A view that is further behind in the log notes nothing: all that came since would have to be checked again.
+    private const int RechecksMax = 4096;
+
+    private readonly Lock _gate = new();
+
+    // In order, and disjoint.
+    private readonly List<Stretch> _stretches = [];
     private volatile bool _hasAny;
+    private int _checked;
+    private long _bytes;
 
-    /// <param name="name">Of a deleted item, with the collection's id and the kind of the item.</param>
-    /// <param name="sequence">The moment that the walk shows.</param>
-    public bool TryFind(ulong id, ReadOnlySpan<byte> name, ulong sequence, out Stretch found)
+    // Steps that walks took to find the stretches. Checking a log that is much longer costs more than finding them again.
+    private long _steps;
+
+    /// <summary>Finds the stretch that a deleted record is in.</summary>
+    public bool TryFind(byte table, ReadOnlySpan<byte> name, in WalkMoment moment, out Stretch found)
     {
         found = default;
-        if (!_hasAny || !_byCollection.TryGetValue(id, out var stretches))
+        if (!_hasAny)
         {
             return false;
         }
 
-        foreach (var stretch in stretches)
+        lock (_gate)
         {
-            if (stretch.Sequence <= sequence && stretch.Contains(name))
+            if (!TryCheckLog(moment) || IndexOf(table, name) is not (>= 0 and var index))
             {
-                found = stretch;
-                return true;
+                return false;
             }
-        }
 
-        return false;
+            found = _stretches[index];
+            return found.HoldsFor(moment);
+        }
     }
 
-    /// <summary>Notes that there is no item from one name to before another. Writer only.</summary>
-    public void Learn(ulong id, byte[] start, byte[] end, ulong sequence)
+    /// <summary>Notes that a view has no live record from one name to another, both included.</summary>
+    /// <param name="first">With the table in front. It may be cut behind <see cref="NameBytesMax"/> + 1 bytes.</param>
+    /// <param name="last">The same.</param>
+    /// <param name="moment">The view's, with the time at which the last of the records expired.</param>
+    /// <param name="steps">The walk has taken so many.</param>
+    public void Learn(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last, in WalkMoment moment, long steps)
     {
-        if (start.Length > NameBytesMax || end.Length > NameBytesMax)
+        var learned = new Stretch(
+            first.Length > NameBytesMax ? Above(first) : first.ToArray(), last.Length > NameBytesMax ? AtOrBelow(last) : Above(last),
+            moment.Sequence, moment.ClockMs);
+        lock (_gate)
+        {
+            if (learned.IsEmpty || (_hasAny && _checked - moment.Logged > RechecksMax))
+            {
+                return;
+            }
+
+            ClearIfFull();
+            _checked = _hasAny ? Math.Min(_checked, moment.Logged) : moment.Logged;
+            _steps += steps;
+            Merge(learned);
+            _hasAny = true;
+        }
+    }
+
+    /// <summary>A short name behind this one: the next one, unless this one is long.</summary>
+    private static byte[] Above(ReadOnlySpan<byte> name)
+    {
+        if (name.Length <= NameBytesMax)
+        {
+            return [.. name, 0];
+        }
+
+        // The number of the table stands in front, and is never 255.
+        var above = name[..NameBytesMax].TrimEnd(byte.MaxValue).ToArray();
+        above[^1]++;
+        return above;
+    }
+
+    private static byte[] AtOrBelow(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, NameBytesMax)].ToArray();
+
+    private static int Compare(byte[] bound, byte table, ReadOnlySpan<byte> name) =>
+        bound[0] != table ? bound[0] - table : bound.AsSpan(1).SequenceCompareTo(name);
+
+    /// <returns>True when the log is checked up to the view's position.</returns>
+    private bool TryCheckLog(in WalkMoment moment)
+    {
+        if (moment.Logged - _checked > RechecksMax + (4 * _steps))
+        {
+            Clear();
+            return false;
+        }
+
+        for (var checks = 0; checks < ChecksPerSearch && _checked < moment.Logged; checks++)
+        {
+            Check(log[_checked++], moment);
+        }
+
+        return _checked >= moment.Logged;
+    }
+
+    private void Check(BufferKey* key, in WalkMoment moment)
+    {
+        var index = IndexOf(key->Table, BufferKey.Bytes(key));
+        if (index < 0)
         {
             return;
         }
 
-        if (_byCollection.Count >= CollectionsMax)
+        var stretch = _stretches[index];
+        var version = BufferKey.VisibleAt(key, moment.Sequence);
+        if (version != null && version->Length == BufferVersion.Tombstone)
         {
-            _byCollection.Clear();
-        }
-
-        var others = new List<Stretch>();
-        foreach (var old in _byCollection.GetValueOrDefault(id) ?? [])
-        {
-            if (old.End.AsSpan().SequenceCompareTo(start) < 0 || old.Start.AsSpan().SequenceCompareTo(end) > 0)
-            {
-                others.Add(old);
-                continue;
-            }
-
-            // They meet: one stretch takes the place of both.
-            start = old.Start.AsSpan().SequenceCompareTo(start) < 0 ? old.Start : start;
-            end = old.End.AsSpan().SequenceCompareTo(end) > 0 ? old.End : end;
-        }
-
-        Put(id, [.. others, new Stretch(start, end, sequence)]);
-        _hasAny = true;
-    }
-
-    /// <summary>An item is stored, perhaps within a stretch. Writer only.</summary>
-    public void Split(ulong id, ReadOnlySpan<byte> name)
-    {
-        if (!_hasAny || !TryFind(id, name, ulong.MaxValue, out var found))
-        {
+            // The key has come and gone. If it comes again, it stands in the log again.
+            _stretches[index] = stretch with { Sequence = Math.Max(stretch.Sequence, version->Sequence) };
             return;
         }
 
-        var parts = new List<Stretch>(_byCollection[id]);
-        _ = parts.Remove(found);
-        byte[] behind = [.. name, 0];
-        AddUnlessEmpty(parts, found with { End = name.ToArray() });
-        AddUnlessEmpty(parts, found with { Start = behind });
-        Put(id, [.. parts]);
+        RemoveAt(index, 1);
+        Insert(index, stretch with { Start = Above(BufferKey.Sorted(key)) });
+        Insert(index, stretch with { End = AtOrBelow(BufferKey.Sorted(key)) });
+        ClearIfFull();
     }
 
-    private static void AddUnlessEmpty(List<Stretch> parts, in Stretch part)
+    /// <summary>One stretch takes the place of all that it meets.</summary>
+    private void Merge(Stretch learned)
     {
-        if (part.Start.AsSpan().SequenceCompareTo(part.End) < 0)
+        var from = CountEndingUpTo(learned.Start[0], learned.Start.AsSpan(1));
+        var to = from;
+        for (; to < _stretches.Count && _stretches[to] is var old && old.Start.AsSpan().SequenceCompareTo(learned.End) <= 0; to++)
         {
-            parts.Add(part);
+            learned = new Stretch(
+                old.Start.AsSpan().SequenceCompareTo(learned.Start) < 0 ? old.Start : learned.Start,
+                old.End.AsSpan().SequenceCompareTo(learned.End) > 0 ? old.End : learned.End,
+                Math.Max(old.Sequence, learned.Sequence), Math.Max(old.ClockMs, learned.ClockMs));
+        }
+
+        RemoveAt(from, to - from);
+        Insert(from, learned);
+    }
+
+    private int IndexOf(byte table, ReadOnlySpan<byte> name)
+    {
+        var index = CountEndingUpTo(table, name);
+        return index < _stretches.Count && Compare(_stretches[index].Start, table, name) <= 0 ? index : -1;
+    }
+
+    private int CountEndingUpTo(byte table, ReadOnlySpan<byte> name)
+    {
+        var (low, high) = (0, _stretches.Count);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            (low, high) = Compare(_stretches[middle].End, table, name) <= 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return low;
+    }
+
+    private void Insert(int index, in Stretch stretch)
+    {
+        if (!stretch.IsEmpty)
+        {
+            _stretches.Insert(index, stretch);
+            _bytes += stretch.Bytes;
         }
     }
 
-    public void Clear()
+    private void RemoveAt(int index, int count)
     {
-        if (_hasAny)
+        for (var i = index; i < index + count; i++)
         {
-            _byCollection.Clear();
-            _hasAny = false;
+            _bytes -= _stretches[i].Bytes;
+        }
+
+        _stretches.RemoveRange(index, count);
+    }
+
+    private void ClearIfFull()
+    {
+        if (_stretches.Count >= StretchesMax || _bytes >= BytesMax)
+        {
+            Clear();
         }
     }
 
-    // The oldest ones go first.
-    private void Put(ulong id, Stretch[] stretches) =>
-        _byCollection[id] = stretches.Length > StretchesMax ? stretches[^StretchesMax..] : stretches;
-
-    /// <summary>Names from <paramref name="Start"/> to before <paramref name="End"/>.</summary>
-    /// <param name="Sequence">It holds from this moment on.</param>
-    internal readonly record struct Stretch(byte[] Start, byte[] End, ulong Sequence)
+    private void Clear()
     {
-        public bool Contains(ReadOnlySpan<byte> name) =>
-            name.SequenceCompareTo(Start) >= 0 && name.SequenceCompareTo(End) < 0;
+        _stretches.Clear();
+        (_hasAny, _bytes, _steps) = (false, 0, 0);
+    }
+
+    /// <summary>Names from <paramref name="Start"/> to before <paramref name="End"/>. Both have the table in front.</summary>
+    /// <param name="Sequence">It holds from this write on.</param>
+    /// <param name="ClockMs">And from this time on.</param>
+    internal readonly record struct Stretch(byte[] Start, byte[] End, ulong Sequence, long ClockMs)
+    {
+        public bool IsEmpty => Start.AsSpan().SequenceCompareTo(End) >= 0;
+
+        public int Bytes => Start.Length + End.Length;
+
+        public bool HoldsFor(in WalkMoment moment) => Sequence <= moment.Sequence && ClockMs <= moment.ClockMs;
     }
 }
+
+/// <summary>The moment that a walk shows.</summary>
+/// <param name="Logged">The length at that moment of the log that <see cref="DeadStretches"/> checks.</param>
+/// <param name="ClockMs">Keys that expire by this time are absent; 0 in a walk over items.</param>
+internal readonly record struct WalkMoment(ulong Sequence, int Logged, long ClockMs);

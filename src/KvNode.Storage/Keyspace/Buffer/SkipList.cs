@@ -1,11 +1,16 @@
 namespace KvNode.Storage;
 
 /// <summary>The items of one collection in a write buffer, in order: a skip list whose nodes are the buffer's keys.</summary>
-/// <remarks>One thread inserts, any thread seeks meanwhile. Nothing is ever taken out: a deleted item has a tombstone. A
-/// key's links stand in front of it, the lowest level nearest. The list itself is a key without bytes of an item.</remarks>
+/// <remarks>One thread inserts and sweeps, any thread seeks meanwhile. A deleted item has a tombstone, until <see cref="Sweep"/> takes it out. A
+/// key's links stand in front of it, the lowest level nearest. The list itself is a key with the collection's id, and <see cref="Counts"/> behind it.</remarks>
 internal static unsafe class SkipList
 {
     public const int HeightMax = 12;
+
+    // A sweep visits all keys, so it waits until a part of them is deleted. It would hold up the writer in a longer list.
+    private const int SweptKeysMin = 16;
+    private const int SweptPartMin = 4;
+    private const int SweptListKeysMax = 256 * 1024;
 
     /// <summary>Links of a key that is in so many levels.</summary>
     public static int LinkBytes(int height) => height * sizeof(nint);
@@ -33,19 +38,84 @@ internal static unsafe class SkipList
 
         for (var level = 0; level < key->Height; level++)
         {
-            *Link(key, level) = *Link((BufferKey*)before[level], level);
+            // A walk may still stand on a key that comes back.
+            Volatile.Write(ref *Link(key, level), *Link((BufferKey*)before[level], level));
         }
 
         for (var level = 0; level < key->Height; level++)
         {
             Volatile.Write(ref *Link((BufferKey*)before[level], level), (nint)key);
         }
+
+        CountsOf(list)->Keys++;
+    }
+
+    /// <summary>Counts the deletion of a fresh item.</summary>
+    /// <returns>True, once, when a sweep has become worth its time.</returns>
+    public static bool NoteDeleted(BufferKey* list)
+    {
+        var counts = CountsOf(list);
+        if (++counts->Deleted < SweptKeysMin || counts->Deleted < counts->Keys / SweptPartMin || counts->Keys > SweptListKeysMax || counts->IsDue)
+        {
+            return false;
+        }
+
+        counts->IsDue = true;
+        return true;
+    }
+
+    /// <summary>Takes out the fresh items that are deleted. No view may be older than the last write.</summary>
+    /// <remarks>A key keeps its own links, so a walk that stands on it goes on to all keys that its view has.</remarks>
+    /// <returns>The number of keys that it visited.</returns>
+    public static int Sweep(BufferKey* list)
+    {
+        var before = stackalloc BufferKey*[HeightMax];
+        new Span<nint>(before, HeightMax).Fill((nint)list);
+        var (visited, kept) = (CountsOf(list)->Keys, 0);
+        for (var key = Next(list); key != null; key = Next(key))
+        {
+            var newest = (BufferVersion*)key->Newest;
+            var isDead = key->Place == ItemPlace.Fresh && (newest == null || newest->Length == BufferVersion.Tombstone);
+            for (var level = 0; level < key->Height; level++)
+            {
+                if (isDead)
+                {
+                    Volatile.Write(ref *Link(before[level], level), *Link(key, level));
+                }
+                else
+                {
+                    before[level] = key;
+                }
+            }
+
+            if (isDead)
+            {
+                key->Place = ItemPlace.Unlinked;
+            }
+            else
+            {
+                kept++;
+            }
+        }
+
+        *CountsOf(list) = new Counts { Keys = kept };
+        return visited;
     }
 
     public static BufferKey* Next(BufferKey* key) => (BufferKey*)Volatile.Read(ref *Link(key, 0));
 
     /// <summary>The first key that is not before <paramref name="bytes"/>; null when there is none.</summary>
-    public static BufferKey* AtOrAfter(BufferKey* list, ReadOnlySpan<byte> bytes) => Next(Find(list, bytes));
+    public static BufferKey* AtOrAfter(BufferKey* list, ReadOnlySpan<byte> bytes)
+    {
+        // The writer may have put a key in between since the search.
+        var key = Next(Find(list, bytes));
+        while (key != null && BufferKey.Bytes(key).SequenceCompareTo(bytes) < 0)
+        {
+            key = Next(key);
+        }
+
+        return key;
+    }
 
     /// <summary>The last key that is before <paramref name="bytes"/>; null when there is none.</summary>
     public static BufferKey* Before(BufferKey* list, ReadOnlySpan<byte> bytes)
@@ -91,4 +161,18 @@ internal static unsafe class SkipList
     }
 
     private static nint* Link(BufferKey* key, int level) => (nint*)key - 1 - level;
+
+    private static Counts* CountsOf(BufferKey* list) => (Counts*)((byte*)list + sizeof(BufferKey) + sizeof(ulong));
+
+    /// <summary>The writer's.</summary>
+    internal struct Counts
+    {
+        public int Keys;
+
+        /// <summary>Deletions of fresh items since the last sweep.</summary>
+        public int Deleted;
+
+        /// <summary>The list waits for a sweep.</summary>
+        public bool IsDue;
+    }
 }

@@ -44,11 +44,18 @@ internal sealed unsafe class WriteBuffer
     private const long StepsLostMin = 4_000_000;
     private const int StepsLostPerByte = 4;
 
+    // After so many keys the remaining lists wait for the next batch.
+    private const int SweptKeysMax = 64 * 1024;
+
     private readonly Arena _arena = new();
     private readonly BufferOrder _order;
 
     // User keys that a write may have added to the keys there are, or taken from them; some more than once.
     private readonly KeyLog _changes;
+
+    // Items that a write may have added; some more than once.
+    private readonly KeyLog _addedItems;
+    private readonly Queue<nint> _listsToSweep = [];
     private long _earliestExpiry = long.MaxValue;
     private long _stepsLost;
 
@@ -75,6 +82,9 @@ internal sealed unsafe class WriteBuffer
         FirstSequence = firstSequence;
         _order = new BufferOrder(_arena);
         _changes = new KeyLog(_arena);
+        _addedItems = new KeyLog(_arena);
+        DeadKeys = new DeadStretches(_changes);
+        DeadItems = new DeadStretches(_addedItems);
         _table = new Table(InitialSlots);
         _tableBytes = InitialSlots * sizeof(ulong);
     }
@@ -97,6 +107,15 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>How many changes to the number of keys are noted.</summary>
     public int Changes => _changes.Count;
+
+    /// <summary>How many new items are noted.</summary>
+    public int AddedItems => _addedItems.Count;
+
+    /// <summary>For views that have this buffer on top. Their position in the log is <see cref="Changes"/>.</summary>
+    public DeadStretches DeadKeys { get; }
+
+    /// <summary>The same for items, with <see cref="AddedItems"/>.</summary>
+    public DeadStretches DeadItems { get; }
 
     /// <summary>Memory held, in bytes.</summary>
     public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes) + Volatile.Read(ref _expiringBytes);
@@ -152,6 +171,53 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
+    /// <summary>Stores an item of a collection. Writer only.</summary>
+    /// <param name="isNew">The collection has no item of this name.</param>
+    public void PutItem(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    {
+        Put(sequence, Tables.Items, name, Hash(Tables.Items, name), value);
+        var key = _pendingKey;
+        if (_pendingSlot != null && isNew)
+        {
+            key->Place = ItemPlace.Fresh;
+        }
+        else if (key->Place == ItemPlace.Unlinked)
+        {
+            key->Place = ItemPlace.Fresh;
+            SkipList.Insert(ItemsOf(name), key);
+        }
+
+        if (isNew)
+        {
+            _addedItems.Add(key);
+        }
+    }
+
+    /// <summary>Notes that an item is gone. Writer only.</summary>
+    public void DeleteItem(ulong sequence, ReadOnlySpan<byte> name)
+    {
+        Delete(sequence, Tables.Items, name, Hash(Tables.Items, name));
+        if (_pendingKey->Place == ItemPlace.Fresh && ItemsOf(name) is var list && SkipList.NoteDeleted(list))
+        {
+            _listsToSweep.Enqueue((nint)list);
+        }
+    }
+
+    /// <summary>Takes deleted items out of the lists that have many, if no view is open. Writer only, after it has published all its writes.</summary>
+    public void SweepItems()
+    {
+        // The fence: a view that takes its reference later shows the published state, in which these items are deleted.
+        if (_listsToSweep.Count == 0 || Interlocked.CompareExchange(ref _references, 1, 1) != 1)
+        {
+            return;
+        }
+
+        for (var visited = 0; visited < SweptKeysMax && _listsToSweep.TryDequeue(out var list);)
+        {
+            visited += SkipList.Sweep((BufferKey*)list);
+        }
+    }
+
     /// <summary>The noted keys of a table from a position on, in key order. They live as long as the reference.</summary>
     public nint[] CopyChanges(int from, byte table)
     {
@@ -193,10 +259,10 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
-    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it is as long as the new one.</summary>
+    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length and the expiry of the new one.</summary>
     public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
-        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length)
+        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
         {
             return false;
         }
@@ -251,10 +317,18 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Takes back the writes after a sequence number. There is a mark, and no reader sees them yet.</summary>
     public void UndoTo(ulong sequence)
     {
-        foreach (var key in _marked!)
+        foreach (var marked in _marked!)
         {
-            Volatile.Write(ref ((BufferKey*)key)->Newest, (nint)BufferKey.VisibleAt((BufferKey*)key, sequence));
-            ((BufferKey*)key)->IsLasting = false;
+            var key = (BufferKey*)marked;
+            var version = (nint)BufferKey.VisibleAt(key, sequence);
+            if (version != key->Newest)
+            {
+                Volatile.Write(ref key->Newest, version);
+                key->IsLasting = false;
+
+                // A deleted key may be back.
+                (key->Table == Tables.Items ? _addedItems : _changes).Add(key);
+            }
         }
     }
 
@@ -381,7 +455,7 @@ internal sealed unsafe class WriteBuffer
         Insert(_pendingSlot, _pendingHash, key);
         if (key->Table == Tables.Items)
         {
-            SkipList.Insert(ItemsOf(BufferKey.Bytes(key)[..sizeof(ulong)]), key);
+            SkipList.Insert(ItemsOf(BufferKey.Bytes(key)), key);
         }
         else
         {
@@ -407,13 +481,14 @@ internal sealed unsafe class WriteBuffer
     }
 
     // The list is found by the collection's id alone, which no item has as its key.
-    private BufferKey* ItemsOf(ReadOnlySpan<byte> id)
+    private BufferKey* ItemsOf(ReadOnlySpan<byte> name)
     {
+        var id = name[..sizeof(ulong)];
         var hash = Hash(Tables.Items, id);
         var found = _table.Find(Tables.Items, id, hash, out var slot);
         if (found == null)
         {
-            found = AllocateKey(Tables.Items, id, SkipList.HeightMax, 0, out _);
+            found = AllocateKey(Tables.Items, id, SkipList.HeightMax, sizeof(SkipList.Counts), out _);
             Insert(slot, hash, found);
         }
 

@@ -10,6 +10,7 @@ namespace KvNode.Storage;
 internal sealed class LayerStack
 {
     private Layers _layers = null!;
+    private int _addedItems;
 
     /// <summary>The layer that takes the writes.</summary>
     public WriteBuffer Top => _layers.Active;
@@ -81,6 +82,7 @@ internal sealed class LayerStack
         Disk = reader;
         Sequence = state.Sequence;
         Changes = state.Changes;
+        _addedItems = state.AddedItems;
         IsPublished = !isWriter;
         DeletedItemsMax = int.MaxValue;
     }
@@ -140,15 +142,22 @@ internal sealed class LayerStack
     }
 
     /// <summary>Walks the user keys of a table.</summary>
-    public MergedCursor ScanKeys(byte table, in KeyRange range) => new(
-        Top.OpenCursor(Sequence, table), _layers.Sealed?.OpenCursor(Sequence, table), Disk.OpenCursor(table), range);
+    /// <param name="clockMs">Keys that expire by this time are not live.</param>
+    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs)
+    {
+        // The buffer logs the changes of the databases only.
+        var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
+        var dead = new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending);
+        return new MergedCursor(Top.OpenCursor(Sequence, table), _layers.Sealed?.OpenCursor(Sequence, table), Disk.OpenCursor(table), range, dead);
+    }
 
     /// <summary>Walks items of a collection.</summary>
     public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
     {
         var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
+        var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
         return new MergedCursor(Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
-            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range);
+            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending));
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -2,10 +2,10 @@ namespace KvNode.Storage;
 
 /// <summary>
 /// Walks one table through all layers: the smallest key of all layers next (the largest when descending), the newest
-/// layer's word on it, deleted keys left out.
+/// layer's word on it, deleted and expired keys left out.
 /// </summary>
 /// <remarks>It shows the state at its sequence number, whatever is written meanwhile.</remarks>
-internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range) : IDisposable
+internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range, in DeadRun dead) : IDisposable
 {
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
@@ -24,6 +24,7 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     private bool _diskLive;
     private bool _begun;
     private Layer _current;
+    private DeadRun _dead = dead;
 
     private enum Layer : byte
     {
@@ -48,7 +49,8 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
         }
     }
 
-    public bool IsDescending => _descending;
+    /// <summary>The record is neither deleted nor expired.</summary>
+    public bool IsLive => !_dead.IsOpen;
 
     public bool IsTombstone => _current == Layer.Top ? _top!.IsTombstone : _current == Layer.Flushing && _flushing!.IsTombstone;
 
@@ -68,7 +70,7 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     {
         while (Step())
         {
-            if (!IsTombstone)
+            if (IsLive)
             {
                 return true;
             }
@@ -77,8 +79,38 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
         return false;
     }
 
-    /// <summary>Goes to the next key that any layer knows, deleted or not.</summary>
+    /// <summary>Goes to the next key that any layer knows, live or not. It leaves out stretches that are known to have no live one.</summary>
     public bool Step()
+    {
+        if (_dead.IsOpen && _dead.TryJump(KeyOf(_current), out var target))
+        {
+            JumpTo(target);
+        }
+
+        var isFound = Advance();
+        if (isFound && IsTombstone)
+        {
+            _dead.Add(KeyOf(_current), expiredAtMs: 0);
+        }
+        else if (isFound && _dead.ClockMs != 0 && ValueHead.IsDue(StoredHead, _dead.ClockMs))
+        {
+            _dead.Add(KeyOf(_current), ValueHead.ExpireAt(StoredHead));
+        }
+        else if (_dead.IsOpen)
+        {
+            _dead.Close();
+        }
+
+        return isFound;
+    }
+
+    public void Dispose()
+    {
+        _dead.Close();
+        _disk?.Dispose();
+    }
+
+    private bool Advance()
     {
         if (_current == Layer.Disk && !_topLive && !_flushingLive)
         {
@@ -108,15 +140,13 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
 
     /// <summary>Passes the keys before this one; when descending, this one and those behind it. The next step is the first one
     /// after that.</summary>
-    public void JumpTo(ReadOnlySpan<byte> key)
+    private void JumpTo(ReadOnlySpan<byte> key)
     {
         _topLive = _topLive && (_descending ? _top!.SeekBefore(key) : _top!.SeekAtOrAfter(key));
         _flushingLive = _flushingLive && (_descending ? _flushing!.SeekBefore(key) : _flushing!.SeekAtOrAfter(key));
         _diskLive = _diskLive && (_descending ? _disk!.SeekBefore(key) : _disk!.SeekAtOrAfter(key));
         _current = Layer.None;
     }
-
-    public void Dispose() => _disk?.Dispose();
 
     private bool End()
     {

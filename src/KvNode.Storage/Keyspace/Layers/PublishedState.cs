@@ -8,6 +8,9 @@ internal readonly struct PublishedState
     /// <summary>Changes to the number of keys that the active buffer has noted.</summary>
     public int Changes { get; init; }
 
+    /// <summary>New items that the active buffer has noted.</summary>
+    public int AddedItems { get; init; }
+
     public ulong Index { get; init; }
 
     public ulong Term { get; init; }

@@ -293,7 +293,7 @@ public sealed partial class Store
             Monitor.PulseAll(_gate);
         }
 
-        _published = _published with { Changes = 0 };
+        _published = _published with { Changes = 0, AddedItems = 0 };
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
         return active;
     }

@@ -196,6 +196,7 @@ public sealed partial class Store : IDisposable
         {
             Sequence = _writer.Sequence,
             Changes = _layers.Active.Changes,
+            AddedItems = _layers.Active.AddedItems,
             Index = index,
             Term = term,
             ClockMs = clockMs,
@@ -206,6 +207,7 @@ public sealed partial class Store : IDisposable
         _ = Interlocked.Or(ref _tablesTaken, _writer.TablesTaken);
         _writer.End();
         SetPublished(state);
+        _layers.Active.SweepItems();
         _publishedEngine.Set(engineState);
         var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
         _isBatchOpen = false;

@@ -101,7 +101,7 @@ public ref struct Collection
             End = NameItem(end, id, members.HasEnd ? kind : (byte)(kind + 1), members.End),
             HasEnd = true,
             Descending = members.Descending,
-        }), PrefixBytes, view.Layers, id);
+        }), PrefixBytes, view.Layers);
     }
 
     /// <inheritdoc cref="TryGet(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>
@@ -126,7 +126,7 @@ public ref struct Collection
         while (items.MoveNext())
         {
             var name = writer.NameItem(copy, items.Key[sizeof(ulong)], items.Key[PrefixBytes..]);
-            writer.Layers.Top.Put(++writer.Layers.Sequence, Tables.Items, name, WriteBuffer.Hash(Tables.Items, name), items.Stored);
+            writer.Layers.Top.PutItem(++writer.Layers.Sequence, name, items.Stored, isNew: true);
         }
 
         return copy;
@@ -156,7 +156,7 @@ public ref struct Collection
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
         writer.NoteLength(value);
-        layers.Top.Put(++layers.Sequence, Tables.Items, name, WriteBuffer.Hash(Tables.Items, name), value);
+        layers.Top.PutItem(++layers.Sequence, name, value, isNew);
         if (isNew)
         {
             layers.Top.Notes.NoteAdded(layers.Sequence, _id, name);
@@ -184,7 +184,7 @@ public ref struct Collection
         var writer = Writer();
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
-        layers.Top.Delete(++layers.Sequence, Tables.Items, name, WriteBuffer.Hash(Tables.Items, name));
+        layers.Top.DeleteItem(++layers.Sequence, name);
         layers.Top.Notes.NoteDeleted(layers.Sequence, _id, name);
         Items--;
         _isChanged = true;

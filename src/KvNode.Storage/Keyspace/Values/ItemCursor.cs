@@ -7,21 +7,16 @@ public sealed class ItemCursor : IDisposable
     private readonly MergedCursor? _records;
     private readonly int _prefixBytes;
     private readonly LayerStack? _layers;
-    private readonly ulong _id;
-    private readonly ulong _sequence;
     private long _stepsLost;
 
     /// <param name="records">Null: there are none.</param>
     /// <param name="prefixBytes">So many bytes stand before an item's name.</param>
-    /// <param name="layers">Null: the walk does not jump over deleted items.</param>
-    /// <param name="id">Of the collection.</param>
-    internal ItemCursor(MergedCursor? records, int prefixBytes, LayerStack? layers = null, ulong id = 0)
+    /// <param name="layers">Null: the walk does not count the deleted items that it passes.</param>
+    internal ItemCursor(MergedCursor? records, int prefixBytes, LayerStack? layers = null)
     {
         _records = records;
         _prefixBytes = prefixBytes;
         _layers = layers;
-        _id = id;
-        _sequence = layers?.Sequence ?? 0;
     }
 
     internal static ItemCursor Empty => new(null, 0);
@@ -35,83 +30,36 @@ public sealed class ItemCursor : IDisposable
     /// <summary>Goes to the next item; false at the end. The first call goes to the first.</summary>
     public bool MoveNext()
     {
-        if (_records is null || !_records.Step())
+        while (_records is not null && _records.Step())
         {
-            return false;
+            if (_records.IsLive)
+            {
+                return true;
+            }
+
+            if (_layers is not null && ++_stepsLost > _layers.DeletedItemsMax)
+            {
+                throw new LongWalkException();
+            }
         }
 
-        return !_records.IsTombstone || (_layers is null ? _records.MoveNext() : PassDeleted(_layers));
+        return false;
     }
 
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
     public bool Step() => _layers is { IsWriting: true } ? MoveNext() : _records is not null && _records.Step();
 
     /// <summary>The item exists.</summary>
-    public bool IsLive => !_records!.IsTombstone;
+    public bool IsLive => _records!.IsLive;
 
     public void Dispose()
     {
-        if (_stepsLost >= DeadStretches.StepsMin)
+        if (_stepsLost >= DeadRun.StepsMin)
         {
             _layers!.Top.NoteLostSteps(_stepsLost);
         }
 
         _stepsLost = 0;
         _records?.Dispose();
-    }
-
-    /// <summary>Goes on to an item that is there, over stretches of which it is known that they have none.</summary>
-    private bool PassDeleted(LayerStack layers)
-    {
-        // Few deleted items are passed at once, without the price of looking for stretches.
-        const int FewSteps = 4;
-        var dead = layers.Top.Notes.Dead;
-        byte[]? first = null;
-        for (var (steps, lookAt) = (1, FewSteps); ; steps++)
-        {
-            if (steps == lookAt)
-            {
-                first ??= _records!.Key.ToArray();
-                var isKnown = dead.TryFind(_id, _records!.Key, _sequence, out var stretch);
-                lookAt += isKnown ? 1 : DeadStretches.StepsMin;
-                if (isKnown)
-                {
-                    _records.JumpTo(_records.IsDescending ? stretch.Start : stretch.End);
-                }
-            }
-
-            if (++_stepsLost > layers.DeletedItemsMax)
-            {
-                throw new LongWalkException();
-            }
-
-            if (!_records!.Step())
-            {
-                return false;
-            }
-
-            if (!_records.IsTombstone)
-            {
-                // The writer alone knows that nothing was added since.
-                if (steps >= DeadStretches.StepsMin && !layers.IsPublished && layers.Sequence == _sequence)
-                {
-                    Learn(dead, first!);
-                }
-
-                return true;
-            }
-        }
-    }
-
-    private void Learn(DeadStretches dead, byte[] first)
-    {
-        if (_records!.IsDescending)
-        {
-            dead.Learn(_id, [.. _records.Key, 0], [.. first, 0], _sequence);
-        }
-        else
-        {
-            dead.Learn(_id, first, _records.Key.ToArray(), _sequence);
-        }
     }
 }

@@ -157,7 +157,7 @@ public readonly struct ItemOrder
     }
 
     private ItemCursor Scan(byte[] start, byte[] end, bool descending) =>
-        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Layers, _id);
+        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Layers);
 
     /// <param name="start">With the id and the kind; empty for the first item.</param>
     /// <param name="end">The same; empty for the last item.</param>

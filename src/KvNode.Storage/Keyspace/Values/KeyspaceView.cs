@@ -40,7 +40,7 @@ public sealed class KeyCursor : IDisposable
         return false;
     }
 
-    /// <summary>Goes to the next key, deleted and expired ones included: <see cref="IsLive"/> tells. There may be millions of them
+    /// <summary>Goes to the next key, deleted and expired ones included: <see cref="IsLive"/> tells. The first walk may meet millions of them
     /// in a row, so a walk that must end soon counts its steps.</summary>
     /// <remarks>A write command does not see them, see <see cref="WriteView.IsWriting"/>.</remarks>
     public bool Step()
@@ -274,7 +274,7 @@ public abstract class KeyspaceView
     public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, key);
 
     /// <summary>Opens a walk. The bounds are copied.</summary>
-    public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range));
+    public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range, ClockMs));
 
     private protected byte TableOf(int database) => database == SystemDatabase ? Tables.Replicated : DatabaseTables[database];
 

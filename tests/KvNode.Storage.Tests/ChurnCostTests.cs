@@ -1,0 +1,222 @@
+using System.Text;
+using Xunit;
+
+namespace KvNode.Storage.Tests;
+
+/// <summary>The steps of a walk depend on the live records, not on the deleted ones.</summary>
+public sealed class ChurnCostTests : IDisposable
+{
+    private const int Records = 20_000;
+    private const int StepsMax = 2 * DeadRun.StepsMin;
+
+    private static readonly byte[] Key = "map"u8.ToArray();
+
+    private readonly DiskTestDirectory _directory = new();
+    private readonly ManualResetEventSlim _mayFlush = new(initialState: true);
+    private readonly Store _store;
+    private ulong _index;
+
+    public ChurnCostTests() => _store = Store.Open(_directory.Path, new StoreOptions
+    {
+        Layouts = TestLayouts.All,
+        FlushInterval = TimeSpan.FromDays(1),
+        Fatal = static e => throw new InvalidOperationException("the store gave up", e),
+    });
+
+    public void Dispose()
+    {
+        _mayFlush.Set();
+        _store.Dispose();
+        _directory.Dispose();
+        _mayFlush.Dispose();
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(500)]
+    public void TheFirstWalkDoesNotMeetItemsThatCameAndWent(int perBatch)
+    {
+        const int Live = 5;
+        Write(view => Put(view, 0, Live));
+        _store.Checkpoint();
+        for (var first = 0; first < Records; first += perBatch)
+        {
+            Write(view =>
+            {
+                Put(view, first + Live, perBatch);
+                Remove(view, first, perBatch);
+            });
+        }
+
+        using var view = _store.OpenView();
+        Assert.InRange(Steps(view, ofKeys: false), Live, StepsMax);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task OnlyOneWalkPassesRecordsThatWereDeletedFromTheDisk(bool ofKeys, bool descending)
+    {
+        Write(static view => Put(view, 0, Records));
+        _store.Checkpoint();
+        Write(static view => Remove(view, 1, Records - 1));
+        AssertSecondWalkIsShort(ofKeys, descending);
+
+        using var isFlushing = new ManualResetEventSlim();
+        _mayFlush.Reset();
+        _store.FlushFailpoint = () =>
+        {
+            isFlushing.Set();
+            _mayFlush.Wait();
+        };
+        var flush = Task.Run(_store.Checkpoint, TestContext.Current.CancellationToken);
+        isFlushing.Wait(TestContext.Current.CancellationToken);
+        _store.FlushFailpoint = null;
+        AssertSecondWalkIsShort(ofKeys, descending);
+        _mayFlush.Set();
+        await flush;
+        using var view = _store.OpenView();
+        Assert.Equal(1, Steps(view, ofKeys, descending));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void RecordsThatComeAndGoWithinAStretchDoNotBreakIt(bool ofKeys)
+    {
+        Write(static view => Put(view, 0, Records));
+        _store.Checkpoint();
+        Write(static view => Remove(view, 1, Records - 1));
+        AssertSecondWalkIsShort(ofKeys, descending: false);
+        for (var first = 100; first < Records; first += 100)
+        {
+            Write(view => Put(view, first, 10));
+            Write(view => Remove(view, first, 10));
+            using var view = _store.OpenView();
+            Assert.InRange(Steps(view, ofKeys), 1, StepsMax);
+        }
+    }
+
+    [Fact]
+    public void OnlyOneWalkPassesExpiredKeys()
+    {
+        Write(static view =>
+        {
+            Put(view, 0, 1);
+            view.Database = 1;
+            for (var number = 1; number < Records; number++)
+            {
+                view.SetString(Name(number), default, expireAtMs: 5);
+            }
+
+            view.AdvanceClock(5);
+        });
+        AssertSecondWalkIsShort(ofKeys: true, descending: false);
+    }
+
+    /// <summary>A head of the same batch is written over in place, which no log tells of.</summary>
+    [Fact]
+    public void ACollectionThatTakesThePlaceOfAnExpiredKeyIsFound() => Write(static view =>
+    {
+        for (var number = 0; number < 100; number++)
+        {
+            // With its expiry this is as long as the head of a map.
+            view.SetString(Name(number), new byte[8], expireAtMs: 5);
+        }
+
+        view.AdvanceClock(5);
+        using (var none = view.Scan())
+        {
+            Assert.False(none.MoveNext());
+        }
+
+        using (var map = view.Map(Name(50)))
+        {
+            _ = map.Set(Key, default);
+        }
+
+        using var keys = view.Scan();
+        Assert.True(keys.MoveNext());
+    });
+
+    [Fact]
+    public void AQueueOnDiskPassesEachItemAFewTimes()
+    {
+        Write(static view => Put(view, 0, Records));
+        _store.Checkpoint();
+        Write(static view =>
+        {
+            for (var number = 0; number < Records - 1; number++)
+            {
+                Remove(view, number, 1);
+                Assert.InRange(Steps(view, ofKeys: false, liveMax: 1), 1, StepsMax);
+                Assert.InRange(Steps(view, ofKeys: true, liveMax: 1), 1, StepsMax);
+            }
+        });
+    }
+
+    private static byte[] Name(int number) => Encoding.ASCII.GetBytes($"{number:d8}");
+
+    /// <summary>Each name is an item in database 0, and a key in database 1.</summary>
+    private static void Put(WriteView view, int first, int count)
+    {
+        for (var number = first; number < first + count; number++)
+        {
+            view.Database = 1;
+            view.SetString(Name(number), default);
+            view.Database = 0;
+            using var map = view.Map(Key);
+            _ = map.Set(Name(number), default);
+        }
+    }
+
+    private static void Remove(WriteView view, int first, int count)
+    {
+        for (var number = first; number < first + count; number++)
+        {
+            view.Database = 1;
+            _ = view.Remove(Name(number));
+            view.Database = 0;
+            using var map = view.Map(Key);
+            _ = map.Remove(Name(number));
+        }
+    }
+
+    /// <summary>Records that a walk passes, dead ones included.</summary>
+    private static int Steps(KeyspaceView view, bool ofKeys, bool descending = false, int liveMax = int.MaxValue)
+    {
+        var range = new KeyRange { Descending = descending };
+        view.Database = 0;
+        using var items = new Collection(view, Key, TestLayouts.OfMaps.Tag).Scan(Collection.Member, range);
+        view.Database = 1;
+        using var keys = view.Scan(range);
+        var steps = 0;
+        for (; liveMax > 0 && (ofKeys ? keys.Step() : items.Step()); steps++)
+        {
+            liveMax -= (ofKeys ? keys.IsLive : items.IsLive) ? 1 : 0;
+        }
+
+        return steps;
+    }
+
+    private void AssertSecondWalkIsShort(bool ofKeys, bool descending)
+    {
+        using (var first = _store.OpenView())
+        {
+            _ = Steps(first, ofKeys, descending);
+        }
+
+        using var second = _store.OpenView();
+        Assert.InRange(Steps(second, ofKeys, descending), 1, StepsMax);
+        Assert.InRange(Steps(second, ofKeys, !descending), 1, StepsMax);
+    }
+
+    private void Write(Action<WriteView> write)
+    {
+        using var batch = new TestBatch(_store, ++_index);
+        batch.View.BeginCommand();
+        write(batch.View);
+    }
+}
