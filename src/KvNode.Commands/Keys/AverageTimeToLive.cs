@@ -29,7 +29,7 @@ internal static class AverageTimeToLive
         }
         else
         {
-            for (var i = 0; i < Samples && RandomKey.TryFind(db, out var key); i++)
+            for (var i = 0; i < Samples && db.TryDrawKey(Random.Shared, out var key); i++)
             {
                 Add(db.TryGetInfo(key, out var info) ? info : default);
             }

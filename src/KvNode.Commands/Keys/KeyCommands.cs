@@ -26,7 +26,7 @@ internal static class KeyCommands
         },
         ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
         ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, as EXISTS does."),
-        new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, any one.", Random)
+        new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, drawn at random.", Random)
         {
             HiddenFlags = CommandFlags.NoScript,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
@@ -147,7 +147,7 @@ internal static class KeyCommands
     }
 
     private static void Random(ref ReadContext cx) =>
-        cx.Reply.BulkOrNull(RandomKey.TryFind(cx.Db, out var key), key);
+        cx.Reply.BulkOrNull(cx.Db.TryDrawKey(System.Random.Shared, out var key), key);
 
     private static void Count(ref ReadContext cx) => cx.Reply.Integer(cx.Db.Count);
 

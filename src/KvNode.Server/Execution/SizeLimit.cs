@@ -1,4 +1,3 @@
-using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Protocol.Resp;
@@ -136,7 +135,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
                 view.Database++;
             }
 
-            if (RandomKey.TryFind(view, out var key) && view.TryGetInfo(key, out var info))
+            if (view.TryDrawKey(Random.Shared, out var key) && view.TryGetInfo(key, out var info))
             {
                 drawn[(view.Database, info.Revision)] = new ExpiringKey(view.Database, key, info.Revision);
             }

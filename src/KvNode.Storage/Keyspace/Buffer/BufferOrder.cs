@@ -36,6 +36,14 @@ internal sealed unsafe class BufferOrder(Arena arena)
     /// <summary>Keys so far.</summary>
     public int Count => _keys.Count;
 
+    /// <summary>The key that came at a position below <see cref="Count"/>. Any thread.</summary>
+    public BufferKey* At(int position)
+    {
+        nint key = 0;
+        _keys.CopyTo(new Span<nint>(ref key), position);
+        return (BufferKey*)key;
+    }
+
     /// <summary>Adds a key that is not here yet. Writer only.</summary>
     public void Add(BufferKey* key)
     {

@@ -240,6 +240,14 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The bytes of a key from <see cref="CopyChanges"/>.</summary>
     public static ReadOnlySpan<byte> KeyAt(nint key) => BufferKey.Bytes((BufferKey*)key);
 
+    /// <summary>The user key at a position below <see cref="Keys"/>; false if it is of another table. Any thread.</summary>
+    public bool TryGetKeyAt(int position, byte table, out ReadOnlySpan<byte> key)
+    {
+        var found = _order.At(position);
+        key = BufferKey.Bytes(found);
+        return found->Table == table;
+    }
+
     /// <summary>Whether any write of the buffer was of this key.</summary>
     public bool Knows(byte table, ReadOnlySpan<byte> key) =>
         Volatile.Read(ref _table).Find(table, key, Hash(table, key), out _) != null;

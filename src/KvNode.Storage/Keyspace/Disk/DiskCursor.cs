@@ -157,6 +157,14 @@ internal sealed class DiskCursor(DiskReader reader, byte table) : IDisposable
         return SeekAtOrAfter(key) ? MovePrevious() : SeekLast();
     }
 
+    /// <summary>Goes to a random record of the table; from a link, to the least key behind it. It never finds the empty key.</summary>
+    /// <inheritdoc cref="TreeCursor.SeekRandom"/>
+    public bool SeekRandom(Random random, out double odds)
+    {
+        _depth = 0;
+        return _keys.SeekRandom(random, out odds) ? LandForward() : Lose();
+    }
+
     public bool MoveNext() => _place switch
     {
         Place.Record => StepForward(),

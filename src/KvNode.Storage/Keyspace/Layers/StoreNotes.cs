@@ -8,6 +8,8 @@ internal sealed class StoreNotes
 
     public KeyCounter Counter { get; } = new();
 
+    public KeyDraw KeyDraw { get; } = new();
+
     public DueKeys DueKeys { get; } = new();
 
     /// <summary>False: no value in a view that is opened now is as long as <see cref="StoreLimits.LongValueBytes"/>.</summary>

@@ -353,6 +353,8 @@ public sealed partial class Store : IDisposable
 
     internal KeyCounter Counter => _notes.Counter;
 
+    internal KeyDraw KeyDraw => _notes.KeyDraw;
+
     internal ValueLayouts Layouts => _options.Layouts;
 
     internal void ReturnView(StoreReadView view) => (t_view, t_secondView) = (view, t_view);

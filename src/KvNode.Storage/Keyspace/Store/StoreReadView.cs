@@ -37,6 +37,8 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
 
     private protected override KeyCounter Counter => _store.Counter;
 
+    private protected override KeyDraw KeyDraw => _store.KeyDraw;
+
     /// <summary>Some key expires by this time that is still there. It may be true without need after keys of a write buffer have
     /// expired.</summary>
     public bool ExpiresUntil(long timeMs) => FindNextExpiryMs() <= timeMs;

@@ -91,6 +91,8 @@ public abstract class KeyspaceView
 
     private protected abstract KeyCounter Counter { get; }
 
+    private protected abstract KeyDraw KeyDraw { get; }
+
     /// <summary>The state's own clock: milliseconds since 1970.</summary>
     public long ClockMs { get; private protected set; }
 
@@ -275,6 +277,17 @@ public abstract class KeyspaceView
 
     /// <summary>Opens a walk. The bounds are copied.</summary>
     public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range, ClockMs));
+
+    /// <summary>Draws a key, each with the same chance. Nodes draw different ones, so no write may ask.</summary>
+    /// <returns>False when there is no key, or none that is quickly found among deleted ones.</returns>
+    public bool TryDrawKey(Random random, out byte[] key)
+    {
+        var drawn = KeyDraw.Draw(Layers, Table, ClockMs, random);
+        key = drawn ?? [];
+
+        // The look-up notes when the key expires.
+        return drawn is not null && Exists(key);
+    }
 
     private protected byte TableOf(int database) => database == SystemDatabase ? Tables.Replicated : DatabaseTables[database];
 

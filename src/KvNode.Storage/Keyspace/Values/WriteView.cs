@@ -50,6 +50,8 @@ public sealed partial class WriteView : KeyspaceView
 
     private protected override KeyCounter Counter => _notes.Counter;
 
+    private protected override KeyDraw KeyDraw => _notes.KeyDraw;
+
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
 

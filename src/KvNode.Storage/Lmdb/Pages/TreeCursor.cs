@@ -63,6 +63,28 @@ internal sealed class TreeCursor(TreeReader reader, int tree)
         return MoveNext();
     }
 
+    /// <summary>Goes down at random.</summary>
+    /// <param name="odds">The record had a chance of one in so many.</param>
+    public bool SeekRandom(Random random, out double odds)
+    {
+        odds = 1;
+        if (!TryBegin(1, out var page))
+        {
+            return false;
+        }
+
+        for (; page.IsBranch; page = Read(_path.Child))
+        {
+            odds *= page.Count;
+            _path.Push(page, random.Next(page.Count));
+        }
+
+        Enter(page, 1);
+        odds *= page.Count;
+        _index = random.Next(page.Count) - 1;
+        return MoveNext();
+    }
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext() => Move(1);
 

@@ -139,7 +139,7 @@ internal ref struct DrawsByName
     }
 
     /// <summary>The names of a range that begin with a prefix. All names of the range share the prefix, except for its last byte.</summary>
-    public static KeyRange Narrow(KeyRange range, ReadOnlySpan<byte> prefix) => prefix[^1] == byte.MaxValue
+    private static KeyRange Narrow(KeyRange range, ReadOnlySpan<byte> prefix) => prefix[^1] == byte.MaxValue
         ? new KeyRange { Start = prefix, End = range.End, HasEnd = range.HasEnd }
         : new KeyRange { Start = prefix, End = (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)], HasEnd = true };
 
