@@ -119,6 +119,9 @@ internal static class CommandLimits
     /// <summary>All libraries of functions together, with what each costs beside its source.</summary>
     public const long FunctionsBytesMax = 8L * MiB;
 
+    /// <summary>Keys whose use a node remembers for an LRU or LFU policy, in 8 bytes each.</summary>
+    public const int KeyUsesMax = 1 << 20;
+
     /// <summary>Most bytes of stored values that one write may go through; one value of any length always.</summary>
     public const long WriteCostMax = 128L * MiB;
 

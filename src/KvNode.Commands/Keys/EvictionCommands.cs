@@ -13,9 +13,17 @@ internal static class EvictionCommands
             "Deletes a key unless it has changed since it had this revision.", Evict)
         {
             Syntax = "key revision",
-            Event = KeyEvent.Plain("evicted", KeyEventKinds.Evicted),
+            Event = Notify,
         },
     ];
+
+    private static void Notify(in CommandEvents events)
+    {
+        foreach (var key in events.Changed)
+        {
+            events.Publish(KeyEventKinds.Evicted, "evicted"u8, key);
+        }
+    }
 
     private static void Evict(ref WriteContext cx)
     {

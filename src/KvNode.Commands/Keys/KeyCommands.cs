@@ -25,7 +25,7 @@ internal static class KeyCommands
             Event = KeyEvent.Deleted,
         },
         ExistsRow("EXISTS", "1.0.0", "Counts which of the keys exist; a key named twice counts twice."),
-        ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, as EXISTS does."),
+        ExistsRow("TOUCH", "3.2.1", "Counts which of the keys exist, and notes a use of them for eviction."),
         new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, drawn at random.", Random)
         {
             HiddenFlags = CommandFlags.NoScript,

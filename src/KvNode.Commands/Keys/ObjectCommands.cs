@@ -23,8 +23,8 @@ internal static class ObjectCommands
             Subcommands =
             [
                 About("ENCODING", "Returns how a Redis would hold the value.", Encoding),
-                About("FREQ", "Returns Redis's error: nobody counts how often a key is used.", Frequency),
-                About("IDLETIME", "Returns 0: nobody notes when a key was used last.", IdleTime),
+                About("FREQ", "Returns Redis's error for a policy that is not LFU, whatever the policy.", Frequency),
+                About("IDLETIME", "Returns 0: no key has a time of its last use.", IdleTime),
                 About("REFCOUNT", "Returns how many references a Redis would have to the value.", References),
                 CommandHelp.Row("OBJECT", "generic", "6.2.0"),
             ],

@@ -31,7 +31,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "maxmemory-policy",
             ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"],
-            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete those that expire first. The `allkeys` policies delete those of a sample that were written first.",
+            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or chance.",
             static settings => settings.EvictionPolicy,
             static (settings, value) => settings with { EvictionPolicy = value }),
         ClusterSetting.Number(
@@ -123,8 +123,17 @@ internal sealed record ClusterSettings
     /// <summary>Redis's name of it.</summary>
     public string EvictionPolicy { get; private init; } = "noeviction";
 
+    public EvictionOrder EvictionOrder => EvictionPolicy switch
+    {
+        "allkeys-lru" or "volatile-lru" => EvictionOrder.LeastRecent,
+        "allkeys-lfu" or "volatile-lfu" => EvictionOrder.LeastFrequent,
+        "allkeys-random" or "volatile-random" => EvictionOrder.Random,
+        "volatile-ttl" => EvictionOrder.SoonestExpiry,
+        _ => EvictionOrder.None,
+    };
+
     /// <summary>Keys beyond the limit are deleted.</summary>
-    public bool Evicts => EvictionPolicy != "noeviction";
+    public bool Evicts => EvictionOrder != EvictionOrder.None;
 
     /// <summary>Also those that do not expire.</summary>
     public bool EvictsAnyKey => EvictionPolicy.StartsWith("allkeys-", StringComparison.Ordinal);

@@ -55,6 +55,9 @@ internal sealed class ServerStats
     /// <summary>The settings of the cluster that were applied last.</summary>
     public ClusterSettings Settings => _settings;
 
+    /// <summary>Null: the eviction policy does not ask how keys are used.</summary>
+    public KeyUses? KeyUses { get; private set; }
+
     public ErrorCounts Errors { get; } = new();
 
     public SlowLog SlowLog { get; } = new();
@@ -127,6 +130,10 @@ internal sealed class ServerStats
         SlowLog.MicrosecondsMin = settings.SlowLogMicroseconds;
         SlowLog.LengthMax = settings.SlowLogLength;
         Latency.MillisecondsMin = settings.LatencyMilliseconds;
+        var countsFrequency = settings.EvictionOrder == EvictionOrder.LeastFrequent;
+        KeyUses = !countsFrequency && settings.EvictionOrder != EvictionOrder.LeastRecent ? null
+            : KeyUses is { } uses && uses.CountsFrequency == countsFrequency ? uses
+            : new KeyUses(countsFrequency);
         _settings = settings;
     }
 

@@ -189,7 +189,7 @@ internal abstract class CommandSpec(
     /// of its keys' values and of its reply show it.</summary>
     public CommandWork? Work { get; init; }
 
-    /// <summary>What a script of cluster level 1 pays instead of <see cref="Work"/>; null: the same.</summary>
+    /// <summary>A script of cluster level 1 pays this instead of <see cref="Work"/>; null: the same.</summary>
     public CommandWork? Level1Work { get; init; }
 
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>

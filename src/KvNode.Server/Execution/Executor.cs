@@ -220,6 +220,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         Interlocked.Increment(ref command.Stats.Calls);
         CountLookups(cx.Hits, cx.Misses);
+        if (Stats.KeyUses is { } uses && (cx.Hits > 0 || cx.Misses == 0))
+        {
+            var args = cx.Args;
+            var sent = RunAsCommands.SentBy(command, ref args);
+            uses.NoteRead(sent, args, cx.Db, cx.Reply.Client as ClientInfo);
+        }
+
         if (cx.Misses > 0 && Channels.Events.WantsMissed && cx.Reply.Client is not null)
         {
             TellMissed(command, cx.Args, cx.Db);
@@ -335,6 +342,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.IsWriting = true;
         command.RunAndNotify(ref cx);
         view.IsWriting = false;
+        if (Stats.KeyUses is { } uses)
+        {
+            var sentArgs = args;
+            var sent = RunAsCommands.SentBy(command, ref sentArgs);
+            uses.NoteWrite(sent, sentArgs, view);
+        }
+
         if (!reply.TryEndWrite())
         {
             replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {reply.BytesMax} bytes");

@@ -1,3 +1,4 @@
+using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Protocol.Resp;
@@ -15,7 +16,6 @@ namespace KvNode.Server.Execution;
 internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
 {
     private const int KeysAtOnce = 1000;
-    private const int DrawsOfView = 25;
     private int _isBusy;
 
     // The limit that the store was beyond; -1 for none. Another one may have been set since.
@@ -40,7 +40,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
             var settings = ClusterSettings.Of(store);
             while (IsBeyond(settings.MaxMemoryBytes) && settings.Evicts)
             {
-                var left = FindKeys(settings);
+                var left = new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(KeysBeyond(settings.MaxMemoryBytes));
                 SetFull(settings, left.Count == 0 || store.LiveBytes > settings.MaxMemoryBytes / 10 * 11);
                 if (left.Count == 0 || engine.Status.Role != RaftRole.Leader || !await DeleteAsync(left))
                 {
@@ -86,60 +86,6 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     {
         var keyBytes = Math.Max(1, store.LiveBytes / Math.Max(1, store.CountKeys()));
         return (int)Math.Clamp((store.LiveBytes - bytesMax) / keyBytes, 1, KeysAtOnce);
-    }
-
-    private IReadOnlyList<ExpiringKey> FindKeys(ClusterSettings settings)
-    {
-        var count = KeysBeyond(settings.MaxMemoryBytes);
-        if (settings.EvictsAnyKey)
-        {
-            return FindOld(count);
-        }
-
-        using var view = store.OpenView();
-        return view.FindExpiring(count);
-    }
-
-    /// <summary>Draws keys, and returns those of them that were written first. Reads leave no trace in the store.</summary>
-    private List<ExpiringKey> FindOld(int count)
-    {
-        var drawn = new Dictionary<(int Database, long Revision), ExpiringKey>();
-        for (var draws = 0; draws < KeysAtOnce; draws += DrawsOfView)
-        {
-            // A view is slow when many keys are newer than it.
-            using var view = store.OpenView();
-            DrawKeys(view, drawn);
-        }
-
-        var oldest = new List<ExpiringKey>(drawn.Values);
-        oldest.Sort(static (left, right) => left.Revision.CompareTo(right.Revision));
-        return oldest.GetRange(0, Math.Min(count, (oldest.Count + 1) / 2));
-    }
-
-    private static void DrawKeys(StoreReadView view, Dictionary<(int Database, long Revision), ExpiringKey> drawn)
-    {
-        Span<long> ends = stackalloc long[StoreLimits.Databases];
-        var total = 0L;
-        for (var database = 0; database < ends.Length; database++)
-        {
-            view.Database = database;
-            ends[database] = total += view.Counts.Keys;
-        }
-
-        for (var draws = total == 0 ? 0 : DrawsOfView; draws > 0; draws--)
-        {
-            var at = Random.Shared.NextInt64(total);
-            view.Database = 0;
-            while (ends[view.Database] <= at)
-            {
-                view.Database++;
-            }
-
-            if (view.TryDrawKey(Random.Shared, out var key) && view.TryGetInfo(key, out var info))
-            {
-                drawn[(view.Database, info.Revision)] = new ExpiringKey(view.Database, key, info.Revision);
-            }
-        }
     }
 
     /// <returns>False when they could not be deleted: another node leads by now.</returns>

@@ -197,13 +197,31 @@ public sealed class SupervisionTests : IAsyncLifetime
     }
 
     [Fact]
-    public void AllkeysLruDeletesWhatWasWrittenFirst()
+    public void AllkeysLruEvictsWhatWasUsedLeastRecently()
     {
         using var client = Connect();
+        using var listener = Connect();
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "notify-keyspace-events", "EA"));
         Fill(client, "old");
         Fill(client, "new");
-        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "3mb", "maxmemory-policy", "allkeys-lru"));
+        _ = client.Call("GET", "old0");
+        _ = client.Call("TOUCH", "old1");
+        _ = client.Call("EVAL", "return redis.call('GET', KEYS[1])", "1", "old2");
+        _ = client.Call("EXISTS", "old3");
+        _ = client.Call("TTL", "old3");
+        _ = client.Call("CLIENT", "NO-TOUCH", "ON");
+        _ = client.Call("GET", "old3");
+        using (var view = _services!.Store.OpenView())
+        {
+            Assert.Equal([true, true, true, false], Enumerable.Range(0, 4).Select(i => _services.Stats.KeyUses!.WorthOf(view, 0, Wire.Bytes($"old{i}")) > 0));
+        }
+
+        _ = listener.Call("PSUBSCRIBE", "__keyevent@0__:*");
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "3mb"));
         CheckUntil(() => Interlocked.Read(ref _services!.Stats.EvictedKeys) > 0 && !_services.Node.IsFull && _services.Store.LiveBytes <= 3 << 20);
+
+        Assert.Contains("__keyevent@0__:evicted", listener.Read().ToString(), StringComparison.Ordinal);
+        Assert.Equal(":3", client.Text("EXISTS", "old0", "old1", "old2"));
 
         // Each sample costs old keys first. Chance alone would take as many of both.
         Assert.True(client.Call("KEYS", "new*").Count > 1.5 * client.Call("KEYS", "old*").Count);

@@ -12,7 +12,7 @@ internal static class ClientControlCommands
     public static CommandSpec[] Subcommands { get; } =
     [
         Row("KILL", -3, "address-or-filter [value [value ...]]", "2.4.0", "Closes connections.", Kill, CommandFlags.Admin, OfAllConnections),
-        Row("NO-TOUCH", 3, "<ON | OFF>", "7.2.0", "Notes that this connection's reads should leave no trace; they never do.",
+        Row("NO-TOUCH", 3, "<ON | OFF>", "7.2.0", "Keeps this connection's reads from counting as a use for eviction, except TOUCH.",
             static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoTouch = isOn)),
         Row("PAUSE", -3, "timeout [WRITE | ALL]", "3.0.0", "Lets this node's clients wait with their writes, or with all commands, for some milliseconds.",
             Pause, CommandFlags.Admin, OfAllConnections),

@@ -120,7 +120,7 @@ internal sealed class KeyDraw
             for (; passed < PassedMax && records.Step(); passed++)
             {
                 // Each of n keys stays with a chance of 1 in n.
-                if (!records.IsTombstone && !ValueHead.IsDue(records.StoredHead, clockMs) && random.Next(++found) == 0)
+                if (records.IsLive && random.Next(++found) == 0)
                 {
                     key = records.Key.ToArray();
                 }

@@ -14,9 +14,6 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
 
     public ulong Term { get; private set; }
 
-    /// <summary>Write commands applied since the cluster began, as of that position.</summary>
-    public long Revision { get; private set; }
-
     /// <summary>About how many keys and items all databases have, and how many bytes they take. It looks nothing up.</summary>
     internal (long Records, long Bytes) Extent => (
         Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),

@@ -45,9 +45,6 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
 
-    /// <summary>Number of the present write command, counted since the cluster began.</summary>
-    public long Revision { get; private set; }
-
     private protected override KeyCounter Counter => _notes.Counter;
 
     private protected override KeyDraw KeyDraw => _notes.KeyDraw;
