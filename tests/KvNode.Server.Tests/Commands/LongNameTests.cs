@@ -2,6 +2,8 @@ using System.Globalization;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Types.Common;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -135,6 +137,22 @@ public sealed class LongNameTests
         while (cursor != 0);
         Assert.True(members.SequenceEqual(found));
         Assert.Equal([TooLong.Length + 1, TooLong.Length + 2, 1], positions[..3]);
+    }
+
+    [Fact]
+    public void AThreadThatOthersWaitForMatchesNoLongName()
+    {
+        using var runner = new CommandRunner();
+        using var view = runner.Store.Store.OpenView();
+        using var walk = new ScanWalk(runner.Cursors, view);
+        using var reply = new RespWriter();
+        var (raw, ranges) = Wire.Encode(Wire.Bytes("MATCH"), Wire.Bytes("*?"));
+        Assert.True(walk.TryBegin(new CommandArgs(raw, ranges), optionsAt: 0, hasTypes: false, cursor: 0, reply));
+        var name = new byte[CommandLimits.PromptBytesMax + 1];
+        Assert.True(walk.Matches(name));
+        view.DeletedItemsMax = 1000;
+        Assert.True(walk.Matches(name.AsSpan(1)));
+        _ = Assert.Throws<LongWalkException>(() => walk.Matches(name));
     }
 
     [Fact]
