@@ -157,6 +157,69 @@ public sealed class ChurnCostTests : IDisposable
         });
     }
 
+    [Fact]
+    public void AStretchThatSplitsIntoMoreThanABufferKeepsHidesNothing()
+    {
+        const int Apart = 5;
+        Write(static view =>
+        {
+            Put(view, 0, Records * Apart);
+            Remove(view, 1, (Records * Apart) - 1);
+            _ = Steps(view, ofKeys: false);
+            for (var number = Apart; number < Records * Apart; number += Apart)
+            {
+                Put(view, number, 1);
+            }
+
+            using var map = view.Map(Key);
+            using var items = map.Scan();
+            for (var number = 0; number < Records * Apart; number += Apart)
+            {
+                Assert.True(items.MoveNext());
+                Assert.True(items.Name.SequenceEqual(Name(number)));
+            }
+        });
+    }
+
+    [Fact]
+    public void WalksThatGiveUpLeaveLessForTheNextOne()
+    {
+        Write(static view => Put(view, 0, Records));
+        _store.Checkpoint();
+        Write(static view => Remove(view, 0, Records - 1));
+        using var view = _store.OpenView();
+        view.DeletedItemsMax = Records * 2 / 3;
+        _ = Assert.Throws<LongWalkException>(() => FirstName(view, rank: 0, descending: false));
+        Assert.Equal(Name(Records - 1), FirstName(view, rank: 0, descending: false));
+    }
+
+    /// <summary>Deleted items lie at the other end, so a walk from there would give up.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ARankIsFoundFromTheNearerEnd(bool descending)
+    {
+        const int Items = 1000;
+        const int Deleted = 100;
+        Write(static view => Put(view, 0, Items + Deleted));
+        _store.Checkpoint();
+        Write(view => Remove(view, descending ? Items - 1 : 1, Deleted));
+        using var view = _store.OpenView();
+        view.DeletedItemsMax = 0;
+        foreach (var rank in (int[])[(Items / 2) + 1, Items - 2, Items - 1])
+        {
+            Assert.Equal(Name(descending ? Items - 1 - rank : rank + Deleted), FirstName(view, rank, descending));
+        }
+    }
+
+    private static byte[] FirstName(KeyspaceView view, long rank, bool descending)
+    {
+        var map = new Collection(view, Key, TestLayouts.OfMaps.Tag);
+        using var items = map.OrderOf(Collection.Member, map.Items).ScanFrom(rank, descending);
+        Assert.True(items.MoveNext());
+        return items.Name.ToArray();
+    }
+
     private static byte[] Name(int number) => Encoding.ASCII.GetBytes($"{number:d8}");
 
     /// <summary>Each name is an item in database 0, and a key in database 1.</summary>

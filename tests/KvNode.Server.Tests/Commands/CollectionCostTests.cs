@@ -86,7 +86,7 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
         Assert.True(served >= ServedMin, $"another client had {served} turns");
     }
 
-    /// <summary>Each new score leaves a deleted item in the write buffer, and a walk passes them all until the next flush.</summary>
+    /// <summary>Each new score leaves a deleted item in the write buffer.</summary>
     [Fact]
     public void OthersDoNotWaitForAWalkOverDeletedItems()
     {

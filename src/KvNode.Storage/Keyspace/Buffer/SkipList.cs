@@ -55,7 +55,7 @@ internal static unsafe class SkipList
     public static bool NoteDeleted(BufferKey* list)
     {
         var counts = CountsOf(list);
-        if (++counts->Deleted < SweptKeysMin || counts->Deleted < counts->Keys / SweptPartMin || counts->Keys > SweptListKeysMax || counts->IsDue)
+        if (++counts->Deleted < SweptKeysMin || counts->Deleted < counts->Keys / SweptPartMin || counts->IsDue)
         {
             return false;
         }
@@ -69,6 +69,12 @@ internal static unsafe class SkipList
     /// <returns>The number of keys that it visited.</returns>
     public static int Sweep(BufferKey* list)
     {
+        if (CountsOf(list)->Keys > SweptListKeysMax)
+        {
+            // It stays due, so nobody asks again.
+            return 0;
+        }
+
         var before = stackalloc BufferKey*[HeightMax];
         new Span<nint>(before, HeightMax).Fill((nint)list);
         var (visited, kept) = (CountsOf(list)->Keys, 0);

@@ -75,6 +75,12 @@ public readonly struct ItemOrder
             return ItemCursor.Empty;
         }
 
+        if (IsSmall && rank > FewItems && rank > _count / 2)
+        {
+            // The other end is nearer, as when a command trims a leaderboard.
+            return TurnAround(Scan([], [], !descending), _count - 1 - rank, descending);
+        }
+
         var start = Array.Empty<byte>();
         if (rank <= FewItems || IsSmall || !CountedRanks().TryFind(ascendingRank, Layers.Sequence, out start, out var left))
         {
@@ -84,18 +90,13 @@ public readonly struct ItemOrder
         }
 
         var items = Scan(start, [], descending: false);
-        if (!descending)
+        if (descending)
         {
-            Pass(items, left);
-            return items;
+            return TurnAround(items, left, descending);
         }
 
-        using (items)
-        {
-            // The way back begins behind the item.
-            Pass(items, left + 1);
-            return Scan([], [.. _view.NameItem(_id, _kind, items.Name), 0], descending: true);
-        }
+        Pass(items, left);
+        return items;
     }
 
     /// <summary>Opens a walk at the first item of the stretch that holds a rank.</summary>
@@ -119,6 +120,18 @@ public readonly struct ItemOrder
 
         Layers.PayForRanks(_id);
         return _count;
+    }
+
+    /// <summary>Passes items of a walk, and opens one in the other direction that begins with the next item.</summary>
+    /// <param name="descending">Of the new walk.</param>
+    private ItemCursor TurnAround(ItemCursor items, long passed, bool descending)
+    {
+        using (items)
+        {
+            Pass(items, passed + 1);
+            var name = _view.NameItem(_id, _kind, items.Name);
+            return descending ? Scan([], [.. name, 0], descending) : Scan(name.ToArray(), [], descending);
+        }
     }
 
     private static void Pass(ItemCursor items, long count)
