@@ -1,5 +1,4 @@
 using KvNode.Commands.Types;
-using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Storage;
 using KvNode.Storage.Tests;
