@@ -5,8 +5,9 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
-/// <summary>Chooses the keys that <c>maxmemory-policy</c> evicts. It takes the least used ones of an even sample, as Redis does.</summary>
-/// <remarks>The choice is one node's own. The log gets the names of the keys.</remarks>
+/// <summary>Chooses the keys that <c>maxmemory-policy</c> evicts. It begins with the least used ones of an even sample, as Redis does.</summary>
+/// <remarks>Only a page that is less than a quarter full is freed. Scattered deletions would take most keys before that. So each chosen key takes a
+/// run of its neighbors with it, except those among the most used eighth. The choice is one node's own: the log gets the names of the keys.</remarks>
 /// <param name="uses">Null: only the last write of each key is known.</param>
 internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyUses? uses, Random random)
 {
@@ -17,32 +18,42 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     /// <summary>A drawn key brings the keys behind it into the sample: they lie in the same page.</summary>
     private const int KeysOfDraw = 8;
 
+    /// <summary>A run fills several pages. Keys of more than <see cref="OwnPagesBytes"/> free their space one by one.</summary>
+    private const int RunBytes = 256 * 1024;
+    private const int OwnPagesBytes = 8 * 1024;
+
+    /// <summary>A run has at most one in so many keys, so that a small store keeps most of its keys.</summary>
+    private const int RunShare = 32;
+
+    /// <summary>One in so many keys is used too much to go with a run.</summary>
+    private const int KeptShare = 8;
+
     /// <summary>A view is slow when many keys are newer than it.</summary>
     private const int DrawsOfView = 25;
 
-    private readonly PriorityQueue<ExpiringKey, (long Worth, long Revision)> _sample = new();
+    private readonly List<(ExpiringKey Key, (long Use, long Revision) Worth)> _sample = [];
     private readonly HashSet<ulong> _seen = [];
 
-    /// <returns>At most so many keys; none if the policy allows none.</returns>
-    public IReadOnlyList<ExpiringKey> Choose(int count)
+    /// <param name="keyBytes">The space that a key takes on average.</param>
+    /// <returns>At most so many keys and one run; none if the policy allows none.</returns>
+    public IReadOnlyList<ExpiringKey> Choose(int count, long keyBytes)
     {
         _sample.Clear();
         _seen.Clear();
-        var wanted = Math.Max(SamplesMin, count * SamplesOfKey);
-        if (settings.EvictionOrder != EvictionOrder.SoonestExpiry)
+        if (settings.EvictionOrder == EvictionOrder.SoonestExpiry)
         {
-            var ends = CountKeys();
-            for (var drawn = 0; drawn < wanted && ends[^1] > 0; drawn += DrawsOfView * KeysOfDraw)
-            {
-                Draw(ends);
-            }
+            using var index = store.OpenView();
+            return index.FindExpiring(count);
+        }
+
+        var wanted = Math.Max(SamplesMin, count * SamplesOfKey);
+        var ends = CountKeys();
+        for (var drawn = 0; drawn < wanted && ends[^1] > 0; drawn += DrawsOfView * KeysOfDraw)
+        {
+            Draw(ends);
         }
 
         using var view = store.OpenView();
-        if (settings.EvictionOrder == EvictionOrder.SoonestExpiry)
-        {
-            return view.FindExpiring(count);
-        }
 
         // Draws miss the keys that expire if they are few among many.
         foreach (var key in settings.EvictsAnyKey || _sample.Count >= wanted / 2 ? [] : view.FindExpiring(wanted - _sample.Count))
@@ -50,10 +61,35 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
             Add(view, key);
         }
 
+        return Take(view, count, keyBytes > OwnPagesBytes ? 0 : (int)Math.Min(RunBytes / keyBytes, ends[^1] / RunShare));
+    }
+
+    /// <param name="run">So many records from each chosen key on may go with it.</param>
+    private List<ExpiringKey> Take(StoreReadView view, int count, int run)
+    {
+        _sample.Sort(static (left, right) => left.Worth.CompareTo(right.Worth));
+        _seen.Clear();
         var chosen = new List<ExpiringKey>();
-        for (var left = Math.Min(count, (_sample.Count + SamplesOfKey - 1) / SamplesOfKey); left > 0; left--)
+        var passedMax = (long)count * SamplesOfKey;
+        for (var (i, passed) = (0, 0L); i * SamplesOfKey < _sample.Count && chosen.Count < count; i++)
         {
-            chosen.Add(_sample.Dequeue());
+            var first = _sample[i].Key;
+            if (!IsNew(first))
+            {
+                continue;
+            }
+
+            chosen.Add(first);
+            var worthMax = _sample[(_sample.Count - 1) * (KeptShare - 1) / KeptShare].Worth;
+            view.Database = first.Database;
+            using var keys = view.Scan(new KeyRange { Start = first.Key, StartExclusive = true });
+            for (var left = passed < passedMax ? run : 0; left > 0 && keys.Step(); left--, passed++)
+            {
+                if (TryRead(view, keys, out var key) && WorthOf(view, key).CompareTo(worthMax) <= 0 && IsNew(key))
+                {
+                    chosen.Add(key);
+                }
+            }
         }
 
         return chosen;
@@ -99,28 +135,41 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         using var keys = view.Scan(range);
         for (; count > 0 && keys.Step(); count--)
         {
-            if (keys.IsLive && (settings.EvictsAnyKey || keys.Info.ExpireAtMs != 0))
+            if (TryRead(view, keys, out var key))
             {
-                Add(view, new ExpiringKey(view.Database, keys.Key.ToArray(), keys.Info.Revision));
+                Add(view, key);
             }
         }
 
         return count;
     }
 
+    /// <returns>False when the record is no key that the policy may evict.</returns>
+    private bool TryRead(StoreReadView view, KeyCursor keys, out ExpiringKey key)
+    {
+        var mayGo = keys.IsLive && (settings.EvictsAnyKey || keys.Info.ExpireAtMs != 0);
+        key = mayGo ? new ExpiringKey(view.Database, keys.Key.ToArray(), keys.Info.Revision) : default;
+        return mayGo;
+    }
+
     private void Add(StoreReadView view, ExpiringKey key)
     {
-        if (!_seen.Add(XxHash3.HashToUInt64(key.Key, key.Database)))
+        if (IsNew(key))
         {
-            return;
+            _sample.Add((key, WorthOf(view, key)));
         }
+    }
 
+    private bool IsNew(ExpiringKey key) => _seen.Add(XxHash3.HashToUInt64(key.Key, key.Database));
+
+    private (long Use, long Revision) WorthOf(StoreReadView view, ExpiringKey key)
+    {
         var used = uses?.WorthOf(view, key.Database, key.Key) ?? 0;
         var worth = settings.EvictionOrder == EvictionOrder.Random ? random.NextInt64()
             : uses is { CountsFrequency: true } ? used
 
             // A read at a revision comes after the write of that revision.
             : Math.Max((2 * used) + 1, 2 * key.Revision);
-        _sample.Enqueue(key, (worth, key.Revision));
+        return (worth, key.Revision);
     }
 }

@@ -40,7 +40,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
             var settings = ClusterSettings.Of(store);
             while (IsBeyond(settings.MaxMemoryBytes) && settings.Evicts)
             {
-                var left = new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(KeysBeyond(settings.MaxMemoryBytes));
+                var left = FindKeys(settings);
                 SetFull(settings, left.Count == 0 || store.LiveBytes > settings.MaxMemoryBytes / 10 * 11);
                 if (left.Count == 0 || engine.Status.Role != RaftRole.Leader || !await DeleteAsync(left))
                 {
@@ -82,10 +82,11 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     }
 
     /// <summary>About as many keys as take the space beyond the limit. The next look finds out whether they did.</summary>
-    private int KeysBeyond(long bytesMax)
+    private IReadOnlyList<ExpiringKey> FindKeys(ClusterSettings settings)
     {
         var keyBytes = Math.Max(1, store.LiveBytes / Math.Max(1, store.CountKeys()));
-        return (int)Math.Clamp((store.LiveBytes - bytesMax) / keyBytes, 1, KeysAtOnce);
+        var count = (int)Math.Clamp((store.LiveBytes - settings.MaxMemoryBytes) / keyBytes, 1, KeysAtOnce);
+        return new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(count, keyBytes);
     }
 
     /// <returns>False when they could not be deleted: another node leads by now.</returns>

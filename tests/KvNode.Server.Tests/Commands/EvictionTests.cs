@@ -36,6 +36,25 @@ public sealed class EvictionTests : IDisposable
         Assert.Empty(chosen.Except(cache[300..10_000]));
     }
 
+    /// <summary>Deletions that are scattered over full pages would take two thirds of the keys.</summary>
+    [Fact]
+    public void ASmallExcessCostsFewKeys()
+    {
+        var cache = Enumerable.Range(0, 10_000).Select(static i => Convert.ToHexString(SHA256.HashData(Wire.Bytes($"{i}")))).ToArray();
+        Put(cache, expireAtMs: 0);
+        var store = _runner.Store.Store;
+        var (bytesMax, keyBytes) = (store.LiveBytes / 100 * 95, store.LiveBytes / cache.Length);
+        while (store.LiveBytes > bytesMax)
+        {
+            var chosen = Choose("allkeys-lru", uses: null, 200, keyBytes);
+            Assert.Empty(chosen.Intersect(cache[^300..]));
+            _ = _runner.Run($"DEL {string.Join(' ', chosen)}");
+            store.Checkpoint();
+        }
+
+        Assert.InRange(_runner.Store.Count, 7500, 9600);
+    }
+
     [Fact]
     public void FrequencyBeatsRecency()
     {
@@ -106,10 +125,10 @@ public sealed class EvictionTests : IDisposable
         _runner.Store.Store.Checkpoint();
     }
 
-    private string[] Choose(string policy, KeyUses? uses, int count)
+    private string[] Choose(string policy, KeyUses? uses, int count, long keyBytes = 1 << 20)
     {
         Assert.Equal("+OK\r\n", _runner.Run($"CONFIG SET maxmemory-policy {policy}"));
         var store = _runner.Store.Store;
-        return [.. new EvictionChoice(store, ClusterSettings.Of(store), uses, new Random(1)).Choose(count).Select(static key => Wire.Text(key.Key))];
+        return [.. new EvictionChoice(store, ClusterSettings.Of(store), uses, new Random(1)).Choose(count, keyBytes).Select(static key => Wire.Text(key.Key))];
     }
 }
