@@ -123,18 +123,19 @@ public sealed class DrawTests : IDisposable
     }
 
     [Theory]
-    [InlineData(100_000, 0)]
-    [InlineData(10_240, 1100)]
-    public void AVisitCostsByItsStops(int members, int tailBytes)
+    [InlineData(100_000, 0, 0)]
+    [InlineData(10_240, 0, 1100)]
+    [InlineData(10_240, 1100, 0)]
+    public void AVisitCostsByItsStops(int members, int sharedBytes, int tailBytes)
     {
         const int Stops = 10;
-        var tail = new string('t', tailBytes);
+        var (shared, tail) = (new string('s', sharedBytes), new string('t', tailBytes));
         _runner.Store.Write(db =>
         {
             using var set = db.Set("k"u8);
             for (var i = 0; i < members; i++)
             {
-                _ = set.Add(Wire.Bytes($"{i:d6}{tail}"));
+                _ = set.Add(Wire.Bytes($"{shared}{i:d6}{tail}"));
             }
         });
         using var view = _runner.Store.Store.OpenView();
@@ -142,7 +143,7 @@ public sealed class DrawTests : IDisposable
         for (var rank = (members / Stops) - 1; rank < members; rank += members / Stops)
         {
             items.MoveTo(rank);
-            Assert.Equal($"{rank:d6}{tail}", Wire.Text(items.Name));
+            Assert.Equal($"{shared}{rank:d6}{tail}", Wire.Text(items.Name));
         }
 
         Assert.InRange(items.Steps, Stops, Stops * ItemRanks.StretchItems);

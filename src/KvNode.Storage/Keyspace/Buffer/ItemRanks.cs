@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.InteropServices;
 
 namespace KvNode.Storage;
@@ -16,10 +17,13 @@ internal sealed class ItemRanks(byte kind, ulong since)
     public const int StretchItems = 256;
 
     /// <summary>A stretch starts at no longer name. So one byte more of an item's name decides its stretch, and the rest is not kept.</summary>
-    public const int NameBytesMax = 1024;
+    public const int NameBytesMax = 65 * 1024;
 
     /// <summary>The most changes that are remembered.</summary>
     public const int ChangesMax = 8192;
+
+    // The most bytes of their names, but for the newest one.
+    private const int ChangeBytesMax = 4 << 20;
 
     // One with more items makes walks long: then all are counted anew.
     private const int StretchItemsMax = 4096;
@@ -31,6 +35,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private byte[] _last = [];
     private bool _isCounted;
     private int _changesMax = ChangesMax;
+    private int _changeBytes;
 
     // The moment of the view whose items were counted.
     private ulong _countedAt;
@@ -127,6 +132,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
             MakeRoom();
             _changes.Add(new Change(sequence, Cut(name).ToArray(), difference));
+            _changeBytes += _changes[^1].Name.Length;
             if (_isCounted)
             {
                 Apply(_changes[^1].Name, difference);
@@ -147,6 +153,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
                     _counts[StretchOf(_changes[^1].Name)] -= _changes[^1].Difference;
                 }
 
+                _changeBytes -= _changes[^1].Name.Length;
                 _changes.RemoveAt(_changes.Count - 1);
             }
         }
@@ -216,9 +223,14 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     private void MakeRoom()
     {
-        if (_changes.Count >= _changesMax)
+        while (_changes.Count >= _changesMax || _changeBytes > ChangeBytesMax)
         {
-            var dropped = _changes.Count - (_changesMax / 2);
+            var dropped = _changes.Count - (Math.Min(_changes.Count, _changesMax) / 2);
+            foreach (var change in CollectionsMarshal.AsSpan(_changes)[..dropped])
+            {
+                _changeBytes -= change.Name.Length;
+            }
+
             _forgotten = _changes[dropped - 1].Sequence;
             _changes.RemoveRange(0, dropped);
         }
@@ -271,15 +283,14 @@ internal sealed class ItemRanks(byte kind, ulong since)
 /// <summary>Counts items by stretches, in their order.</summary>
 internal sealed class ItemCounter
 {
-    private readonly byte[] _last = new byte[ItemRanks.NameBytesMax + 1];
-    private int _lastLength;
+    private readonly ArrayBufferWriter<byte> _last = new();
 
     public List<byte[]> Starts { get; } = [];
 
     public List<int> Counts { get; } = [];
 
     /// <summary>The last name, after <see cref="ItemRanks.Cut"/>.</summary>
-    public ReadOnlySpan<byte> Last => _last.AsSpan(0, _lastLength);
+    public ReadOnlySpan<byte> Last => _last.WrittenSpan;
 
     public void Add(ReadOnlySpan<byte> name)
     {
@@ -291,7 +302,7 @@ internal sealed class ItemCounter
         }
 
         Counts[^1]++;
-        name.CopyTo(_last);
-        _lastLength = name.Length;
+        _last.ResetWrittenCount();
+        _last.Write(name);
     }
 }
