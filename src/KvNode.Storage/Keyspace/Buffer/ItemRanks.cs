@@ -22,8 +22,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
     /// <summary>The most changes that are remembered.</summary>
     public const int ChangesMax = 8192;
 
-    // The most bytes of their names, but for the newest one.
-    private const int ChangeBytesMax = 4 << 20;
+    // Fewer changes are remembered if their names are longer on average.
+    private const int ChangeBytes = 512;
 
     // One with more items makes walks long: then all are counted anew.
     private const int StretchItemsMax = 4096;
@@ -223,7 +223,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     private void MakeRoom()
     {
-        while (_changes.Count >= _changesMax || _changeBytes > ChangeBytesMax)
+        while (_changes.Count >= _changesMax || _changeBytes > _changesMax * ChangeBytes)
         {
             var dropped = _changes.Count - (Math.Min(_changes.Count, _changesMax) / 2);
             foreach (var change in CollectionsMarshal.AsSpan(_changes)[..dropped])
