@@ -107,6 +107,12 @@ internal sealed class LoneNode : IDisposable
         set => _engine.Barrier = value;
     }
 
+    /// <summary>The cluster level of the next entries.</summary>
+    public int Level
+    {
+        set => _engine.ClusterLevel = value;
+    }
+
     /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
     public bool IsLastLeader
     {
@@ -311,7 +317,7 @@ internal sealed class LoneNode : IDisposable
 
         public long LargestBuffer { get; private set; }
 
-        public int ClusterLevel => KvNode.Commands.ClusterLevel.OfThisProgram;
+        public int ClusterLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
 
         public long TimeMs { get; set; }
 

@@ -39,12 +39,11 @@ public sealed class LongNameTests
         { "XAUTOCLAIM s g * 0 0", "name" },
     };
 
-    /// <summary>The entries of this node have level 1.</summary>
     [Theory]
     [MemberData(nameof(Writes))]
     public void TheFirstLevelRefusesThemAtTheGateAndInScripts(string command, string noun)
     {
-        using var node = new LoneNode();
+        using var node = new LoneNode { Level = ClusterLevel.First };
         using var client = node.Connect();
         var refusal = $"-ERR {noun} is longer than 65536 bytes\r\n";
         _ = client.Ask("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM");
