@@ -77,11 +77,14 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     public long LastCallSteps { get; private set; }
 
+    private long ItemBytesWritten => _writes?.ItemBytesWritten ?? 0;
+
     public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
     {
         _reply.Reset();
         _reply.Protocol = protocol;
         var args = ArgumentsOf(command);
+        var (walked, written) = (Walked, ItemBytesWritten);
         if (Refusal(args, out var spec) is { IsEmpty: false } refusal)
         {
             _reply.Error(refusal);
@@ -90,6 +93,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             && IsWithinCost(spec!, args))
         {
             Run(spec!, args);
+
+            // An estimate takes the first items of a collection for all, and may miss a long one.
+            Walked = _level < ClusterLevel.Second ? Walked : Math.Max(Walked, walked + ItemBytesWritten - written);
         }
 
         return _reply.Written;

@@ -116,6 +116,26 @@ public sealed class LongNameTests
         Assert.Equal(reply, runner.Run($"SORT_RO l GET h*->{Longest}"));
     }
 
+    /// <summary>The estimates take the first items for all, and miss a long one behind them. Each copy stays in memory until the script ends.</summary>
+    [Theory]
+    [InlineData(ClusterLevel.Second, "ZUNIONSTORE copy 1 z", 32)]
+    [InlineData(ClusterLevel.Second, "COPY h copy REPLACE", 32)]
+    [InlineData(ClusterLevel.First, "COPY h copy REPLACE", 40)]
+    public void AScriptPaysForTheLongItemsThatItCopies(int level, string command, int copies)
+    {
+        const string Loop = "for i = 0, 39 do if type(redis.pcall(unpack(ARGV))) == 'table' then return i end end return 40";
+        using var runner = new CommandRunner { Level = level, ValueBytesMax = 4 << 20 };
+        _ = Run(runner, ["ZADD", "z", .. Enumerable.Range(0, 100).SelectMany(static i => (string[])["0", $"a{i}"])]);
+        _ = Run(runner, ["HSET", "h", .. Enumerable.Range(0, 4100).SelectMany(static i => (string[])[$"a{i}", "v"])]);
+        Assert.Equal(":1\r\n", Run(runner, "HSET", "h", "z", new string('z', 4 << 20)));
+        if (level == ClusterLevel.Second)
+        {
+            _ = Run(runner, "ZADD", "z", "1", new string('z', 2 << 20));
+        }
+
+        Assert.Equal($":{copies}\r\n", Run(runner, ["EVAL", Loop, "0", .. command.Split(' ')]));
+    }
+
     /// <summary>A cursor keeps only as much of a long name as tells it from the one before.</summary>
     [Fact]
     public void AScanMeetsEachMemberOnce()

@@ -126,7 +126,7 @@ public ref struct Collection
         while (items.MoveNext())
         {
             var name = writer.NameItem(copy, items.Key[sizeof(ulong)], items.Key[PrefixBytes..]);
-            writer.Layers.Top.PutItem(++writer.Layers.Sequence, name, items.Stored, isNew: true);
+            writer.PutItem(name, items.Stored, isNew: true);
         }
 
         return copy;
@@ -156,7 +156,7 @@ public ref struct Collection
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
         writer.NoteLength(value);
-        layers.Top.PutItem(++layers.Sequence, name, value, isNew);
+        writer.PutItem(name, value, isNew);
         if (isNew)
         {
             layers.Top.Notes.NoteAdded(layers.Sequence, _id, name);

@@ -45,6 +45,9 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
 
+    /// <summary>Bytes of the names and values of all items that the view has stored. A write command adds the same on all nodes.</summary>
+    public long ItemBytesWritten { get; private set; }
+
     private protected override KeyCounter Counter => _notes.Counter;
 
     private protected override KeyDraw KeyDraw => _notes.KeyDraw;
@@ -349,6 +352,13 @@ public sealed partial class WriteView : KeyspaceView
             _notes.HoldsExpiring = true;
             _notes.DueKeys.Add(Layers.Top, expireAtMs, table, key);
         }
+    }
+
+    /// <inheritdoc cref="WriteBuffer.PutItem"/>
+    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    {
+        ItemBytesWritten += (long)name.Length + value.Length;
+        Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
     }
 
     internal ulong TakeCollectionId() => NextCollectionId++;
