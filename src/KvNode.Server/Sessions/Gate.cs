@@ -193,7 +193,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private bool NamesFit(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (ShortNames.Fit(spec, args, services.Engine.ClusterLevel, reply))
+        if (spec is not WriteCommand || ShortNames.Fit(spec, args, services.Engine.ClusterLevel, reply))
         {
             return true;
         }
