@@ -1,6 +1,5 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
-using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Bags;
@@ -53,11 +52,6 @@ internal static class BagCommands
 
         for (var i = 2; i < args.Count; i += 2)
         {
-            if (!MemberArguments.MemberFits(args[i], reply))
-            {
-                return false;
-            }
-
             if (!BagValue.IsCount(args[i + 1]))
             {
                 return reply.Refuse("ERR value is out of range, must be positive"u8);
