@@ -26,7 +26,9 @@ public sealed class LargeFileTests : IDisposable
     {
         LargeFile.Delete(_path, CountStep);
         Assert.False(File.Exists(_path));
-        Assert.InRange(_steps, 3, 38);
+
+        // A step has 128 MiB, or 4 MiB while the log of another test is active.
+        Assert.InRange(_steps, 3, 75);
     }
 
     [Fact]
