@@ -38,7 +38,7 @@ public sealed class BoundedMemoryTests
             Assert.Contains(field, info, StringComparison.Ordinal);
         }
 
-        Assert.Contains("The memory limit is 384 MiB (flag). With a write buffer of 32 MiB the node takes up to 320 MiB", node.ErrorText, StringComparison.Ordinal);
+        Assert.Contains("The memory limit is 384 MiB (flag). With a write buffer of 32 MiB the node takes up to 320 MiB", node.LogWith("memory limit"), StringComparison.Ordinal);
     }
 
     private static void Write(NodeProcess node, int clients, int values, int bytes)

@@ -229,7 +229,7 @@ public sealed class LifecycleTests : IDisposable
         }
 
         using var again = NodeProcess.Start(Data, "--durability", "medium");
-        var said = again.ErrorText + again.Process.OutputText;
+        var said = again.LogWith("Listening on") + again.Process.OutputText;
         string[] parts = [Tool.Run(Repository.NodeBinary, ["--version"]).Text.Trim(), $"127.0.0.1:{again.Port}", Data, "medium", "1 keys up to entry"];
         Assert.All(parts, part => Assert.Contains(part, said, StringComparison.OrdinalIgnoreCase));
         Assert.True(said.Split('\n').Length < 20, said);
@@ -240,7 +240,7 @@ public sealed class LifecycleTests : IDisposable
     {
         using var node = NodeProcess.Start(Data);
         using var client = node.Connect();
-        var before = node.ErrorText.Length + node.Process.OutputText.Length;
+        var before = node.LogWith("Listening on").Length + node.Process.OutputText.Length;
         for (var i = 0; i < 2000; i++)
         {
             client.Send("SET", "hushkey", "hushvalue");

@@ -28,7 +28,7 @@ public sealed class RedisConfTests : IDisposable
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(_directory.Sub("s")) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
         Assert.Equal(("+OK", "nil"), (client.Text("AUTH", "ann", "a b"), client.Text("GET", "b")));
         Assert.StartsWith("-NOPERM", client.Text("GET", "c"), StringComparison.Ordinal);
-        var line = Assert.Single(node.ErrorText.Split('\n'), static line => line.Contains("These settings of --config have no effect", StringComparison.Ordinal));
+        var line = Assert.Single(node.LogWith("have no effect").Split('\n'), static line => line.Contains("These settings of --config have no effect", StringComparison.Ordinal));
         Assert.Contains("appendfsync", line, StringComparison.Ordinal);
     }
 

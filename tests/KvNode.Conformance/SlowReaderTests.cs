@@ -34,8 +34,7 @@ public sealed class SlowReaderTests
 
         stop.Cancel();
         Assert.All(readers, static reader => Assert.True(reader.Result, "a slow reader keeps its view while the store is rewritten"));
-        Assert.Contains(" 3004 Client 127.0.0.1:", node.ErrorText, StringComparison.Ordinal);
-        Assert.Contains("too slow, for writes have replaced", node.ErrorText, StringComparison.Ordinal);
+        Assert.Contains(" 3004 Client 127.0.0.1:", node.LogWith("too slow, for writes have replaced"), StringComparison.Ordinal);
 
         // Pages are used again: ten times the data later the file is as it was.
         var file = new FileInfo(Path.Combine(node.Options.DataDirectory, "lmdb", "data.mdb"));
@@ -92,7 +91,7 @@ public sealed class SlowReaderTests
             silent.ForEach(static socket => socket.Dispose());
         }
 
-        Assert.Contains("it is the slowest of 1024", node.ErrorText, StringComparison.Ordinal);
+        _ = node.LogWith("it is the slowest of 1024");
     }
 
     private static void WriteAll(RespClient client, int round)

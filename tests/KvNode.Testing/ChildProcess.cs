@@ -58,6 +58,11 @@ public sealed class ChildProcess : IDisposable
     /// <summary>What it wrote to standard error so far.</summary>
     public string ErrorText => Locked(_errors);
 
+    /// <summary>Standard error, once it has this text. A line comes some time after the reply that it belongs to.</summary>
+    public string LogWith(string text) => SpinWait.SpinUntil(() => ErrorText.Contains(text, StringComparison.Ordinal), TimeSpan.FromMinutes(1))
+        ? ErrorText
+        : throw new TimeoutException($"process {Pid} does not log '{text}':\n{ErrorText}");
+
     /// <summary>Exit code, or 128 + the signal's number.</summary>
     /// <exception cref="TimeoutException">It still runs.</exception>
     public int WaitForExit(TimeSpan timeout)

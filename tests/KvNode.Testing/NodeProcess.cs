@@ -146,6 +146,9 @@ public sealed class NodeProcess : IDisposable
         }
     }
 
+    /// <inheritdoc cref="ChildProcess.LogWith"/>
+    public string LogWith(string text) => Process.LogWith(text);
+
     public void Dispose() => Process.Dispose();
 
     private bool Answers()
