@@ -58,7 +58,7 @@ public sealed class NamespaceTests
                 Arguments = ["--protected-mode", "true"],
             },
             NetworkNamespaces.Port);
-        Assert.True(SpinWait.SpinUntil(() => node.ErrorText.Contains("Listening on", StringComparison.Ordinal), TimeSpan.FromSeconds(60)));
+        _ = node.LogWith("Listening on");
         using var client = node.Connect();
         var reply = client.Text("GET", "k");
         Assert.StartsWith("-DENIED KvNode is in protected mode", reply, StringComparison.Ordinal);

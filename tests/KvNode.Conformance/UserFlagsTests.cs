@@ -46,7 +46,7 @@ public sealed class UserFlagsTests : IDisposable
         using var later = again.Connect();
         Assert.StartsWith("-WRONGPASS", later.Text("AUTH", "first"), StringComparison.Ordinal);
         Assert.Equal("+OK", later.Text("AUTH", "second"));
-        WaitForLine(again, "The cluster has other users than --requirepass or --acl-file say");
+        _ = again.LogWith("The cluster has other users than --requirepass or --acl-file say");
         Assert.Equal("+OK", later.Text("CONFIG", "SET", "requirepass", ""));
         using var stranger = again.Connect();
         Assert.Equal("+PONG", stranger.Text("PING"));
@@ -98,7 +98,7 @@ public sealed class UserFlagsTests : IDisposable
         using (var refused = Spawn("data", Ports.Free(), "--acl-file", file))
         {
             Assert.Equal(ExitCodes.Usage, refused.WaitForExit());
-            WaitForLine(refused, message);
+            _ = refused.LogWith(message);
         }
 
         File.WriteAllText(file, "# users\ruser default on >main ~* &* alldbs +@all # admin\ruser ann on +@all -restore-asking\r");
@@ -119,7 +119,7 @@ public sealed class UserFlagsTests : IDisposable
         using (var node = Start("--acl-file", file))
         using (var client = node.Connect())
         {
-            WaitForLine(node, "has no line for the user default");
+            _ = node.LogWith("has no line for the user default");
             Assert.Equal("+OK", client.Text("ACL", "SETUSER", "ann", "resetpass", ">new"));
             Assert.Equal(ExitCodes.Success, node.Terminate());
         }
@@ -139,7 +139,7 @@ public sealed class UserFlagsTests : IDisposable
     {
         var port = Ports.Free();
         using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}", "--requirepass", "pw");
-        WaitForLine(joiner, "Listening on");
+        _ = joiner.LogWith("Listening on");
         using var early = joiner.Connect();
         Assert.StartsWith("-LOADING", early.Text("CONFIG", "GET", "dir"), StringComparison.Ordinal);
         Assert.StartsWith("-LOADING", early.Text("AUTH", "default", "guess"), StringComparison.Ordinal);
@@ -153,7 +153,7 @@ public sealed class UserFlagsTests : IDisposable
         }
         else
         {
-            WaitForLine(joiner, "this cluster serves clients without a password");
+            _ = joiner.LogWith("this cluster serves clients without a password");
         }
 
         using var stranger = first.Connect();
@@ -165,12 +165,12 @@ public sealed class UserFlagsTests : IDisposable
     {
         var port = Ports.Free();
         using var joiner = Spawn("joiner", Ports.Free(), "--join", $"127.0.0.1:{port}");
-        WaitForLine(joiner, "Listening on");
+        _ = joiner.LogWith("Listening on");
         using var early = joiner.Connect();
         Assert.Equal("+PONG", early.Text("PING"));
 
         using var first = Spawn("first", port, "--requirepass", "pw");
-        WaitForLine(joiner, "is a voter");
+        _ = joiner.LogWith("is a voter");
         _ = Assert.ThrowsAny<IOException>(() => early.Text("GET", "k"));
     }
 
@@ -197,16 +197,13 @@ public sealed class UserFlagsTests : IDisposable
         Assert.Equal("+OK", stranger.Text("AUTH", password));
     }
 
-    private static void WaitForLine(NodeProcess node, string text) =>
-        Assert.True(SpinWait.SpinUntil(() => node.ErrorText.Contains(text, StringComparison.Ordinal), Patience), node.ErrorText);
-
     private NodeProcess Spawn(string name, int port, params string[] arguments) =>
         NodeProcess.Spawn(new NodeOptions { DataDirectory = _directory.Sub(name), Arguments = arguments }, port);
 
     private NodeProcess Start(params string[] arguments)
     {
         var node = Spawn("data", Ports.Free(), arguments);
-        WaitForLine(node, "Listening on");
+        _ = node.LogWith("Listening on");
         return node;
     }
 }
