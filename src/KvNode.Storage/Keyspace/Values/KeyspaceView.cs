@@ -87,6 +87,9 @@ public abstract class KeyspaceView
     /// <summary>The types of value that the store may hold.</summary>
     public ValueLayouts Layouts { get; }
 
+    /// <summary>Counts the work of the commands on this view.</summary>
+    public WorkMeter Meter { get; } = new();
+
     internal LayerStack Layers { get; } = new();
 
     private protected abstract KeyCounter Counter { get; }
