@@ -116,8 +116,9 @@ public interface IReplicatedStateMachine
 /// <param name="Count">Keys in it. Known, and not 0, once its bytes have all been read.</param>
 /// <param name="Members">Addresses of the cluster's members, for people.</param>
 /// <param name="EngineState">The engine's own bytes as of <paramref name="Position"/>.</param>
+/// <param name="Level">The cluster level in these bytes. The engine fills it in for a snapshot that it receives.</param>
 public sealed record SnapshotMeta(
-    EntryId Position, long Count, IReadOnlyList<string> Members, ReadOnlyMemory<byte> EngineState);
+    EntryId Position, long Count, IReadOnlyList<string> Members, ReadOnlyMemory<byte> EngineState, int Level = 1);
 
 /// <summary>The bytes of a snapshot's <c>state.bin</c>, front to back. One thread at a time.</summary>
 public interface ISnapshotReader : IDisposable

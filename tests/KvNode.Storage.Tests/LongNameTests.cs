@@ -47,8 +47,8 @@ public sealed class LongNameTests : IDisposable
 
     [Theory]
     [InlineData(FirstLevelBytesMax, Layout.FirstLevel)]
-    [InlineData(FirstLevelBytesMax + 1, Layout.LongNamesLevel)]
-    [InlineData(700_000, Layout.LongNamesLevel)]
+    [InlineData(FirstLevelBytesMax + 1, Layout.SecondLevel)]
+    [InlineData(700_000, Layout.SecondLevel)]
     public void AStoreItsCompactionAndItsSnapshotSayWhichProgramsCanReadThem(int length, uint level)
     {
         byte[][] names = [Name(1, 'a'), Name(length, 'b'), Name(length, 'c'), Name(2, 'z')];

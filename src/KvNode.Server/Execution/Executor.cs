@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
@@ -115,6 +116,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var header = EntryHeader.Read(payload);
         State.EntryTimeMs = stamp.TimeMs;
+        view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);

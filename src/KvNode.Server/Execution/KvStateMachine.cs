@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -173,6 +174,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
             Index = meta.Position.Index,
             Term = meta.Position.Term,
             EngineState = meta.EngineState,
+            UsesSecondLevelForms = meta.Level >= ClusterLevel.Second,
         }),
         NoteNewState);
 

@@ -43,10 +43,14 @@ internal static class ValueHead
 
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
+    private const byte FormMask = 0xE0;
     private const int ShortBytes = 9;
     private const int IdAndCountBytes = 16;
 
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
+
+    /// <summary>The value has a form that a program of level 1 cannot read.</summary>
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is 0x20 or 0x80;
 
     public static long Revision(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(stored[1..]);
 
@@ -105,6 +109,9 @@ internal static class ValueHead
         metadata.CopyTo(target[(length + IdAndCountBytes)..]);
         return length + IdAndCountBytes + metadata.Length;
     }
+
+    /// <summary>Gives a new head the form of a stored value, whose payload it takes over.</summary>
+    public static void CopyForm(Span<byte> head, ReadOnlySpan<byte> stored) => head[0] |= (byte)(stored[0] & FormMask);
 
     /// <summary>Gives a collection's payload another id.</summary>
     public static void WriteCollectionId(Span<byte> payload, ulong id) => BinaryPrimitives.WriteUInt64BigEndian(payload, id);

@@ -101,7 +101,7 @@ public sealed class LayoutTests
     [Fact]
     public void NumbersOfTheLayoutAreFrozen()
     {
-        Assert.Equal((5u, 1u, 2u), (Layout.FormatVersion, Layout.FirstLevel, Layout.LongNamesLevel));
+        Assert.Equal((5u, 1u, 2u), (Layout.FormatVersion, Layout.FirstLevel, Layout.SecondLevel));
         Assert.Equal(511, Layout.LinkBytes);
         Assert.Equal(510, Layout.ShortKeyBytesMax);
         Assert.Equal(503, Layout.ChunkBytes);

@@ -211,7 +211,8 @@ internal sealed partial class SnapshotTransfers
                     offer.Position,
                     BinaryPrimitives.ReadInt64LittleEndian(bytes.Span),
                     [.. _state.Membership.Addresses.Values],
-                    bytes[16..]);
+                    bytes[16..],
+                    _state.Membership.Level);
             }
             catch (Exception e) when (e is FormatException or ArgumentOutOfRangeException)
             {

@@ -267,10 +267,11 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
-    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length and the expiry of the new one.</summary>
+    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length, the tag and the expiry of the new one.</summary>
     public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
     {
-        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
+        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length || own[0] != value[0]
+            || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
         {
             return false;
         }

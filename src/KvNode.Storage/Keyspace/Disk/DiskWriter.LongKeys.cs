@@ -56,17 +56,6 @@ internal sealed partial class DiskWriter
         return at + part.Length;
     }
 
-    /// <summary>A program of the first level must refuse the store from the transaction on that stores an item which it would not find.</summary>
-    private void RaiseLevelFor(byte table, ReadOnlySpan<byte> key)
-    {
-        if (table == Tables.Items && key.Length > Layout.FirstLevelItemBytesMax)
-        {
-            Span<byte> level = stackalloc byte[sizeof(uint)];
-            BinaryPrimitives.WriteUInt32BigEndian(level, Layout.LongNamesLevel);
-            PutSystem(Layout.LevelKey, level);
-        }
-    }
-
     private void PutLong(TableCursor table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ReadOnlySpan<byte> tail)
     {
         Span<byte> physical = stackalloc byte[Layout.LinkBytes];

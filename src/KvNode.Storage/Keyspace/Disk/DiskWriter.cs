@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using KvNode.Storage.Lmdb;
 
 namespace KvNode.Storage;
@@ -24,6 +25,7 @@ internal sealed partial class DiskWriter : IDisposable
     private DiskState _state;
     private ulong _nextBucketId;
     private int _threadId;
+    private bool _hasRaisedLevel;
 
     // Bytes of the values that were stored since the last spill, and the pages that it left in memory.
     private long _valueBytes;
@@ -83,6 +85,7 @@ internal sealed partial class DiskWriter : IDisposable
     {
         Invariant.Check(key.Length <= Layout.KeyBytesMaxOf(table), "a key is within its limit");
         var transaction = Active();
+        RaiseLevelFor(table, key, value);
         _watcher?.Change(table, key, value.Length);
         if (key.IsEmpty)
         {
@@ -96,7 +99,6 @@ internal sealed partial class DiskWriter : IDisposable
         }
         else
         {
-            RaiseLevelFor(table, key);
             PutLong(Cursor(table), key, value, tail);
         }
 
@@ -284,6 +286,21 @@ internal sealed partial class DiskWriter : IDisposable
         _watcher?.Begin();
     }
 
+    /// <summary>A program of the first level must refuse the store from the transaction on that stores a record which it cannot read.</summary>
+    private void RaiseLevelFor(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        var isOfSecondLevel = table == Tables.Items
+            ? key.Length > Layout.FirstLevelItemBytesMax
+            : table is < Tables.KeyTables or Tables.Replicated && !value.IsEmpty && ValueHead.IsOfSecondLevel(value);
+        if (isOfSecondLevel && !_hasRaisedLevel)
+        {
+            Span<byte> level = stackalloc byte[sizeof(uint)];
+            BinaryPrimitives.WriteUInt32BigEndian(level, Layout.SecondLevel);
+            PutSystem(Layout.LevelKey, level);
+            _hasRaisedLevel = true;
+        }
+    }
+
     /// <summary>Writes the changed pages to the file and the disk, when they are enough for a step. So the transaction needs little memory,
     /// and its commit has little left to sync.</summary>
     private void WriteIfDue(int valueBytes)
@@ -326,6 +343,7 @@ internal sealed partial class DiskWriter : IDisposable
         EnsureThread();
         _transaction = null;
         _before = null;
+        _hasRaisedLevel = false;
         Urgency = null;
         (_valueBytes, _pagesKept) = (0, 0);
         Array.Clear(_cursors);

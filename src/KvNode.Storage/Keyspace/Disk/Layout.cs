@@ -31,11 +31,12 @@ internal static class Layout
     /// <summary>PERSISTED in sys "level" of a new store.</summary>
     public const uint FirstLevel = 1;
 
-    /// <summary>PERSISTED in sys "level" once the store has held an item beyond <see cref="FirstLevelItemBytesMax"/>.</summary>
-    public const uint LongNamesLevel = 2;
+    /// <summary>PERSISTED in sys "level" once the store has held an item beyond <see cref="FirstLevelItemBytesMax"/>, or a value for which
+    /// <see cref="ValueHead.IsOfSecondLevel"/> holds.</summary>
+    public const uint SecondLevel = 2;
 
     /// <summary>The highest cluster level whose records this program knows.</summary>
-    public const uint Level = LongNamesLevel;
+    public const uint Level = SecondLevel;
 
     /// <summary>LMDB's limit, compiled into it. A physical key of this length is a link to a bucket.</summary>
     public const int LinkBytes = 511;

@@ -365,4 +365,7 @@ public sealed record InstallManifest
 
     /// <summary>The consensus engine's own bytes as of that entry.</summary>
     public required ReadOnlyMemory<byte> EngineState { get; init; }
+
+    /// <inheritdoc cref="WriteView.UsesSecondLevelForms"/>
+    public bool UsesSecondLevelForms { get; init; }
 }

@@ -39,6 +39,9 @@ public sealed partial class WriteView : KeyspaceView
         set => Layers.IsWriting = value;
     }
 
+    /// <summary>The cluster is at level 2 or higher, so values may take forms that a program of level 1 cannot read. No result depends on it.</summary>
+    public bool UsesSecondLevelForms { get; set; }
+
     /// <summary>Hears of the collections that are written; null: nobody wants to know.</summary>
     public IWrittenKeys? WrittenKeys { get; set; }
 
@@ -143,7 +146,7 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
-        PutStored(Database, key, ValueHead.Info(stored) with { ExpireAtMs = expireAtMs }, ValueHead.Payload(stored));
+        PutStored(Database, key, stored, expireAtMs, ValueHead.Payload(stored));
         Watcher?.SetExpiry(Database, key, expireAtMs);
         return true;
     }
@@ -259,7 +262,7 @@ public sealed partial class WriteView : KeyspaceView
         }
 
         KeyWatcher?.Changing(Database, key);
-        PutStored(database, newKey, ValueHead.Info(stored), ValueHead.Payload(stored));
+        PutStored(database, newKey, stored, ValueHead.ExpireAt(stored), ValueHead.Payload(stored));
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         TellMove(key, database, newKey);
         return true;
@@ -283,7 +286,7 @@ public sealed partial class WriteView : KeyspaceView
             payload = copy[..payload.Length];
         }
 
-        PutStored(database, newKey, ValueHead.Info(stored), payload);
+        PutStored(database, newKey, stored, ValueHead.ExpireAt(stored), payload);
         TellCopy(database, newKey);
         return true;
     }
@@ -318,13 +321,15 @@ public sealed partial class WriteView : KeyspaceView
         Database = selected;
     }
 
-    private void PutStored(int database, ReadOnlySpan<byte> key, in KeyInfo info, ReadOnlySpan<byte> payload)
+    /// <param name="like">The new value has the type and the form of this one.</param>
+    private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload)
     {
         BeginPut(database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
-        var length = ValueHead.Write(head, info with { Revision = Revision });
+        var length = ValueHead.Write(head, new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs));
+        ValueHead.CopyForm(head, like);
         var table = TableOf(database);
-        NoteExpiry(table, key, info.ExpireAtMs);
+        NoteExpiry(table, key, expireAtMs);
         Layers.Top.Put(++Layers.Sequence, table, key, WriteBuffer.Hash(table, key), head[..length], payload);
         WrittenKeys?.Note(database, key);
     }
@@ -384,6 +389,7 @@ public sealed partial class WriteView : KeyspaceView
         Layers.Open(layers, reader, state, isWriter: true);
         Layers.Top.Notes.Ranked.BeginBatch();
         TablesTaken = tablesTaken;
+        UsesSecondLevelForms = false;
         _published = state.Sequence;
         Revision = state.Revision;
         NextCollectionId = state.NextCollectionId;
