@@ -16,6 +16,9 @@ internal sealed class ItemRanks(byte kind, ulong since)
 
     public const int StretchItems = 256;
 
+    /// <summary>A count ends a stretch earlier if its names are so long together.</summary>
+    public const int StretchBytes = 1024 * 1024;
+
     /// <summary>A stretch starts at no longer name. So one byte more of an item's name decides its stretch, and the rest is not kept.</summary>
     public const int NameBytesMax = 65 * 1024;
 
@@ -284,6 +287,7 @@ internal sealed class ItemRanks(byte kind, ulong since)
 internal sealed class ItemCounter
 {
     private readonly ArrayBufferWriter<byte> _last = new();
+    private long _bytes;
 
     public List<byte[]> Starts { get; } = [];
 
@@ -294,14 +298,18 @@ internal sealed class ItemCounter
 
     public void Add(ReadOnlySpan<byte> name)
     {
+        var length = name.Length;
         name = ItemRanks.Cut(name);
-        if ((Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems) && ItemRanks.TrySeparate(Last, name, out var start))
+        var isFull = Counts.Count == 0 || Counts[^1] >= ItemRanks.StretchItems || _bytes >= ItemRanks.StretchBytes;
+        if (isFull && ItemRanks.TrySeparate(Last, name, out var start))
         {
+            _bytes = 0;
             Starts.Add(start);
             Counts.Add(0);
         }
 
         Counts[^1]++;
+        _bytes += length;
         _last.ResetWrittenCount();
         _last.Write(name);
     }

@@ -47,6 +47,9 @@ internal sealed unsafe class WriteBuffer
     // After so many keys the remaining lists wait for the next batch.
     private const int SweptKeysMax = 64 * 1024;
 
+    // A longer list of marked keys is not kept for the next mark.
+    private const int MarkedKeptMax = 4096;
+
     private readonly Arena _arena = new();
     private readonly BufferOrder _order;
 
@@ -71,6 +74,10 @@ internal sealed unsafe class WriteBuffer
 
     // Keys written since Mark, so that UndoTo finds them; null when there is no mark.
     private List<nint>? _marked;
+    private List<nint> _spareMarked = [];
+
+    // The sequence number of the newest mark; 0 without one.
+    private ulong _markedAt;
 
     /// <param name="firstCollectionId">Collections with this id or a later one are born in this buffer.</param>
     /// <param name="firstSequence">All writes have greater sequence numbers.</param>
@@ -280,14 +287,14 @@ internal sealed unsafe class WriteBuffer
         return true;
     }
 
-    /// <summary>The key's newest value, to change it in place, if it is of this batch and not to be undone. Nobody may hold a span of
+    /// <summary>The key's newest value, to change it in place, if it is of this batch and after every mark. Nobody may hold a span of
     /// it. Writer only.</summary>
     /// <param name="published">Later writes are of this batch.</param>
     public bool TryGetOwn(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, out Span<byte> value)
     {
         var found = _table.Find(table, key, hash, out _);
         var newest = found == null ? null : (BufferVersion*)found->Newest;
-        var isOwn = _marked is null && newest != null && newest->Sequence > published && newest->Length != BufferVersion.Tombstone;
+        var isOwn = newest != null && newest->Sequence > Math.Max(published, _markedAt) && newest->Length != BufferVersion.Tombstone;
         value = isOwn ? BufferVersion.Value(newest) : default;
         return isOwn;
     }
@@ -318,10 +325,18 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>. Writer only.</summary>
-    public void Mark() => _marked ??= [];
+    public void Mark(ulong sequence) => (_marked, _markedAt) = (_marked ?? _spareMarked, sequence);
 
     /// <summary>The writes so far stay. Writer only.</summary>
-    public void Unmark() => _marked = null;
+    public void Unmark()
+    {
+        if (_marked is not null)
+        {
+            _marked.Clear();
+            _spareMarked = _marked.Capacity > MarkedKeptMax ? [] : _marked;
+            (_marked, _markedAt) = (null, 0);
+        }
+    }
 
     /// <summary>Takes back the writes after a sequence number. There is a mark, and no reader sees them yet.</summary>
     public void UndoTo(ulong sequence)

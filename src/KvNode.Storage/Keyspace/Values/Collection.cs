@@ -88,7 +88,7 @@ public ref struct Collection
 
     /// <summary>Walks all items of a collection, as a snapshot names them.</summary>
     internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout) =>
-        new(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong));
+        new(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter);
 
     /// <summary>Walks the items of a kind in the collection of this id.</summary>
     internal static ItemCursor Scan(KeyspaceView view, ulong id, byte kind, in KeyRange members)
@@ -101,7 +101,7 @@ public ref struct Collection
             End = NameItem(end, id, members.HasEnd ? kind : (byte)(kind + 1), members.End),
             HasEnd = true,
             Descending = members.Descending,
-        }), PrefixBytes, view.Layers);
+        }), PrefixBytes, view.Meter, view.Layers);
     }
 
     /// <inheritdoc cref="TryGet(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>
@@ -114,7 +114,10 @@ public ref struct Collection
         }
 
         var name = view.NameItem(id, kind, member);
-        return view.Layers.TryGetItem(id, name, WriteBuffer.Hash(Tables.Items, name), out value);
+        view.Meter.Lookup(member.Length);
+        var isFound = view.Layers.TryGetItem(id, name, WriteBuffer.Hash(Tables.Items, name), out value);
+        view.Meter.Read(isFound ? value.Length : 0);
+        return isFound;
     }
 
     /// <summary>Copies the items of a collection, of all kinds.</summary>
@@ -126,6 +129,7 @@ public ref struct Collection
         while (items.MoveNext())
         {
             var name = writer.NameItem(copy, items.Key[sizeof(ulong)], items.Key[PrefixBytes..]);
+            writer.Meter.Write((long)name.Length - PrefixBytes + items.Stored.Length);
             writer.PutItem(name, items.Stored, isNew: true);
         }
 
@@ -152,6 +156,7 @@ public ref struct Collection
     public void Put(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value, bool isNew)
     {
         var writer = Writer();
+        writer.Meter.Write((long)member.Length + value.Length);
         Create();
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
@@ -182,6 +187,7 @@ public ref struct Collection
     public void DeleteKnown(byte kind, scoped ReadOnlySpan<byte> member)
     {
         var writer = Writer();
+        writer.Meter.Write(member.Length);
         var layers = writer.Layers;
         var name = writer.NameItem(_id, kind, member);
         layers.Top.DeleteItem(++layers.Sequence, name);

@@ -6,20 +6,22 @@ public sealed class ItemCursor : IDisposable
 {
     private readonly MergedCursor? _records;
     private readonly int _prefixBytes;
+    private readonly WorkMeter? _meter;
     private readonly LayerStack? _layers;
     private long _stepsLost;
 
     /// <param name="records">Null: there are none.</param>
     /// <param name="prefixBytes">So many bytes stand before an item's name.</param>
     /// <param name="layers">Null: the walk does not count the deleted items that it passes.</param>
-    internal ItemCursor(MergedCursor? records, int prefixBytes, LayerStack? layers = null)
+    internal ItemCursor(MergedCursor? records, int prefixBytes, WorkMeter? meter, LayerStack? layers = null)
     {
         _records = records;
         _prefixBytes = prefixBytes;
+        _meter = meter;
         _layers = layers;
     }
 
-    internal static ItemCursor Empty => new(null, 0);
+    internal static ItemCursor Empty => new(null, 0, null);
 
     /// <summary>The field or member. Valid until the next call on this cursor.</summary>
     public ReadOnlySpan<byte> Name => _records!.Key[_prefixBytes..];
@@ -34,6 +36,7 @@ public sealed class ItemCursor : IDisposable
         {
             if (_records.IsLive)
             {
+                Charge();
                 return true;
             }
 
@@ -47,7 +50,21 @@ public sealed class ItemCursor : IDisposable
     }
 
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
-    public bool Step() => _layers is { IsWriting: true } ? MoveNext() : _records is not null && _records.Step();
+    public bool Step()
+    {
+        if (_layers is { IsWriting: true })
+        {
+            return MoveNext();
+        }
+
+        var isKnown = _records is not null && _records.Step();
+        if (isKnown && IsLive)
+        {
+            Charge();
+        }
+
+        return isKnown;
+    }
 
     /// <summary>The item exists.</summary>
     public bool IsLive => _records!.IsLive;
@@ -61,5 +78,13 @@ public sealed class ItemCursor : IDisposable
 
         _stepsLost = 0;
         _records?.Dispose();
+    }
+
+    private void Charge()
+    {
+        if (_meter is { IsOn: true })
+        {
+            _meter.Visit((long)Name.Length + _records!.StoredHead.Length);
+        }
     }
 }

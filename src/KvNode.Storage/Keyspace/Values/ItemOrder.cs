@@ -35,6 +35,8 @@ public readonly struct ItemOrder
     public (long Passed, long Uncounted) EstimateVisit(long stops) =>
         stops == 0 ? default : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
 
+    internal WorkMeter Meter => _view.Meter;
+
     private LayerStack Layers => _view.Layers;
 
     private bool IsCounted => ((Layers.IsWriting || Layers.IsEstimatingStep) && Layers.HasPaidForRanks(_id))
@@ -49,20 +51,15 @@ public readonly struct ItemOrder
         }
 
         var end = _view.NameItem(_id, _kind, name).ToArray();
-        var before = 0L;
-        var start = Array.Empty<byte>();
-        if (!IsSmall)
+        if (IsSmall)
         {
-            _ = CountedRanks().TryCountBefore(end, Layers.Sequence, out start, out before);
+            return CountBetween([], end);
         }
 
-        using var items = Scan(start, end, descending: false);
-        while (items.MoveNext())
-        {
-            before++;
-        }
-
-        return before;
+        ChargeSearch(end.AsSpan(Collection.PrefixBytes));
+        using var paused = Meter.Pause();
+        _ = CountedRanks().TryCountBefore(end, Layers.Sequence, out var start, out var before);
+        return before + CountBetween(start, end);
     }
 
     /// <summary>Walks on from the item of a rank.</summary>
@@ -81,6 +78,61 @@ public readonly struct ItemOrder
             return TurnAround(Scan([], [], !descending), _count - 1 - rank, descending);
         }
 
+        if (rank <= FewItems || IsSmall || !Meter.IsOn)
+        {
+            return Search(rank, descending);
+        }
+
+        byte[] name;
+        using (Meter.Pause())
+        using (var found = Search(rank, descending))
+        {
+            Invariant.Check(found.MoveNext(), "a collection has as many items as its head says");
+            name = _view.NameItem(_id, _kind, found.Name).ToArray();
+        }
+
+        ChargeSearch(name.AsSpan(Collection.PrefixBytes));
+        return descending ? Scan([], [.. name, 0], descending) : Scan(name, [], descending);
+    }
+
+    /// <summary>Charges a search by the counts of stretches. Each node has other stretches, so the price is that of half a stretch of items with
+    /// names as long as this one.</summary>
+    /// <param name="name">Where the search ends.</param>
+    internal void ChargeSearch(scoped ReadOnlySpan<byte> name)
+    {
+        const int Passed = ItemRanks.StretchItems / 2;
+        const int StretchesPerStep = 8;
+        if (!Meter.IsOn)
+        {
+            return;
+        }
+
+        Meter.CountRanks(_id, _count);
+        Meter.Compute(_count / ItemRanks.StretchItems / StretchesPerStep);
+        Meter.Visit(Math.Min((long)Passed * name.Length, ItemRanks.StretchBytes), Passed);
+        if (Collection.PrefixBytes + name.Length >= ItemRanks.NameBytesMax)
+        {
+            // Names with so long a beginning in common share a stretch, however many they are. This walk pays for those that the search passes.
+            var end = _view.NameItem(_id, _kind, name).ToArray();
+            _ = CountBetween(end[..ItemRanks.NameBytesMax], end);
+        }
+    }
+
+    private long CountBetween(byte[] start, byte[] end)
+    {
+        var count = 0L;
+        using var items = Scan(start, end, descending: false);
+        while (items.MoveNext())
+        {
+            count++;
+        }
+
+        return count;
+    }
+
+    private ItemCursor Search(long rank, bool descending)
+    {
+        var ascendingRank = descending ? _count - 1 - rank : rank;
         var start = Array.Empty<byte>();
         if (rank <= FewItems || IsSmall || !CountedRanks().TryFind(ascendingRank, Layers.Sequence, out start, out var left))
         {
@@ -143,7 +195,7 @@ public readonly struct ItemOrder
                 count--;
             }
         }
-        catch (LongWalkException)
+        catch (Exception e) when (e is LongWalkException or OverBudgetException)
         {
             items.Dispose();
             throw;
@@ -170,7 +222,7 @@ public readonly struct ItemOrder
     }
 
     private ItemCursor Scan(byte[] start, byte[] end, bool descending) =>
-        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Layers);
+        new(ScanRecords(start, end, descending), Collection.PrefixBytes, Meter, Layers);
 
     /// <param name="start">With the id and the kind; empty for the first item.</param>
     /// <param name="end">The same; empty for the last item.</param>

@@ -33,6 +33,7 @@ public sealed class KeyCursor : IDisposable
             if (_view.Exists(_records.StoredHead, _clockMs))
             {
                 _view.KeysWalked++;
+                _view.Meter.Visit(Key.Length);
                 return true;
             }
         }
@@ -52,6 +53,7 @@ public sealed class KeyCursor : IDisposable
 
         var isKnown = _records.Step();
         _view.KeysWalked += isKnown ? 1 : 0;
+        _view.Meter.Visit(0);
         return isKnown;
     }
 
@@ -87,8 +89,8 @@ public abstract class KeyspaceView
     /// <summary>The types of value that the store may hold.</summary>
     public ValueLayouts Layouts { get; }
 
-    /// <summary>Counts the work of the commands on this view.</summary>
-    public WorkMeter Meter { get; } = new();
+    /// <summary>Counts the work of the commands on this view. A walk keeps the meter with which it was opened.</summary>
+    public WorkMeter Meter { get; set; } = new();
 
     internal LayerStack Layers { get; } = new();
 
@@ -252,6 +254,7 @@ public abstract class KeyspaceView
 
         kind = ValueHead.Kind(stored);
         value = StringOf(stored);
+        Meter.Read(value.Length);
         return true;
     }
 
@@ -342,8 +345,11 @@ public abstract class KeyspaceView
     }
 
     /// <summary>A key's value as stored, if it is there and not due.</summary>
-    internal bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored) =>
-        Layers.TryGetKey(Table, key, out stored) && Exists(stored, ClockMs);
+    internal bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
+    {
+        Meter.Lookup(key.Length);
+        return Layers.TryGetKey(Table, key, out stored) && Exists(stored, ClockMs);
+    }
 
     /// <summary>False for a key that has expired by this time.</summary>
     internal bool Exists(ReadOnlySpan<byte> stored, long clockMs)

@@ -5,6 +5,9 @@ namespace KvNode.Storage;
 public sealed class RankCursor : IDisposable
 {
     private readonly ItemOrder _order;
+
+    // The walk has the price of jumps, also on a node whose counts cannot answer.
+    private readonly bool _isPricedAsJumps;
     private ItemCursor? _items;
     private bool _jumps;
 
@@ -14,7 +17,7 @@ public sealed class RankCursor : IDisposable
     // The last rank for which a jump was considered.
     private long _target;
 
-    internal RankCursor(ItemOrder order, bool jumps) => (_order, _jumps) = (order, jumps);
+    internal RankCursor(ItemOrder order, bool jumps) => (_order, _jumps, _isPricedAsJumps) = (order, jumps, jumps);
 
     /// <inheritdoc cref="ItemCursor.Name"/>
     public ReadOnlySpan<byte> Name => _items!.Name;
@@ -35,15 +38,22 @@ public sealed class RankCursor : IDisposable
             return true;
         }
 
-        if (_jumps && rank != _target)
+        if (!_isPricedAsJumps || !_order.Meter.IsOn)
         {
-            Jump(_target = rank);
+            return Step(rank);
         }
 
-        _items ??= _order.ScanFrom(0, descending: false);
-        Invariant.Check(_items.MoveNext(), "a collection has as many items as its head says");
-        Steps++;
-        return _next++ == rank;
+        using (_order.Meter.Pause())
+        {
+            while (!Step(rank))
+            {
+                // The number of steps differs between nodes, so the caller must not see it.
+            }
+        }
+
+        _order.ChargeSearch(Name);
+        _order.Meter.Visit((long)Name.Length + Value.Length);
+        return true;
     }
 
     public void MoveTo(long rank)
@@ -55,6 +65,19 @@ public sealed class RankCursor : IDisposable
     }
 
     public void Dispose() => _items?.Dispose();
+
+    private bool Step(long rank)
+    {
+        if (_jumps && rank != _target)
+        {
+            Jump(_target = rank);
+        }
+
+        _items ??= _order.ScanFrom(0, descending: false);
+        Invariant.Check(_items.MoveNext(), "a collection has as many items as its head says");
+        Steps++;
+        return _next++ == rank;
+    }
 
     private void Jump(long rank)
     {

@@ -21,8 +21,12 @@ public sealed class WorkMeter
     /// <summary>The memory of a record in the write buffer, beside its name and value.</summary>
     public const int RecordBytes = 64;
 
+    // The collections whose ranks are paid for.
+    private readonly HashSet<ulong> _ranked = [];
     private long _workMax = long.MaxValue;
     private long _bytesMax = long.MaxValue;
+    private long _freeWork;
+    private long _freeBytes;
 
     /// <summary>Units of work since <see cref="Start"/>.</summary>
     public long Work { get; private set; }
@@ -33,10 +37,23 @@ public sealed class WorkMeter
     /// <summary>Bytes that the present command holds beside them.</summary>
     public long HeldBytes { get; private set; }
 
+    /// <summary>There is a budget, and no pause. Without one, nobody need work to find a price.</summary>
+    public bool IsOn => _workMax != long.MaxValue;
+
     /// <summary>Counts from zero. Without arguments there is no budget.</summary>
     /// <param name="bytesMax">For written and held bytes together.</param>
-    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue) =>
+    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue)
+    {
         (_workMax, _bytesMax, Work, WrittenBytes, HeldBytes) = (workMax, bytesMax, 0, 0, 0);
+        (_freeWork, _freeBytes) = (0, 0);
+        _ranked.Clear();
+    }
+
+    /// <summary>Adds to the bytes of a budget.</summary>
+    public void Allow(long bytes) => _bytesMax += IsOn ? bytes : 0;
+
+    /// <summary>A command has ended, and holds nothing any more.</summary>
+    public void EndCommand() => HeldBytes = 0;
 
     /// <summary>Lifts the budget, and keeps the counts.</summary>
     public void Stop() => (_workMax, _bytesMax) = (long.MaxValue, long.MaxValue);
@@ -71,8 +88,44 @@ public sealed class WorkMeter
     /// <summary>Plain computing: see <see cref="StepPrice"/>.</summary>
     public void Compute(long steps) => Charge(steps * StepPrice);
 
+    /// <summary>Begins a command that no budget may end. It is counted all the same.</summary>
+    public Lifted Lift()
+    {
+        var lifted = new Lifted(_workMax, _bytesMax, Work, WrittenBytes);
+        (_workMax, _bytesMax) = (IsOn ? long.MaxValue - 1 : long.MaxValue, long.MaxValue);
+        return lifted;
+    }
+
+    /// <summary>That command has ended. The largest of its kind is free, and the others count against the budget.</summary>
+    public void Lower(in Lifted lifted)
+    {
+        (_workMax, _bytesMax) = (lifted.WorkMax, lifted.BytesMax);
+        if (IsOn)
+        {
+            var (work, bytes) = (Math.Max(_freeWork, Work - lifted.Work), Math.Max(_freeBytes, WrittenBytes - lifted.WrittenBytes));
+            (_workMax, _bytesMax, _freeWork, _freeBytes) = (_workMax + work - _freeWork, _bytesMax + bytes - _freeBytes, work, bytes);
+            Charge(0);
+            CheckBytes();
+        }
+    }
+
     /// <summary>Until the result is disposed, nothing counts and nothing throws.</summary>
     public Paused Pause() => new(this);
+
+    /// <summary>Charges the counting of a collection's items once, whether this node has counted them already or not. A node remembers only so
+    /// many counts, so the meter does too.</summary>
+    internal void CountRanks(ulong id, long items)
+    {
+        if (IsOn && _ranked.Add(id))
+        {
+            if (_ranked.Count > RankedCollections.RememberedMax / 2)
+            {
+                _ranked.Clear();
+            }
+
+            Visit(0, items);
+        }
+    }
 
     private void Charge(long units)
     {
@@ -92,6 +145,9 @@ public sealed class WorkMeter
 
     [DoesNotReturn]
     private static void Throw(bool isMemory) => throw new OverBudgetException(isMemory);
+
+    /// <summary>The meter as it was before <see cref="Lift"/>.</summary>
+    public readonly record struct Lifted(long WorkMax, long BytesMax, long Work, long WrittenBytes);
 
     /// <summary>The meter as it was before a pause.</summary>
     public readonly ref struct Paused

@@ -33,6 +33,7 @@ public sealed partial class WriteView
     {
         if (ValueWatcher is { } watcher && database < StoreLimits.Databases)
         {
+            using var paused = Meter.Pause();
             var selected = Database;
             Database = database;
             watcher.SetWhole(this, key);

@@ -87,11 +87,22 @@ public sealed partial class WriteView : KeyspaceView
         Revision = hasNoRevisions ? Math.Max(Revision, FirstRevision) : Revision;
     }
 
-    /// <summary>Counts a write command.</summary>
+    /// <summary>Counts a write command. The writes before it stay, unless they share a budget with it.</summary>
     public void BeginCommand()
     {
         Revision += _isRevisionHeld ? 0 : 1;
+        if (!Meter.IsOn)
+        {
+            Layers.Top.Unmark();
+        }
+    }
+
+    /// <summary>Starts the meter. Until it is stopped, all writes can be taken back to the result.</summary>
+    public WriteMark BeginBudget(long workMax, long bytesMax)
+    {
         Layers.Top.Unmark();
+        Meter.Start(workMax, bytesMax);
+        return Mark();
     }
 
     /// <summary>Counts a write command that a script runs. The script's writes can still be taken back.</summary>
@@ -101,9 +112,11 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="expireAtMs">When the key becomes absent; 0 = never.</param>
     public void SetString(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs = 0)
     {
+        Meter.Write((long)key.Length + value.Length);
         BeginPut(Database, key);
         if (ValueWatcher is not null)
         {
+            using var paused = Meter.Pause();
             TellString(key, value, expireAtMs);
         }
 
@@ -126,9 +139,11 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
+        Meter.Read(part.Length);
         KeyWatcher?.Changing(Database, key);
         if (ValueWatcher is not null)
         {
+            using var paused = Meter.Pause();
             TellPart(key, ValueHead.Payload(stored), offset, part, ValueHead.ExpireAt(stored));
         }
 
@@ -172,6 +187,7 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
+        Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         return true;
@@ -180,6 +196,9 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Removes every key of the database. A large one gets an empty table; the flush thread empties the old one.</summary>
     public void Clear()
     {
+        // The walk meets deleted keys too, so it has one price.
+        Meter.Visit(0, KeysRemovedSinglyMax / 4);
+        using var paused = Meter.Pause();
         KeyWatcher?.Clearing(Database);
         Watcher?.Clear(Database);
         using var keys = Scan();
@@ -206,6 +225,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Removes every key of every database.</summary>
     public void ClearAll()
     {
+        Meter.Visit(0, KeysRemovedSinglyMax);
         var watcher = ValueWatcher;
         watcher?.ClearAll();
         ValueWatcher = null;
@@ -261,6 +281,7 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
+        Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
         PutStored(database, newKey, stored, ValueHead.ExpireAt(stored), ValueHead.Payload(stored));
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
@@ -294,7 +315,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>From here on the writes of the present command can be taken back.</summary>
     public WriteMark Mark()
     {
-        Layers.Top.Mark();
+        Layers.Top.Mark(Sequence);
         return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Watched = ValueWatcher?.Mark() ?? 0 };
     }
 
@@ -311,6 +332,7 @@ public sealed partial class WriteView : KeyspaceView
 
     private void ClearFrom(int first)
     {
+        using var paused = Meter.Pause();
         var selected = Database;
         for (var database = first; database < first + StoreLimits.Databases; database++)
         {
@@ -324,6 +346,8 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="like">The new value has the type and the form of this one.</param>
     private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload)
     {
+        // The payload of a collection depends on its form.
+        Meter.Write((long)key.Length + (ValueHead.Kind(like) == ValueKind.String ? payload.Length : 0));
         BeginPut(database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
         var length = ValueHead.Write(head, new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs));
@@ -372,6 +396,7 @@ public sealed partial class WriteView : KeyspaceView
     /// than one for each batch.</summary>
     internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
     {
+        Meter.Write(key.Length);
         BeginPut(Database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.Write(head, info, id, count, metadata);
