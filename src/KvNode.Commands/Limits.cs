@@ -132,11 +132,9 @@ internal static class CommandLimits
     /// <summary>A write that costs more is never applied by the thread that serves the clients.</summary>
     public const long PromptCostMax = 1L * MiB;
 
-    /// <summary>Entries of streams that one write delivers to a consumer. Further ones are left to the next write.</summary>
-    public const int DeliveredEntriesMax = 10_000;
-
-    /// <summary>The same for their bytes; one entry of any length always.</summary>
-    public const int DeliveredBytesMax = 16 * MiB;
+    /// <summary>A write delivers no further entry of a stream once its reply has about this length, so that the reply fits the default
+    /// <c>--client-output-buffer</c>. PERSISTED: it decides what entries do.</summary>
+    public const int DeliveredBytesMax = 192 * MiB;
 
     /// <summary>A command with more arguments runs on a thread of its own, unless it is a write that reads no values.</summary>
     public const int PromptArgumentsMax = 1 * KiB;

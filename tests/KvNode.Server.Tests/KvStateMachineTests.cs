@@ -120,12 +120,13 @@ public sealed class KvStateMachineTests : IDisposable
         Assert.False(node.State.IsReplaying);
     }
 
-    /// <summary>A client's next command goes on with the rest. A source has done it all, and may send no further one.</summary>
+    /// <summary>At level 1 a client's next command goes on with the rest. A source has done it all, and may send no further one.</summary>
     [Theory]
     [InlineData("XTRIM s MAXLEN 0", 100_001)]
     [InlineData("XADD s MAXLEN 0 * f v", 10_001)]
     [InlineData("XTRIM s MAXLEN 0", 100, true)]
-    public void ASourceTrimsAStreamAtOnce(string command, int entries, bool isTooLong = false)
+    [InlineData("XTRIM s MAXLEN 0", 100, true, 2)]
+    public void ASourceTrimsAStreamAtOnce(string command, int entries, bool isTooLong = false, int level = 1)
     {
         using var node = new MachineNode(_directory.Sub("a"));
         var stream = node.Store.BeginBatch().Stream("s"u8);
@@ -136,13 +137,13 @@ public sealed class KvStateMachineTests : IDisposable
 
         stream.Dispose();
         node.Store.Publish(1, 1, 5);
-        node.State.ReplayTrimMax = isTooLong ? entries : node.State.ReplayTrimMax;
+        node.State.Level1ReplayTrimMax = isTooLong ? entries : node.State.Level1ReplayTrimMax;
         var following = Encoding.ASCII.GetString(new Source("source", 6379) { Phase = SourcePhase.Follow }.Text);
         var trim = Transaction([], ["SOURCE", following], command.Split(' '));
-        node.Machine.Apply([trim with { Id = new EntryId(1, 2) }], "as of 2"u8);
+        node.Machine.Apply([trim with { Id = new EntryId(1, 2), Stamp = new EntryStamp(level, 5) }], "as of 2"u8);
         using var view = node.Store.OpenView();
         Assert.Equal(0, view.Stream("s"u8).Length);
-        Assert.Equal(isTooLong ? SourcePhase.Connect : SourcePhase.Follow, node.State.Source.Current!.Phase);
+        Assert.Equal(isTooLong && level == 1 ? SourcePhase.Connect : SourcePhase.Follow, node.State.Source.Current!.Phase);
     }
 
     /// <summary>The remains of a copy count for maxmemory, and no client could delete them.</summary>

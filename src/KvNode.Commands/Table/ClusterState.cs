@@ -54,9 +54,9 @@ internal sealed class ClusterState
     /// <summary>The commands that run are the primary's own. The apply thread's.</summary>
     public bool IsReplaying => _endReplay is not null;
 
-    /// <summary>A primary that trims so many entries of a stream at once makes the cluster copy all again: one entry of the log must not take all
-    /// memory. Only tests change it.</summary>
-    public long ReplayTrimMax { get; set; } = 4_000_000;
+    /// <summary>At cluster level 1, a primary that trims so many entries of a stream at once makes the cluster copy all again. Only
+    /// tests change it.</summary>
+    public long Level1ReplayTrimMax { get; set; } = 4_000_000;
 
     /// <summary>Null while there is no stream for replicas. The apply thread sets it; any thread reads.</summary>
     public IChangeSink? Sink

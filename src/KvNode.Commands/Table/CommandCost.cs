@@ -23,7 +23,7 @@ internal static class CommandCost
     /// <summary>True when the command's own length bounds its work, or it looks at one value that is not long: there is nothing to
     /// estimate.</summary>
     public static bool IsPlain(CommandSpec spec, CommandArgs args, bool storeHoldsLongValues) =>
-        args.Count <= spec.PlainArgumentsMax && !spec.CopiesValue && !spec.Flags.HasFlag(CommandFlags.Slow)
+        args.Count <= spec.PlainArgumentsMax && spec.OptionWork?.IsGiven(args) != true && !spec.CopiesValue && !spec.Flags.HasFlag(CommandFlags.Slow)
         && (!ReadsValues(spec, args) || (!storeHoldsLongValues && spec.Keys.Last == spec.Keys.First && spec.KeyCountAt == 0));
 
     /// <summary>True when even the estimate would keep others waiting.</summary>
@@ -34,7 +34,7 @@ internal static class CommandCost
     {
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
         var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
-        var work = level < ClusterLevel.Second ? spec.Level1Work ?? spec.Work : spec.Work;
+        var work = level < ClusterLevel.Second ? spec.Level1Work ?? spec.Work : spec.Work ?? spec.OptionWork?.Work;
         cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (work?.Invoke(args, view) ?? 0);
         if (!ReadsValues(spec, args))
         {
@@ -84,7 +84,7 @@ internal static class CommandCost
         && ((spec.KeyAccess & KeyAccess.Variable) == KeyAccess.None || args.Count > Math.Abs(spec.Arity));
 
     /// <summary>All items of a collection. In a large one the first stand for all: to look at each would cost as much as the command.</summary>
-    private static long OfItems(KeyspaceView view, ReadOnlySpan<byte> key)
+    public static long OfItems(KeyspaceView view, ReadOnlySpan<byte> key)
     {
         var count = view.CountItems(key);
         var cost = count * ArgumentBytes;

@@ -192,6 +192,9 @@ internal abstract class CommandSpec(
     /// <summary>A script of cluster level 1 pays this instead of <see cref="Work"/>; null: the same.</summary>
     public CommandWork? Level1Work { get; init; }
 
+    /// <summary>Instead of <see cref="Work"/>, for a write that only an option makes long. Calls without the option need no estimate.</summary>
+    public OptionWork? OptionWork { get; init; }
+
     /// <summary>How it waits when it finds nothing; null: it does not.</summary>
     public WaitRule? Wait { get; init; }
 
@@ -304,7 +307,7 @@ internal abstract class CommandSpec(
 
     /// <summary>Looks once at all that the row says, so that no call has to.</summary>
     public void FindWay() => IsPlain = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
-        && Work is null && LeavesDatabase is null && !CopiesValue && KeyCountAt == 0 && !IsForSubscribers
+        && Work is null && OptionWork is null && LeavesDatabase is null && !CopiesValue && KeyCountAt == 0 && !IsForSubscribers
         && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
 
     public bool ArityFits(int count) => Arity >= 0 ? count == Arity : count >= -Arity;
@@ -316,6 +319,9 @@ internal delegate bool ArgumentCheck(CommandArgs args, RespWriter reply);
 internal delegate byte[]? LogForm(CommandArgs args, Caller user);
 
 internal delegate long CommandWork(CommandArgs args, KeyspaceView view);
+
+/// <param name="IsGiven">False when a glance at the arguments shows that the command is short.</param>
+internal sealed record OptionWork(Func<CommandArgs, bool> IsGiven, CommandWork Work);
 
 internal delegate void ReadHandler(ref ReadContext cx);
 

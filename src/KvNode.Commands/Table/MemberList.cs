@@ -1,15 +1,25 @@
+using System.Numerics;
 using System.Runtime.InteropServices;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
 
 /// <summary>Members or elements that a command gathers, with scores if there are any.</summary>
 /// <remarks>All are in one array. A million arrays would hold up all clients while the garbage collector moves them.</remarks>
 /// <param name="bytesMax">A list that needs more fails as a reply of that length does.</param>
-internal sealed class MemberList(int bytesMax)
+/// <param name="meter">It pays for the memory and for sorting. Null: the caller bounds them.</param>
+internal sealed class MemberList(int bytesMax, WorkMeter? meter = null)
 {
     /// <summary>A member takes so many bytes beside its own.</summary>
     public const int EntryBytes = 16;
+
+    // The memory of a member beside its bytes: its entry in a list that doubles, and its index and distance in the caller's order.
+    private const int HeldBytes = 3 * EntryBytes;
+
+    // A comparison takes so many steps, and one more for so many bytes.
+    private const int CompareSteps = 4;
+    private const int BytesPerStep = 128;
 
     private readonly List<Entry> _entries = [];
     private byte[] _bytes = [];
@@ -32,11 +42,14 @@ internal sealed class MemberList(int bytesMax)
 
         if (_bytes.Length - _length < member.Length)
         {
-            Array.Resize(ref _bytes, (int)Math.Min(Array.MaxLength, Math.Max(2L * _bytes.Length, _length + (long)member.Length)));
+            var size = (int)Math.Min(bytesMax, Math.Max(2L * _bytes.Length, _length + (long)member.Length));
+            meter?.Hold(size - _bytes.Length);
+            Array.Resize(ref _bytes, size);
         }
 
+        meter?.Hold(HeldBytes);
         member.CopyTo(_bytes.AsSpan(_length));
-        _entries.Add(new Entry(_entries.Count, _length, member.Length, score));
+        _entries.Add(new Entry(_length, member.Length, score));
         _length += member.Length;
     }
 
@@ -60,30 +73,6 @@ internal sealed class MemberList(int bytesMax)
         return false;
     }
 
-    /// <summary>Makes one of all entries of a member, in the order in which they were added.</summary>
-    public void Merge(Func<double, double, double> aggregate)
-    {
-        _entries.Sort((left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)) is var order and not 0 ? order : left.Order - right.Order);
-        var entries = CollectionsMarshal.AsSpan(_entries);
-        var merged = 0;
-        for (var i = 1; i < entries.Length; i++)
-        {
-            if (BytesOf(entries[i]).SequenceEqual(BytesOf(entries[merged])))
-            {
-                entries[merged] = entries[merged] with { Score = aggregate(entries[merged].Score, entries[i].Score) };
-            }
-            else
-            {
-                entries[++merged] = entries[i];
-            }
-        }
-
-        if (_entries.Count > 0)
-        {
-            _entries.RemoveRange(merged + 1, _entries.Count - merged - 1);
-        }
-    }
-
     /// <summary>Gives each order of the members the same chance.</summary>
     public void Shuffle(ref SeededRandom random)
     {
@@ -96,10 +85,20 @@ internal sealed class MemberList(int bytesMax)
     }
 
     /// <summary>Brings members into the order of a sorted set.</summary>
-    public void SortByScore() => _entries.Sort((left, right) =>
-        left.Score.CompareTo(right.Score) is var order and not 0 ? order : BytesOf(left).SequenceCompareTo(BytesOf(right)));
+    public void SortByScore()
+    {
+        PayForSorting();
+        _entries.Sort((left, right) =>
+            left.Score.CompareTo(right.Score) is var order and not 0 ? order : BytesOf(left).SequenceCompareTo(BytesOf(right)));
+    }
+
+    /// <summary>Charges a sort before it begins. The number of its comparisons depends on the runtime, and so must not count.</summary>
+    public void PayForSorting() => meter?.Compute(StepsToOrder(Count, Count, _length));
+
+    /// <summary>The steps for the meter to find the place of members with so many bytes together, each among so many others.</summary>
+    public static long StepsToOrder(int among, long members, long bytes) => ((members * CompareSteps) + (bytes / BytesPerStep)) * BitOperations.Log2((uint)among);
 
     private ReadOnlySpan<byte> BytesOf(Entry entry) => _bytes.AsSpan(entry.Offset, entry.Length);
 
-    private readonly record struct Entry(int Order, int Offset, int Length, double Score);
+    private readonly record struct Entry(int Offset, int Length, double Score);
 }

@@ -41,10 +41,11 @@ public sealed class CommandStreamTests
 
     /// <summary>What one write leaves out, the next one does.</summary>
     [Fact]
-    public void OneWriteNeitherDeliversNorTrimsTooMuch()
+    public void AtLevel1OneWriteNeitherDeliversNorTrimsTooMuch()
     {
-        using var runner = new CommandRunner();
-        const int Entries = CommandLimits.DeliveredEntriesMax + 500;
+        using var runner = new CommandRunner { Level = ClusterLevel.First };
+        const int Cap = 10_000;
+        const int Entries = Cap + 500;
         runner.Store.Write(static db =>
         {
             var stream = db.Stream("s"u8);
@@ -56,17 +57,17 @@ public sealed class CommandStreamTests
             stream.Dispose();
         });
         _ = runner.Run("XGROUP CREATE s g 0");
-        Assert.Equal([CommandLimits.DeliveredEntriesMax, 500], Enumerable.Range(0, 2).Select(_ => Delivered(runner.Run("XREADGROUP GROUP g c COUNT 1000000 STREAMS s >"))));
-        Assert.Equal(CommandLimits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
+        Assert.Equal([Cap, 500], Enumerable.Range(0, 2).Select(_ => Delivered(runner.Run("XREADGROUP GROUP g c COUNT 1000000 STREAMS s >"))));
+        Assert.Equal(Cap, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
         _ = runner.Run("XADD s MAXLEN 0 * f v");
         Assert.Equal(":501\r\n", runner.Run("XLEN s"));
         _ = runner.Run("XADD s MAXLEN 0 * f v");
         Assert.Equal(":0\r\n", runner.Run("XLEN s"));
 
         // Pending entries that were deleted count too, and nobody has to pay for more than one write does.
-        Assert.Equal(CommandLimits.DeliveredEntriesMax, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
+        Assert.Equal(Cap, Delivered(runner.Run("XREADGROUP GROUP g c STREAMS s 0")));
         _ = runner.Run("XGROUP CREATECONSUMER s g idle");
-        Assert.Equal(CommandLimits.DeliveredEntriesMax * StreamCommands.EntryCost, Work("XREADGROUP GROUP g c STREAMS s 0"));
+        Assert.Equal(Cap * StreamCommands.EntryCost, Work("XREADGROUP GROUP g c STREAMS s 0"));
         Assert.Equal(Entries * StreamCommands.EntryCost, Work("XGROUP DELCONSUMER s g c"));
         Assert.Equal(0, Work("XGROUP DELCONSUMER s g idle"));
         Assert.Equal(Entries * StreamCommands.EntryCost, Work("XGROUP DESTROY s g"));
@@ -77,7 +78,8 @@ public sealed class CommandStreamTests
             using var view = runner.Store.Store.OpenView();
             var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
             var args = new CommandArgs(raw, ranges);
-            return runner.Table.Admit(args, reply, int.MaxValue)!.Work!(args, view);
+            var row = runner.Table.Admit(args, reply, int.MaxValue)!;
+            return (row.Level1Work ?? row.Work)!(args, view);
         }
 
         static int Delivered(string reply) => Wire.ToJson(reply)[0]![1]!.AsArray().Count;

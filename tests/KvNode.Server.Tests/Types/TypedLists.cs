@@ -104,7 +104,7 @@ internal static class TypedLists
             default:
                 var count = random.Next(4) == 0 ? random.Next(model.Count - index + 1) : model.Count - index;
                 var isTrimmed = count < model.Count;
-                list.Trim(index, count);
+                list.Trim(index, count, KvNode.Commands.ClusterLevel.OfThisProgram);
                 model.RemoveRange(index + count, model.Count - index - count);
                 model.RemoveRange(0, index);
                 return isTrimmed;

@@ -97,7 +97,7 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
             return Write(most, cx.Seed, reply, writeValue);
         }
 
-        var drawn = Draw(count ?? 1, cx.Seed, reply);
+        var drawn = Draw(count ?? 1, cx.Seed, reply, cx.Db.Meter);
         if (count is null)
         {
             WriteOne(reply, drawn);
@@ -132,9 +132,9 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
     /// <summary>Draws different items, as many as wanted and as the list holds. If the number is negative, items may come again.</summary>
     /// <param name="reply">For as many repeated items as it could not hold, the call fails as the reply would.</param>
     /// <returns>The items in random order; in the collection's order if all were wanted.</returns>
-    public MemberList Draw(long wanted, ulong seed, RespWriter reply)
+    public MemberList Draw(long wanted, ulong seed, RespWriter reply, WorkMeter meter)
     {
-        var drawn = new MemberList(ProtocolLimits.ReplyBytesMax);
+        var drawn = new MemberList(ProtocolLimits.ReplyBytesMax, meter);
         if (order.Count == 0)
         {
             return drawn;
@@ -147,6 +147,8 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 
         var random = new SeededRandom(seed);
         var draws = wanted < 0 ? -wanted : Math.Min(wanted, order.Count);
+        meter.Hold(draws * sizeof(long));
+        meter.Compute(MemberList.StepsToOrder((int)Math.Min(draws, int.MaxValue), draws, bytes: 0));
         using var items = order.Visit(draws);
         foreach (var rank in wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next()))
         {

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.Lists.Level1;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Lists;
@@ -34,9 +35,9 @@ internal static class ListCommands
             Event = KeyEvent.Plain("lset"),
         },
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",
-            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfMiddle, "2.2.0"),
+            CommandFlags.DenyOutOfSpace, KeyAccess.Insert, Insert, KeyEvent.Plain("linsert"), ListCost.OfInsert, "2.2.0", level1Work: WholeLists.OfMiddle),
         Long("LREM", 4, "key count element", "Removes elements that are equal to this one; returns how many.",
-            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfMiddle),
+            CommandFlags.None, KeyAccess.Delete, Remove, KeyEvent.Emptying("lrem"), ListCost.OfRemove, level1Work: WholeLists.OfMiddle),
         Long("LTRIM", 4, "key start stop", "Removes the elements outside of two indexes.", CommandFlags.None, KeyAccess.Delete, Trim, NotifyTrim,
             ListCost.OfTrim, passesRemovedOnly: static _ => true),
         new ReadCommand("LPOS", -3, KeySpec.At(1), CommandFlags.None, "list", "Returns the indexes of elements that are equal to this one.", ListSearch.Run)
@@ -45,7 +46,8 @@ internal static class ListCommands
             Complexity = "O(N) where N is the number of elements.",
             Since = "6.0.6",
             LeavesItems = true,
-            Work = ListCost.OfSearch,
+            Work = ListSearch.Estimate,
+            Level1Work = WholeLists.OfSearch,
         },
     ];
 
@@ -80,7 +82,7 @@ internal static class ListCommands
             }
         }
 
-        list.Trim(isFront ? count : 0, list.Count - count);
+        list.Trim(isFront ? count : 0, list.Count - count, cx.Level);
     }
 
     private static WriteCommand PushRow(string name, string summary, bool isFront, bool mayCreate) =>
@@ -97,7 +99,7 @@ internal static class ListCommands
     /// <summary>A write whose work depends on the list's length.</summary>
     private static WriteCommand Long(
         string name, int arity, string syntax, string summary, CommandFlags flags, KeyAccess access, WriteHandler run, KeyEventRule keyEvent,
-        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null) =>
+        CommandWork work, string since = "1.0.0", Func<CommandArgs, bool>? passesRemovedOnly = null, CommandWork? level1Work = null) =>
         new(name, arity, KeySpec.At(1), flags, "list", summary, run)
         {
             Syntax = syntax,
@@ -108,6 +110,7 @@ internal static class ListCommands
             PassesRemovedOnly = passesRemovedOnly,
             PlainArgumentsMax = 0,
             Work = work,
+            Level1Work = level1Work,
             Event = keyEvent,
         };
 
@@ -321,7 +324,7 @@ internal static class ListCommands
         if (list.Exists)
         {
             var (first, count) = Between(start, stop, list.Count);
-            list.Trim(first, count);
+            list.Trim(first, count, cx.Level);
         }
 
         cx.Reply.Ok();

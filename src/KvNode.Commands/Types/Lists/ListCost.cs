@@ -9,6 +9,10 @@ internal static class ListCost
     private const int ReadElement = 16;
     private const int WriteElement = 128;
 
+    // An estimate looks for an element among so many at an end, and among so many bytes.
+    private const int ProbedMax = 1024;
+    private const int ProbedBytesMax = 256 * 1024;
+
     /// <summary>Reads the elements between the indexes at 2 and 3.</summary>
     public static long OfRange(CommandArgs args, KeyspaceView view)
     {
@@ -23,11 +27,18 @@ internal static class ListCost
         return count == 0 ? 0 : count * (ReadElement + list[first].Length);
     }
 
-    /// <summary>Reads all elements.</summary>
-    public static long OfSearch(CommandArgs args, KeyspaceView view) => LengthOf(view, args[1]) * ReadElement;
+    /// <summary>Reads elements from an end, until it has found so many equal ones.</summary>
+    /// <param name="matches">Negative: from the last element on. 0: all.</param>
+    /// <param name="most">It reads no more elements.</param>
+    public static long OfSearch(CommandArgs args, KeyspaceView view, long matches, long most) =>
+        Math.Min(Reach(view, args[1], args[2], matches), most) * ReadElement;
 
-    /// <summary>Finds an element, and moves those of the shorter side.</summary>
-    public static long OfMiddle(CommandArgs args, KeyspaceView view) => LengthOf(view, args[1]) * (ReadElement + (WriteElement / 2));
+    /// <summary>Finds the pivot, and moves the elements of the shorter side.</summary>
+    public static long OfInsert(CommandArgs args, KeyspaceView view) => OfMiddle(view, args[1], args[3], matches: 1);
+
+    /// <summary>The same for the elements that LREM removes.</summary>
+    public static long OfRemove(CommandArgs args, KeyspaceView view) =>
+        CommandNumbers.TryParse(args[2], out var matches) ? OfMiddle(view, args[1], args[3], matches) : 0;
 
     /// <summary>Removes the elements outside of the indexes at 2 and 3, or copies the others.</summary>
     public static long OfTrim(CommandArgs args, KeyspaceView view)
@@ -44,6 +55,35 @@ internal static class ListCost
         using var list = view.List(key);
         var popped = CommandNumbers.TryParse(count, out var wanted) ? Math.Clamp(wanted, 0, list.Count) : 0;
         return popped == 0 ? 0 : (popped * (ReadElement + list[0].Length)) + OfKept(list.Count - popped, list.Count);
+    }
+
+    private static long OfMiddle(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long matches)
+    {
+        var reach = Reach(view, key, element, matches);
+        return (reach * ReadElement) + (Math.Min(reach, LengthOf(view, key) / 2) * WriteElement);
+    }
+
+    /// <summary>The elements that a search passes: all, unless the list is long and the search ends near its beginning.</summary>
+    private static long Reach(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long matches)
+    {
+        using var list = view.List(key);
+        if (list.Count <= ProbedMax || matches is 0 or < -ProbedMax or > ProbedMax)
+        {
+            return list.Count;
+        }
+
+        using var elements = list.Scan(0, list.Count, descending: matches < 0);
+        var (left, bytes) = (Math.Abs(matches), 0L);
+        for (var passed = 1; passed <= ProbedMax && bytes <= ProbedBytesMax && elements.MoveNext(); passed++)
+        {
+            bytes += elements.Value.Length;
+            if (elements.Value.SequenceEqual(element) && --left == 0)
+            {
+                return passed;
+            }
+        }
+
+        return list.Count;
     }
 
     private static long OfKept(long kept, long length) => Math.Min(kept, length - kept) * WriteElement;

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists;
 
@@ -30,11 +31,25 @@ internal static class ListSearch
         {
             if (elements.Value.SequenceEqual(cx.Args[2]) && --before < 0)
             {
+                cx.Db.Meter.Hold(sizeof(long));
                 found.Add(isFromEnd ? list.Count - 1 - passed : passed);
             }
         }
 
         Write(cx.Reply, found, isArray: options.Count >= 0);
+    }
+
+    public static long Estimate(CommandArgs args, KeyspaceView view)
+    {
+        using var nobody = new RespWriter();
+        if (!TryReadOptions(args, nobody, out var options))
+        {
+            return 0;
+        }
+
+        var further = Math.Clamp(options.Count - 1, 0, int.MaxValue);
+        var matches = options.Count == 0 ? 0 : Math.Sign(options.Rank) * (Math.Min(Math.Abs(options.Rank), int.MaxValue) + further);
+        return ListCost.OfSearch(args, view, matches, options.LengthMax == 0 ? long.MaxValue : options.LengthMax);
     }
 
     private static void Write(RespWriter reply, List<long> found, bool isArray)

@@ -156,9 +156,10 @@ internal ref struct ListValue : ICollectionValue
     }
 
     /// <summary>Keeps these elements and removes all others.</summary>
-    public void Trim(long first, long count)
+    /// <param name="level">Of the log entry. It decides which positions the elements have afterwards.</param>
+    public void Trim(long first, long count, int level)
     {
-        if (Count - count <= count)
+        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, (Count - count) * WorkMeter.RecordBytes)))
         {
             KeepMiddle(first, Count - first - count);
             return;
@@ -181,6 +182,18 @@ internal ref struct ListValue : ICollectionValue
     public void Dispose() => _items.Save();
 
     private void Put(long index, ReadOnlySpan<byte> element) => _ = _items.Put(Element, NameOf(stackalloc byte[sizeof(long)], index), element);
+
+    /// <summary>These elements have at most so many bytes together.</summary>
+    private readonly bool IsShort(long first, long count, long bytesMax)
+    {
+        using var elements = Scan(first, count);
+        while (bytesMax >= 0 && elements.MoveNext())
+        {
+            bytesMax -= elements.Value.Length;
+        }
+
+        return bytesMax >= 0;
+    }
 
     private void KeepMiddle(long first, long last)
     {
@@ -231,12 +244,12 @@ internal ref struct ListValue : ICollectionValue
         Span<byte> name = stackalloc byte[sizeof(long)];
         for (; last > 0; last--)
         {
-            _ = _items.Delete(Element, NameOf(name, Count - 1));
+            _items.DeleteKnown(Element, NameOf(name, Count - 1));
         }
 
         for (; first > 0; first--)
         {
-            _ = _items.Delete(Element, NameOf(name, 0));
+            _items.DeleteKnown(Element, NameOf(name, 0));
             SetFirst(_first + 1);
         }
     }

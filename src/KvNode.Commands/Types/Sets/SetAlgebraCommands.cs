@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -15,12 +16,9 @@ internal static class SetAlgebraCommands
         Read("SINTER", "Returns the members that all sets have.", SetOperation.Intersection),
         Read("SUNION", "Returns the members that at least one of the sets has.", SetOperation.Union),
         Read("SDIFF", "Returns the members of the first set that no other one has.", SetOperation.Difference),
-        Store("SINTERSTORE", "Stores what SINTER returns, and returns how many members that are.", KeyAccess.ReadWrite,
-            static (ref cx) => Store(ref cx, SetOperation.Intersection)),
-        Store("SUNIONSTORE", "Stores what SUNION returns, and returns how many members that are.", KeyAccess.Overwrite,
-            static (ref cx) => Store(ref cx, SetOperation.Union)),
-        Store("SDIFFSTORE", "Stores what SDIFF returns, and returns how many members that are.", KeyAccess.Overwrite,
-            static (ref cx) => Store(ref cx, SetOperation.Difference)),
+        Store("SINTERSTORE", "Stores what SINTER returns, and returns how many members that are.", KeyAccess.ReadWrite, SetOperation.Intersection),
+        Store("SUNIONSTORE", "Stores what SUNION returns, and returns how many members that are.", KeyAccess.Overwrite, SetOperation.Union),
+        Store("SDIFFSTORE", "Stores what SDIFF returns, and returns how many members that are.", KeyAccess.Overwrite, SetOperation.Difference),
         new ReadCommand("SINTERCARD", -3, KeySpec.None, CommandFlags.MovableKeys, "set", "Counts the members that all sets have.", CountCommon)
         {
             Syntax = "numkeys key [key ...] [LIMIT limit]",
@@ -29,24 +27,10 @@ internal static class SetAlgebraCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyCountAt = CountAt,
             LeavesItems = true,
-            Work = EstimateCommon,
+            Work = static (args, db) => SetCost.OfRead(SetOperation.Intersection, args, db, CountAt + 1, SetCost.KeysAt(args, CountAt)),
+            Level1Work = AllItems.OfCountedSets,
         },
     ];
-
-    /// <summary>A short reply says nothing about the sets that the command went through.</summary>
-    private static long EstimateMembers(CommandArgs args, KeyspaceView db, int first, int count)
-    {
-        var members = 0L;
-        for (var i = first; i < args.Count && i < first + count; i++)
-        {
-            members += db.CountItems(args[i]);
-        }
-
-        return members * CommandCost.StepCost;
-    }
-
-    private static long EstimateCommon(CommandArgs args, KeyspaceView db) =>
-        CommandNumbers.TryParse(args[CountAt], out var keys) ? EstimateMembers(args, db, CountAt + 1, (int)Math.Clamp(keys, 0, args.Count)) : 0;
 
     private static ReadCommand Read(string name, string summary, SetOperation operation) =>
         new(name, -2, KeySpec.From(1), CommandFlags.None, "set", summary, (ref cx) => Answer(ref cx, operation))
@@ -55,17 +39,21 @@ internal static class SetAlgebraCommands
             Syntax = "key [key ...]",
             Complexity = "O(N) where N is the number of members of all sets.",
             LeavesItems = true,
-            Work = static (args, db) => EstimateMembers(args, db, first: 1, args.Count - 1),
+            Work = (args, db) => SetCost.OfRead(operation, args, db, first: 1, args.Count - 1),
+            Level1Work = AllItems.OfSets,
             Tips = ["nondeterministic_output_order"],
         };
 
-    private static WriteCommand Store(string name, string summary, KeyAccess access, WriteHandler run) =>
-        new(name, -3, KeySpec.From(1), CommandFlags.DenyOutOfSpace, "set", summary, run)
+    private static WriteCommand Store(string name, string summary, KeyAccess access, SetOperation operation) =>
+        new(name, -3, KeySpec.From(1), CommandFlags.DenyOutOfSpace, "set", summary, (ref cx) => Store(ref cx, operation))
         {
             Syntax = "destination key [key ...]",
             Complexity = "O(N) where N is the number of members of all sets.",
             KeyAccess = access | KeyAccess.Update,
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            LeavesItems = true,
+            Work = (args, db) => SetCost.OfStore(operation, args, db, first: 2, args.Count - 2, itemsPerMember: 1),
+            Level1Work = AllItems.Of(first: 1),
             Event = KeyEvent.Plain(name),
         };
 
@@ -77,7 +65,7 @@ internal static class SetAlgebraCommands
         }
 
         using var found = new RespWriter(cx.Reply.Protocol) { BytesMax = cx.Reply.BytesMax };
-        using var members = new SetWalk(operation, sets);
+        using var members = new SetWalk(operation, sets, cx.Db.Meter);
         var count = 0L;
         for (; members.MoveNext(); count++)
         {
@@ -96,9 +84,9 @@ internal static class SetAlgebraCommands
             return null;
         }
 
-        using var members = new SetWalk(operation, sets);
+        using var members = new SetWalk(operation, sets, cx.Db.Meter);
         cx.Reply.SetHeader(members.Count());
-        return Write(cx.Reply, new SetWalk(operation, sets));
+        return Write(cx.Reply, new SetWalk(operation, sets, cx.Db.Meter));
     }
 
     private static IEnumerator<Pause> Write(RespWriter reply, SetWalk members)
@@ -125,7 +113,7 @@ internal static class SetAlgebraCommands
         }
 
         // The target may be one of the sets: they go on to show what they were.
-        using var members = new SetWalk(operation, sets);
+        using var members = new SetWalk(operation, sets, cx.Db.Meter);
         _ = cx.Db.Remove(cx.Args[1]);
         using var target = cx.Db.Set(cx.Args[1]);
         while (members.MoveNext())
@@ -144,7 +132,7 @@ internal static class SetAlgebraCommands
             return;
         }
 
-        using var members = new SetWalk(SetOperation.Intersection, sets);
+        using var members = new SetWalk(SetOperation.Intersection, sets, cx.Db.Meter);
         cx.Reply.Integer(members.Count(limit));
     }
 

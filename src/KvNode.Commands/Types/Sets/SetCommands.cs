@@ -108,7 +108,7 @@ internal static class SetCommands
         var seed = (ulong)cx.Db.Revision ^ ((ulong)cx.NowMs << 20);
         var drawn = cx.Level < ClusterLevel.Second
             ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
-            : set.Draws.Draw(wanted, seed, cx.Reply);
+            : set.Draws.Draw(wanted, seed, cx.Reply, cx.Db.Meter);
         for (var i = 0; i < drawn.Count; i++)
         {
             _ = set.Remove(drawn[i]);

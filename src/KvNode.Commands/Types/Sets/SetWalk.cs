@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Sets;
@@ -14,6 +15,7 @@ internal enum SetOperation
 internal sealed class SetWalk : IDisposable
 {
     private readonly SetOperation _operation;
+    private readonly WorkMeter _meter;
 
     // The set whose members are asked for, and those that decide about them.
     private readonly ItemCursor? _first;
@@ -25,9 +27,9 @@ internal sealed class SetWalk : IDisposable
 
     private byte[] _union = [];
 
-    public SetWalk(SetOperation operation, ItemsOfKey[] sets)
+    public SetWalk(SetOperation operation, ItemsOfKey[] sets, WorkMeter meter)
     {
-        _operation = operation;
+        (_operation, _meter) = (operation, meter);
         if (operation == SetOperation.Union)
         {
             Order(sets);
@@ -108,7 +110,7 @@ internal sealed class SetWalk : IDisposable
                 MoveOn(set.Members());
             }
         }
-        catch (LongWalkException)
+        catch
         {
             Dispose();
             throw;
@@ -153,6 +155,7 @@ internal sealed class SetWalk : IDisposable
         var isFound = false;
         while (_ordered.TryPeek(out var least, out _) && least.Name.SequenceCompareTo(member) is var order && order <= 0)
         {
+            _meter.Compute(MemberList.StepsToOrder(_ordered.Count, members: 1, member.Length));
             isFound |= order == 0;
             MoveOn(_ordered.Dequeue());
         }

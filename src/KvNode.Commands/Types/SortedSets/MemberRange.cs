@@ -129,8 +129,12 @@ internal ref struct MemberRange
         return set.IsWrongType ? 0 : Passing(set.TakeUncounted());
     }
 
-    /// <summary>The work of a read that counts members one by one.</summary>
-    public static long EstimateCount(CommandArgs args, KeyspaceView db) => db.ItemsOf(args[1]).Count / 2 * CommandCost.StepCost;
+    /// <summary>The work of <see cref="CountNames"/>.</summary>
+    public static long EstimateNames(CommandArgs args, KeyspaceView db)
+    {
+        using var set = db.SortedSet(args[1]);
+        return set.IsWrongType ? 0 : set.Count <= CountedMax || !HasOneScore(set, out _) ? set.Count * CommandCost.StepCost : Passing(set.TakeUncounted());
+    }
 
     /// <summary>The work for the members of a range: a write stores or removes them, and a read returns them. The estimate is exact, except
     /// where others wait for it: it decides whether a write or a transaction is refused.</summary>
@@ -192,16 +196,31 @@ internal ref struct MemberRange
     }
 
     /// <summary>Names are in no order if scores differ: a walk may find the first one of a range at the end.</summary>
-    private readonly bool IsSearched(in SortedSetValue set)
-    {
-        if (Kind != RangeKind.Name || !(IsReverse ? Greatest : Least).IsName)
-        {
-            return false;
-        }
+    private readonly bool IsSearched(in SortedSetValue set) =>
+        Kind == RangeKind.Name && (IsReverse ? Greatest : Least).IsName && !HasOneScore(set, out _);
 
+    /// <summary>No two members have different scores.</summary>
+    private static bool HasOneScore(in SortedSetValue set, out double score)
+    {
         using var first = set.Scan(ScoreRange.All);
         using var last = set.Scan(ScoreRange.All, descending: true);
-        return first.MoveNext() && last.MoveNext() && first.Score != last.Score;
+        var hasMembers = first.MoveNext() && last.MoveNext();
+        score = hasMembers ? first.Score : 0;
+        return !hasMembers || score == last.Score;
+    }
+
+    /// <summary>The number of members in a range of names. In a large set with one score the ranks of the bounds tell it.</summary>
+    public readonly long CountNames(in SortedSetValue set)
+    {
+        if (IsEmpty || set.Count <= CountedMax || !HasOneScore(set, out var score))
+        {
+            return Count(set, out _, out _);
+        }
+
+        // A zero byte behind a name is the next name there can be.
+        var first = !Least.IsName ? 0 : set.RankOf(score, Least.IsExclusive ? [.. Least.Name, 0] : Least.Name);
+        var end = !Greatest.IsName ? set.Count : set.RankOf(score, Greatest.IsExclusive ? Greatest.Name : [.. Greatest.Name, 0]);
+        return Math.Max(end - first, 0);
     }
 
     /// <summary>Finds the first member and the number of all.</summary>

@@ -1,6 +1,4 @@
 using System.Text;
-using KvNode.Commands.Table;
-using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Sets;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -20,8 +18,9 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
 
     public bool WithScores { get; private set; }
 
-    /// <summary>The number of members of a set or a sorted set.</summary>
-    public static long CountOf(ItemsOfKey items) => items.Kind == SortedSetType.Tag ? items.Count / 2 : items.Count;
+    public SetOperation Operation => operation;
+
+    public ReadOnlySpan<WeightedSet> Sets => _sources;
 
     /// <summary>Reads <c>numkeys key ...</c> and the options. False after the error.</summary>
     public bool TryRead(CommandArgs args, int countAt, KeyspaceView db, RespWriter reply)
@@ -57,74 +56,18 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
         return error.IsEmpty || reply.Refuse(error);
     }
 
-    /// <summary>Finds the members and their scores, in byte order.</summary>
-    /// <param name="bytesMax">See <see cref="MemberList"/>.</param>
-    public MemberList Combine(int bytesMax)
+    /// <summary>Opens a walk over the result.</summary>
+    public CombinedMembers Open(WorkMeter meter) => new(operation, _sources, _aggregate, meter);
+
+    public long CountCommon(WorkMeter meter)
     {
-        var members = new MemberList(bytesMax);
-        if (operation == SetOperation.Difference)
-        {
-            using var walk = OpenWalk();
-            while (walk.MoveNext())
-            {
-                _ = _sources[0].TryGetScore(walk.Current, out var score);
-                members.Add(walk.Current, score);
-            }
-
-            return members;
-        }
-
-        // Sums of fractions depend on their order, which is that of Redis: the smallest set comes first.
-        _sources = [.. _sources.OrderBy(static source => source.Count)];
-        if (operation == SetOperation.Intersection)
-        {
-            Intersect(members);
-            return members;
-        }
-
-        foreach (var source in _sources)
-        {
-            using var cursor = source.Items.Members();
-            while (cursor.MoveNext())
-            {
-                members.Add(cursor.Name, source.ScoreOf(cursor.Value));
-            }
-        }
-
-        members.Merge(_aggregate);
-        return members;
-    }
-
-    public long CountCommon()
-    {
-        using var walk = OpenWalk();
+        using var walk = new SetWalk(operation, Array.ConvertAll(_sources, static source => source.Items), meter);
         return walk.Count(_limit);
     }
 
-    private static double Add(double left, double right) => OrZero(left + right);
-
-    /// <summary>Infinity less infinity is no number; Redis takes it for 0.</summary>
-    private static double OrZero(double score) => double.IsNaN(score) ? 0 : score;
+    private static double Add(double left, double right) => WeightedSet.OrZero(left + right);
 
     private static string NameOf(CommandArgs args) => Encoding.ASCII.GetString(args[0]).ToLowerInvariant();
-
-    private SetWalk OpenWalk() => new(operation, [.. _sources.Select(static source => source.Items)]);
-
-    private void Intersect(MemberList members)
-    {
-        using var walk = OpenWalk();
-        while (walk.MoveNext())
-        {
-            _ = _sources[0].TryGetScore(walk.Current, out var sum);
-            foreach (var source in _sources.AsSpan(1))
-            {
-                _ = source.TryGetScore(walk.Current, out var score);
-                sum = _aggregate(sum, score);
-            }
-
-            members.Add(walk.Current, sum);
-        }
-    }
 
     /// <returns>The error, or nothing.</returns>
     private ReadOnlySpan<byte> ReadOptions(CommandArgs args, int at)
@@ -179,21 +122,5 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
             : null;
         _aggregate = found ?? _aggregate;
         return found is not null;
-    }
-
-    private readonly record struct WeightedSet(ItemsOfKey Items, double Weight)
-    {
-        public long Count => CountOf(Items);
-
-        /// <param name="value">Of the member's item; a set has none.</param>
-        public double ScoreOf(ReadOnlySpan<byte> value) =>
-            OrZero(Weight * (value.IsEmpty ? 1 : ScoreBytes.Read(value)));
-
-        public bool TryGetScore(ReadOnlySpan<byte> member, out double score)
-        {
-            var isMember = Items.TryGetMember(member, out var value);
-            score = isMember ? ScoreOf(value) : 0;
-            return isMember;
-        }
     }
 }

@@ -1,5 +1,4 @@
 using KvNode.Commands.Types.Common;
-using KvNode.Storage;
 
 namespace KvNode.Commands.Types.SortedSets;
 
@@ -34,7 +33,7 @@ internal ref struct MemberWalk
                 // They are passed.
             }
         }
-        catch (LongWalkException)
+        catch
         {
             _members.Dispose();
             throw;

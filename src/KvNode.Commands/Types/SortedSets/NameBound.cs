@@ -5,12 +5,11 @@ internal readonly ref struct NameBound
 {
     // -: before all names, +: behind all of them.
     private readonly byte _sign;
-    private readonly bool _isExclusive;
 
     private NameBound(byte sign, ReadOnlySpan<byte> name)
     {
         _sign = sign is (byte)'-' or (byte)'+' ? sign : (byte)0;
-        _isExclusive = sign == (byte)'(';
+        IsExclusive = sign == (byte)'(';
         Name = name;
     }
 
@@ -18,6 +17,9 @@ internal readonly ref struct NameBound
 
     /// <summary>It is a name, not an end of all names.</summary>
     public bool IsName => _sign == 0;
+
+    /// <summary>The name itself is outside of the range.</summary>
+    public bool IsExclusive { get; }
 
     public static bool TryParse(ReadOnlySpan<byte> text, out NameBound bound)
     {
@@ -27,9 +29,9 @@ internal readonly ref struct NameBound
 
     /// <summary>As the lower end, it lets the name in.</summary>
     public bool IsBelow(ReadOnlySpan<byte> name) =>
-        IsName ? name.SequenceCompareTo(Name) >= (_isExclusive ? 1 : 0) : _sign == (byte)'-';
+        IsName ? name.SequenceCompareTo(Name) >= (IsExclusive ? 1 : 0) : _sign == (byte)'-';
 
     /// <summary>As the upper end, it lets the name in.</summary>
     public bool IsAbove(ReadOnlySpan<byte> name) =>
-        IsName ? name.SequenceCompareTo(Name) <= (_isExclusive ? -1 : 0) : _sign == (byte)'+';
+        IsName ? name.SequenceCompareTo(Name) <= (IsExclusive ? -1 : 0) : _sign == (byte)'+';
 }

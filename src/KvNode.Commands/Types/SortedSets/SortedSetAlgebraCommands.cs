@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Sets;
+using KvNode.Commands.Types.SortedSets.Level1;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -12,9 +13,6 @@ internal static class SortedSetAlgebraCommands
 {
     private const string Group = "sorted-set";
     private const string Weights = "[WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]";
-
-    // A member that is read and written costs as much as so many bytes of a value.
-    private const int MemberCost = 256;
 
     public static CommandSpec[] Table { get; } =
     [
@@ -32,7 +30,8 @@ internal static class SortedSetAlgebraCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyCountAt = 1,
             LeavesItems = true,
-            Work = static (args, db) => Estimate(args, db, countAt: 1),
+            Work = static (args, db) => EstimateRead(args, db, SetOperation.Intersection),
+            Level1Work = WholeSets.OfRead,
         },
     ];
 
@@ -45,7 +44,8 @@ internal static class SortedSetAlgebraCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyCountAt = 1,
             LeavesItems = true,
-            Work = static (args, db) => Estimate(args, db, countAt: 1),
+            Work = (args, db) => EstimateRead(args, db, operation),
+            Level1Work = WholeSets.OfRead,
         };
 
     private static WriteCommand Store(string name, string summary, string options, string since, SetOperation operation) =>
@@ -58,21 +58,13 @@ internal static class SortedSetAlgebraCommands
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyCountAt = 2,
             LeavesItems = true,
-            Work = static (args, db) => Estimate(args, db, countAt: 2, isStored: true),
+            Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
+            Level1Work = WholeSets.OfStore,
             Event = KeyEvent.Plain(name),
         };
 
-    private static long Estimate(CommandArgs args, KeyspaceView db, int countAt, bool isStored = false)
-    {
-        var cost = 0L;
-        for (var i = countAt + 1; CommandNumbers.TryParse(args[countAt], out var keys) && i < args.Count && i <= countAt + keys; i++)
-        {
-            var members = MemberSources.CountOf(db.ItemsOf(args[i]));
-            cost += isStored ? (members * MemberCost) + (2 * RandomItems.LengthOf(db, args[i], members)) : members * CommandCost.StepCost;
-        }
-
-        return cost;
-    }
+    private static long EstimateRead(CommandArgs args, KeyspaceView db, SetOperation operation) =>
+        SetCost.OfRead(operation, args, db, first: 2, SetCost.KeysAt(args, countAt: 1));
 
     private static IEnumerator<Pause>? Return(ref ReadContext cx, SetOperation operation)
     {
@@ -82,7 +74,18 @@ internal static class SortedSetAlgebraCommands
             return null;
         }
 
-        var members = sources.Combine(cx.Reply.BytesMax);
+        if (!WholeSets.Fit(sources, cx.Level, cx.Reply.BytesMax, cx.Db.Meter))
+        {
+            throw new ReplyTooLargeException(cx.Reply.BytesMax);
+        }
+
+        var members = new MemberList(cx.Reply.BytesMax, cx.Db.Meter);
+        using var combined = sources.Open(cx.Db.Meter);
+        while (combined.MoveNext())
+        {
+            members.Add(combined.Member, combined.Score);
+        }
+
         members.SortByScore();
         MemberReply.WriteHeader(cx.Reply, members.Count, sources.WithScores);
         return Write(cx.Reply, members, sources.WithScores);
@@ -105,22 +108,19 @@ internal static class SortedSetAlgebraCommands
             return;
         }
 
-        MemberList members;
-        try
-        {
-            members = sources.Combine(ProtocolLimits.ReplyBytesMax);
-        }
-        catch (ReplyTooLargeException)
+        if (!WholeSets.Fit(sources, cx.Level, ProtocolLimits.ReplyBytesMax, cx.Db.Meter))
         {
             cx.Reply.Error("ERR the members are too long together"u8);
             return;
         }
 
+        // The target may be one of the sets: they go on to show what they were.
+        using var members = sources.Open(cx.Db.Meter);
         _ = cx.Db.Remove(cx.Args[1]);
         using var target = cx.Db.SortedSet(cx.Args[1]);
-        for (var i = 0; i < members.Count; i++)
+        while (members.MoveNext())
         {
-            target.Add(members[i], members.ScoreOf(i));
+            target.Add(members.Member, members.Score);
         }
 
         cx.Reply.Integer(target.Count);
@@ -131,7 +131,7 @@ internal static class SortedSetAlgebraCommands
         var sources = new MemberSources(SetOperation.Intersection, hasScores: false) { IsCounted = true };
         if (sources.TryRead(cx.Args, countAt: 1, cx.Db, cx.Reply))
         {
-            cx.Reply.Integer(sources.CountCommon());
+            cx.Reply.Integer(sources.CountCommon(cx.Db.Meter));
         }
     }
 }

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
+using KvNode.Commands.Types.SortedSets.Level1;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets;
@@ -63,7 +64,8 @@ internal static class SortedSetRangeCommands
             Syntax = "key min max",
             Complexity = Cost,
             Since = since,
-            Work = form.Kind == RangeKind.Score ? MemberRange.EstimateRank : MemberRange.EstimateCount,
+            Work = form.Kind == RangeKind.Score ? MemberRange.EstimateRank : MemberRange.EstimateNames,
+            Level1Work = form.Kind == RangeKind.Score ? null : WholeSets.OfCount,
         };
 
     private static WriteCommand Remove(string name, string syntax, string summary, string since, RangeKind kind)
@@ -156,7 +158,7 @@ internal static class SortedSetRangeCommands
         using var set = cx.SortedSet(cx.Args[1]);
         if (!set.IsWrongType)
         {
-            cx.Reply.Integer(range.Kind == RangeKind.Score ? set.CountOf(range.Scores) : range.Count(set, out _, out _));
+            cx.Reply.Integer(range.Kind == RangeKind.Score ? set.CountOf(range.Scores) : range.CountNames(set));
         }
     }
 

@@ -125,10 +125,11 @@ internal struct ClaimRequest
 }
 
 /// <summary>Gives entries to one consumer, and writes them to the reply.</summary>
-internal ref struct Claims()
+internal ref struct Claims(int level)
 {
     // The first entry makes the consumer: an empty claim leaves no trace.
     private StreamConsumer _consumer;
+    private DeliveryRoom _room = new(level);
 
     public required ReadOnlySpan<byte> Name { get; init; }
 
@@ -138,7 +139,8 @@ internal ref struct Claims()
 
     public required ClaimRequest Request { get; init; }
 
-    public DeliveryBudget Budget { get; private set; } = new();
+    /// <summary>The reply has no room for a further entry.</summary>
+    public readonly bool IsFull => _room.IsFull;
 
     /// <summary>Entries in the reply.</summary>
     public long Count { get; private set; }
@@ -148,7 +150,7 @@ internal ref struct Claims()
         var isPending = stream.TryGetPending(group, id, out var before);
         if (!stream.TryGet(id, out var entry))
         {
-            Spend(0);
+            _room.Take(default);
             return isPending ? Forget(ref stream, ref group, before.Consumer, id) : ClaimOutcome.None;
         }
 
@@ -169,12 +171,12 @@ internal ref struct Claims()
         Count++;
         if (Request.JustIds)
         {
-            Spend(0);
+            _room.Take(default);
             StreamIds.Write(Reply, id);
         }
         else
         {
-            Spend(entry.Length);
+            _room.Take(entry);
             StreamReplies.WriteEntry(Reply, id, entry);
         }
 
@@ -190,13 +192,6 @@ internal ref struct Claims()
         }
 
         stream.Save(ref group);
-    }
-
-    private void Spend(int bytes)
-    {
-        var budget = Budget;
-        budget.Take(bytes);
-        Budget = budget;
     }
 
     private ClaimOutcome Forget(ref StreamValue stream, ref StreamGroup group, ulong owner, StreamId id)

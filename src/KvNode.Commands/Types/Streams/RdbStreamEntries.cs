@@ -1,6 +1,7 @@
 using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -21,6 +22,7 @@ internal ref struct RdbStreamEntries : IDisposable
     private readonly RdbScratch _packed = new();
     private readonly RespWriter _entry = new();
     private readonly bool _takesShortLengths;
+    private readonly WorkMeter? _meter;
 
     // The entries may be so many times as long as the unpacked payload, and CommandLimits.WriteCostMax more.
     private readonly int _namesRepeatedMax;
@@ -42,11 +44,14 @@ internal ref struct RdbStreamEntries : IDisposable
     private long _sharedCount;
 
     /// <param name="bytes">The type and the value.</param>
-    public RdbStreamEntries(ReadOnlySpan<byte> bytes, RdbRules rules)
+    /// <param name="meter">Of a write. It pays for deleted entries too, which are unpacked and never stored.</param>
+    public RdbStreamEntries(ReadOnlySpan<byte> bytes, RdbRules rules, WorkMeter? meter = null)
     {
+        _meter = meter;
         _reader = new RdbReader(bytes[1..]);
         _nodesLeft = _reader.TryReadCount(out var nodes) ? nodes : -1;
-        (_namesRepeatedMax, _takesShortLengths) = (rules.IsFromSource ? NamesRepeatedInRedisMax : 1, rules.TakesShortLengths);
+        _namesRepeatedMax = rules.IsFromSource || rules.Level >= ClusterLevel.Second ? NamesRepeatedInRedisMax : 1;
+        _takesShortLengths = rules.TakesShortLengths;
     }
 
     public StreamId Id { get; private set; }
@@ -195,6 +200,7 @@ internal ref struct RdbStreamEntries : IDisposable
         }
 
         _bytesLeft -= _entry.Length;
+        _meter?.Visit(_entry.Length, count);
         id = new StreamId(_first.Ms + unchecked((ulong)ms), _first.Number + unchecked((ulong)number));
         isDeleted = (flags & DeletedFlag) != 0;
         return TryReadNumber(out _) || isDeleted;

@@ -1,12 +1,13 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>Reads the stream of a payload: what <see cref="RdbStreamWriter"/> writes, and the forms of Redis 5 and 7.2.</summary>
 /// <remarks>The bytes may come from anybody. Methods return false when they are wrong.</remarks>
-internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules)
+internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, WorkMeter meter)
 {
     private readonly ReadOnlySpan<byte> _bytes = bytes;
     private readonly byte _type = bytes[0];
@@ -42,7 +43,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules)
 
     private bool TryReadEntries(ref StreamValue stream)
     {
-        using var entries = new RdbStreamEntries(_bytes, rules);
+        using var entries = new RdbStreamEntries(_bytes, rules, meter);
         while (entries.MoveNext())
         {
             stream.Add(entries.Id, entries.Fields);

@@ -40,6 +40,9 @@ internal struct StreamAddOptions
             : (most, _idMin.Value.Previous);
     }
 
+    /// <summary>False for the common forms of XADD, which trim nothing or at most <see cref="ApproximateMax"/> entries.</summary>
+    public static bool MayTrimMany(CommandArgs args) => !IsId(args[2]) && !(args.Count > 5 && args[3] is [(byte)'~'] && IsId(args[5]));
+
     /// <summary>Reads the options; false after the error.</summary>
     public static bool TryRead(CommandArgs args, RespWriter reply, bool isAdd, out StreamAddOptions options)
     {
@@ -85,6 +88,8 @@ internal struct StreamAddOptions
 
         return options.Agree(isAdd, reply);
     }
+
+    private static bool IsId(ReadOnlySpan<byte> word) => word is [(byte)'*' or (>= (byte)'0' and <= (byte)'9'), ..];
 
     private static bool Is(ReadOnlySpan<byte> word, ReadOnlySpan<byte> option) => System.Text.Ascii.EqualsIgnoreCase(word, option);
 

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Types.Streams.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -38,6 +39,7 @@ internal static class StreamClaimCommands
             Tips = ["nondeterministic_output"],
             PlainArgumentsMax = 0,
             Work = EstimateClaims,
+            Level1Work = StreamEstimates.OfClaims,
             Event = StreamGroupCommands.NotifyNewConsumer,
         },
     ];
@@ -51,9 +53,9 @@ internal static class StreamClaimCommands
             && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             group.LastId = request.LastId > group.LastId ? request.LastId : group.LastId;
-            var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
+            var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
             var start = cx.Reply.Length;
-            for (var i = 5; i < request.IdsEnd && !claims.Budget.IsSpent; i++)
+            for (var i = 5; i < request.IdsEnd && !claims.IsFull; i++)
             {
                 _ = StreamIds.TryParse(cx.Args[i], missing: 0, out var id);
                 _ = claims.Take(ref stream, ref group, id);
@@ -76,8 +78,8 @@ internal static class StreamClaimCommands
         var stream = cx.Stream(cx.Args[1]);
         if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
-            var claims = new Claims { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
-            ClaimFrom(ref stream, ref group, ref claims, first, count);
+            var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
+            ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < ClusterLevel.Second ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
             claims.Save(ref stream, ref group);
         }
 
@@ -87,14 +89,13 @@ internal static class StreamClaimCommands
     /// <summary>Claims entries in order, and says where the next call goes on.</summary>
     private static void ClaimFrom(ref StreamValue stream, ref StreamGroup group, ref Claims claims, StreamId first, long count)
     {
-        count = Math.Min(count, CommandLimits.DeliveredEntriesMax / AttemptsFactor);
         var reply = claims.Reply;
         reply.ArrayHeader(3);
         var start = reply.Length;
         var deleted = new List<StreamId>();
         using var pending = stream.ScanPending(group, first, StreamId.Last);
         var hasMore = pending.MoveNext();
-        for (var attempts = count * AttemptsFactor; hasMore && attempts > 0 && count > 0 && !claims.Budget.IsSpent; attempts--)
+        for (var attempts = count * AttemptsFactor; hasMore && attempts > 0 && count > 0 && !claims.IsFull; attempts--)
         {
             var outcome = claims.Take(ref stream, ref group, pending.Id);
             count -= outcome == ClaimOutcome.None ? 0 : 1;
@@ -117,12 +118,12 @@ internal static class StreamClaimCommands
         }
     }
 
-    private static long EstimateClaims(CommandArgs args, KeyspaceView db)
+    public static long EstimateClaims(CommandArgs args, KeyspaceView db)
     {
         using var nobody = new RespWriter();
         using var stream = db.Stream(args[1]);
         return stream.IsWrongType || !TryReadScan(args, nobody, out _, out _, out var count) || !stream.TryGetGroup(args[2], out var group) ? 0
-            : Math.Min(Math.Min(count, CommandLimits.DeliveredEntriesMax) * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
+            : Math.Min(count * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
     }
 
     private static bool TryFindGroup(in StreamValue stream, ref WriteContext cx, out StreamGroup group)

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -12,9 +13,8 @@ internal static class StreamCommands
     /// <summary>The cost of an entry beside its bytes, in the unit of <see cref="CommandCost"/>.</summary>
     public const int EntryCost = 256;
 
-    // One write must not hold up the others. The next one goes on with the rest, but a source may never write again: it has a limit of its own.
-    private const long RemovedByAddMax = 10_000;
-    private const long RemovedMax = 100_000;
+    // An estimate counts so many entries one by one.
+    private const long CountedMax = CommandLimits.PromptCostMax / EntryCost;
 
     private static ReadOnlySpan<byte> TooLarge => "ERR Elements are too large to be stored"u8;
 
@@ -29,6 +29,7 @@ internal static class StreamCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             KeyNotes = "UPDATE instead of INSERT because of the optional trimming feature",
             Tips = ["nondeterministic_output"],
+            OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)),
             Event = NotifyAdd,
         },
         new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
@@ -59,7 +60,8 @@ internal static class StreamCommands
             LeavesItems = true,
             PassesRemovedOnly = static _ => true,
             PlainArgumentsMax = 0,
-            Work = EstimateTrim,
+            Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
+            Level1Work = StreamEstimates.OfTrim,
             Event = KeyEvent.Plain("xtrim"),
         },
         new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
@@ -140,22 +142,12 @@ internal static class StreamCommands
         }
 
         stream.Add(id, entry.Bytes);
-        var removed = 0L;
-        if (options.Trims)
-        {
-            var (count, last) = options.Removed(stream.Length);
-            removed = stream.RemoveFirst(Math.Min(count, cx.State.IsReplaying ? cx.State.ReplayTrimMax : RemovedByAddMax), last);
-        }
-
-        if (HasRemovedAll(cx, removed))
+        var (count, last) = options.Trims ? options.Removed(stream.Length) : default;
+        if (count <= 0 || StreamCaps.HasRemovedAll(cx, stream.RemoveFirst(Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: true)), last)))
         {
             StreamIds.Write(cx.Reply, id);
         }
     }
-
-    /// <summary>False after the error: a source has removed more than its limit, so the cluster must copy all again.</summary>
-    private static bool HasRemovedAll(in WriteContext cx, long removed) =>
-        removed == 0 || removed < cx.State.ReplayTrimMax || cx.Reply.Refuse("ERR a stream loses too many entries at once"u8);
 
     /// <summary>An automatic id is the log's time, unless the stream is ahead of it.</summary>
     private static bool TryChooseId(in StreamAddOptions options, StreamId last, ulong nowMs, RespWriter reply, out StreamId id)
@@ -314,19 +306,26 @@ internal static class StreamCommands
         }
 
         var (count, last) = options.Removed(stream.Length);
-        var removed = stream.RemoveFirst(Math.Min(count, cx.State.IsReplaying ? cx.State.ReplayTrimMax : RemovedMax), last);
-        if (HasRemovedAll(cx, removed))
+        var removed = stream.RemoveFirst(Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: false)), last);
+        if (StreamCaps.HasRemovedAll(cx, removed))
         {
             cx.Reply.Integer(removed);
         }
     }
 
-    private static long EstimateTrim(CommandArgs args, KeyspaceView db)
+    private static long EstimateTrim(CommandArgs args, KeyspaceView db, bool isAdd)
     {
         using var nobody = new RespWriter();
         using var stream = db.Stream(args[1]);
-        return stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd: false, out var options) ? 0
-            : Math.Clamp(options.Removed(stream.Length).Count, 0, Math.Min(RemovedMax, stream.Length)) * EntryCost;
+        if (stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd, out var options) || !options.Trims)
+        {
+            return 0;
+        }
+
+        var (most, last) = options.Removed(stream.Length);
+        most = Math.Clamp(most, 0, stream.Length);
+        var counted = stream.CountOf(default, last, Math.Min(most, CountedMax));
+        return (counted < CountedMax ? counted : most) * EntryCost;
     }
 
     private static void SetId(ref WriteContext cx)

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -40,6 +41,9 @@ internal static class StreamInfoCommands
         new ReadCommand("XINFO|STREAM", -3, KeySpec.At(2), CommandFlags.None, "stream", "Returns what a stream is at.", Stream)
         {
             Syntax = "key [FULL [COUNT count]]",
+            LeavesItems = true,
+            Work = EstimateStream,
+            Level1Work = AllItems.Of(first: 2, last: 2),
         },
         CommandHelp.Row("XINFO", "stream", "5.0.0"),
     ];
@@ -220,6 +224,22 @@ internal static class StreamInfoCommands
 
         count = count < 0 ? FullCountDefault : count == 0 ? long.MaxValue : count;
         return true;
+    }
+
+    /// <summary>FULL shows each group and consumer, and some of their pending entries: all items beside the entries stand for them.</summary>
+    private static long EstimateStream(CommandArgs args, KeyspaceView db)
+    {
+        using var nobody = new RespWriter();
+        using var stream = db.Stream(args[2]);
+        if (stream.IsWrongType || !TryReadOptions(args, nobody, out var isFull, out var count))
+        {
+            return 0;
+        }
+
+        using var first = stream.Scan(default, StreamId.Last);
+        using var last = stream.Scan(default, StreamId.Last, isDescending: true);
+        return StreamCommands.CostOf(first, isFull ? count : 1)
+            + (isFull ? (db.CountItems(args[2]) - stream.Length) * CommandCost.StepCost : StreamCommands.CostOf(last, 1));
     }
 
     private static long EstimateNames(CommandArgs args, KeyspaceView db, bool inGroup)

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Types.Streams.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -34,6 +35,7 @@ internal static class StreamReadCommands
             LeavesItems = true,
             PlainArgumentsMax = 0,
             Work = EstimateDeliveries,
+            Level1Work = StreamEstimates.OfDeliveries,
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,
         },
@@ -196,10 +198,10 @@ internal static class StreamReadCommands
 
         var start = cx.Reply.Length;
         var served = 0;
-        var budget = new DeliveryBudget();
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && !budget.IsSpent; i++)
+        var room = new DeliveryRoom(cx.Level);
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && !room.IsFull; i++)
         {
-            served += Serve(ref cx, request, i, ref budget) ? 1 : 0;
+            served += Serve(ref cx, request, i, ref room) ? 1 : 0;
         }
 
         End(cx.Reply, start, served);
@@ -239,7 +241,7 @@ internal static class StreamReadCommands
 
     /// <summary>Delivers from one stream.</summary>
     /// <returns>False when there was nothing new.</returns>
-    private static bool Serve(ref WriteContext cx, in StreamReadRequest request, int keyAt, ref DeliveryBudget budget)
+    private static bool Serve(ref WriteContext cx, in StreamReadRequest request, int keyAt, ref DeliveryRoom room)
     {
         var stream = cx.Db.Stream(cx.Args[keyAt]);
         _ = stream.TryGetGroup(cx.Args[request.GroupAt], out var group);
@@ -249,11 +251,11 @@ internal static class StreamReadCommands
         var isServed = true;
         if (IsNew(cx.Args[keyAt + request.Streams], out var after))
         {
-            isServed = TryDeliver(ref stream, ref group, name, request, cx.Reply, cx.NowMs, ref budget);
+            isServed = TryDeliver(ref stream, ref group, name, request, cx.Reply, cx.NowMs, ref room);
         }
         else
         {
-            DeliverAgain(ref stream, ref group, name, after, request.Count, cx.Reply, cx.NowMs, ref budget);
+            DeliverAgain(ref stream, ref group, name, after, request.Count, cx.Reply, cx.NowMs, ref room);
         }
 
         if (!isServed)
@@ -266,18 +268,18 @@ internal static class StreamReadCommands
     }
 
     /// <summary>The last possible id asks for new entries too, as in Redis.</summary>
-    private static bool IsNew(ReadOnlySpan<byte> text, out StreamId after)
+    public static bool IsNew(ReadOnlySpan<byte> text, out StreamId after)
     {
         after = StreamId.Last;
         return text is [(byte)'>'] || !StreamIds.TryParse(text, missing: 0, out after) || after == StreamId.Last;
     }
 
-    private static StreamCursor NewEntries(ref StreamValue stream, in StreamGroup group) =>
+    public static StreamCursor NewEntries(ref StreamValue stream, in StreamGroup group) =>
         group.LastId < stream.LastId ? stream.Scan(group.LastId.Next, StreamId.Last) : default;
 
     private static bool TryDeliver(
         ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, in StreamReadRequest request, RespWriter reply, long nowMs,
-        ref DeliveryBudget budget)
+        ref DeliveryRoom room)
     {
         using var entries = NewEntries(ref stream, group);
         if (!entries.MoveNext())
@@ -292,7 +294,7 @@ internal static class StreamReadCommands
         {
             var id = entries.Id;
             StreamReplies.WriteEntry(reply, id, entries.Value);
-            budget.Take(entries.Value.Length);
+            room.Take(entries.Value);
             stream.CountRead(ref group, id);
             delivered++;
             if (!request.IsWithoutAcknowledgement)
@@ -302,7 +304,7 @@ internal static class StreamReadCommands
                 stream.SetPending(ref group, ref consumer, id, before.Consumer, nowMs, count: 1);
             }
         }
-        while (delivered < request.Count && !budget.IsSpent && entries.MoveNext());
+        while (delivered < request.Count && !room.IsFull && entries.MoveNext());
 
         reply.InsertArrayHeader(start, delivered);
         stream.Save(group, ref consumer);
@@ -313,13 +315,13 @@ internal static class StreamReadCommands
     /// <summary>Returns what is pending for the consumer. Of an entry that was deleted only the id is left.</summary>
     private static void DeliverAgain(
         ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, StreamId after, long most, RespWriter reply, long nowMs,
-        ref DeliveryBudget budget)
+        ref DeliveryRoom room)
     {
         var consumer = StreamGroupCommands.Seen(ref stream, ref group, name, nowMs);
         var start = reply.Length;
         var delivered = 0L;
         using var pending = stream.ScanPending(group, consumer, after.Next, StreamId.Last);
-        for (; delivered < most && !budget.IsSpent && pending.MoveNext(); delivered++)
+        for (; delivered < most && !room.IsFull && pending.MoveNext(); delivered++)
         {
             var id = pending.Id;
             if (!stream.TryGet(id, out var entry))
@@ -327,12 +329,12 @@ internal static class StreamReadCommands
                 reply.ArrayHeader(2);
                 StreamIds.Write(reply, id);
                 reply.NullArray();
-                budget.Take(0);
+                room.Take(default);
                 continue;
             }
 
             StreamReplies.WriteEntry(reply, id, entry);
-            budget.Take(entry.Length);
+            room.Take(entry);
             _ = stream.TryGetPending(group, id, out var before);
             stream.SetPending(ref group, ref consumer, id, before.Consumer, nowMs, before.Count + 1);
         }
@@ -347,7 +349,7 @@ internal static class StreamReadCommands
         using var nobody = new RespWriter();
         var cost = 0L;
         _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, out var request);
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams; i++)
         {
             var stream = db.Stream(args[i]);
             if (stream.IsWrongType || !stream.TryGetGroup(args[request.GroupAt], out var group))
@@ -355,14 +357,19 @@ internal static class StreamReadCommands
                 continue;
             }
 
-            if (IsNew(args[i + request.Streams], out _))
+            if (!IsNew(args[i + request.Streams], out _))
             {
-                using var entries = NewEntries(ref stream, group);
-                cost += StreamCommands.CostOf(entries, request.Count);
+                _ = stream.TryGetConsumer(group, args[request.GroupAt + 1], out var consumer);
+                cost += Math.Min(consumer.PendingCount, request.Count) * StreamCommands.EntryCost;
+                continue;
             }
-            else if (stream.TryGetConsumer(group, args[request.GroupAt + 1], out var consumer))
+
+            // Once the command is known to be long, the group's lag stands for the entries.
+            using var entries = cost > CommandLimits.PromptCostMax ? default : NewEntries(ref stream, group);
+            cost += StreamCommands.CostOf(entries, request.Count);
+            if (cost > CommandLimits.PromptCostMax)
             {
-                cost += Math.Min(Math.Min(consumer.PendingCount, request.Count), CommandLimits.DeliveredEntriesMax) * StreamCommands.EntryCost;
+                cost += Math.Min(Math.Clamp(stream.LagOf(group) ?? long.MaxValue, 0, stream.Length), request.Count) * StreamCommands.EntryCost;
             }
         }
 
@@ -372,20 +379,4 @@ internal static class StreamReadCommands
     /// <summary>A stream in the reply.</summary>
     /// <param name="First">The id from which on its entries come.</param>
     private readonly record struct Part(byte[] Key, StreamId First, long Entries);
-}
-
-/// <summary>One write delivers at most so much: it must not hold up the others, and its reply must fit into memory. The rest is left to the
-/// next one.</summary>
-internal struct DeliveryBudget()
-{
-    private int _entries = CommandLimits.DeliveredEntriesMax;
-    private long _bytes = CommandLimits.DeliveredBytesMax;
-
-    public readonly bool IsSpent => _entries <= 0 || _bytes <= 0;
-
-    public void Take(int bytes)
-    {
-        _entries--;
-        _bytes -= bytes;
-    }
 }

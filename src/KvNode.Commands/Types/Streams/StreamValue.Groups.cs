@@ -330,7 +330,7 @@ internal ref partial struct StreamValue
         using var items = ScanNumber(kind, group);
         while (items.MoveNext())
         {
-            _ = _items.Delete(kind, items.Name);
+            _items.DeleteKnown(kind, items.Name);
         }
     }
 }

@@ -28,6 +28,9 @@ internal ref partial struct StreamValue : ICollectionValue
     private const byte PendingKind = (byte)'p';
     private const byte NameKind = (byte)'u';
 
+    // So many entries are trimmed one by one, whatever stays.
+    private const int FewEntries = 1024;
+
     private Collection _items;
 
     // The first entry was deleted, and FirstId is only a bound until the next one is looked for.
@@ -129,9 +132,10 @@ internal ref partial struct StreamValue : ICollectionValue
     /// <returns>True when there was such an entry.</returns>
     public bool Remove(StreamId id)
     {
-        var isRemoved = _items.Exists && TryRemove(id);
+        var isRemoved = TryGet(id, out _);
         if (isRemoved)
         {
+            RemoveKnown(id);
             _items.Changes?.RemoveEntry(_items.Key, id);
         }
 
@@ -149,11 +153,14 @@ internal ref partial struct StreamValue : ICollectionValue
     /// <returns>How many there were.</returns>
     public long RemoveFirst(long most, StreamId last)
     {
-        var removed = 0L;
-        using var entries = Scan(default, last);
-        while (removed < most && entries.MoveNext() && TryRemove(entries.Id))
+        var removed = most > FewEntries ? CountOf(default, last, most) : 0;
+        if (removed <= FewEntries || !TryKeepRest(removed))
         {
-            removed++;
+            using var entries = Scan(default, last);
+            for (removed = 0; removed < most && entries.MoveNext(); removed++)
+            {
+                RemoveKnown(entries.Id);
+            }
         }
 
         if (removed > 0)
@@ -204,23 +211,81 @@ internal ref partial struct StreamValue : ICollectionValue
         _items.Save();
     }
 
-    private bool TryRemove(StreamId id)
+    private void RemoveKnown(StreamId id)
     {
         Span<byte> name = stackalloc byte[StreamId.Bytes];
         id.Write(name);
-        if (!_items.Delete(EntryKind, name))
-        {
-            return false;
-        }
-
+        _items.DeleteKnown(EntryKind, name);
         Length--;
         if (id == FirstId)
         {
             FirstId = id.Next;
             _isFirstGone = true;
         }
+    }
 
+    /// <summary>Removes the first entries by copying all other items to a new collection. The flush thread removes the old one.</summary>
+    /// <returns>False when that takes more memory than to delete the entries: nothing was changed.</returns>
+    private bool TryKeepRest(long removed)
+    {
+        if (!IsRestShort(removed, out var first))
+        {
+            return false;
+        }
+
+        using var entries = first is { } id ? Scan(id, StreamId.Last) : default;
+        using var groups = _items.Scan(GroupKind, default);
+        using var pending = _items.Scan(PendingKind, default);
+        using var names = _items.Scan(NameKind, default);
+        _items.IsSilent = true;
+        _items.Clear();
+        _items.Create();
+        Span<byte> name = stackalloc byte[StreamId.Bytes];
+        while (entries.MoveNext())
+        {
+            entries.Id.Write(name);
+            _items.Put(EntryKind, name, entries.Value, isNew: true);
+        }
+
+        PutAll(GroupKind, groups);
+        PutAll(PendingKind, pending);
+        PutAll(NameKind, names);
+        _items.IsSilent = false;
+        (Length, FirstId, _isFirstGone) = (Length - removed, first ?? default, false);
         return true;
+    }
+
+    /// <summary>The items that stay take no more memory than the records that would delete the first entries.</summary>
+    /// <param name="first">The first entry that stays; null: none does.</param>
+    private bool IsRestShort(long removed, out StreamId? first)
+    {
+        first = null;
+        var bytesLeft = (removed * (WorkMeter.RecordBytes + StreamId.Bytes)) - ((_items.Items - removed) * WorkMeter.RecordBytes);
+        using var entries = Scan(default, StreamId.Last, isDescending: true);
+        for (var left = Length - removed; left > 0 && bytesLeft >= 0 && entries.MoveNext(); left--)
+        {
+            first = entries.Id;
+            bytesLeft -= StreamId.Bytes + entries.Value.Length;
+        }
+
+        foreach (var kind in (ReadOnlySpan<byte>)[GroupKind, PendingKind, NameKind])
+        {
+            using var items = _items.Scan(kind, default);
+            while (bytesLeft >= 0 && items.MoveNext())
+            {
+                bytesLeft -= (long)items.Name.Length + items.Value.Length;
+            }
+        }
+
+        return bytesLeft >= 0;
+    }
+
+    private void PutAll(byte kind, ItemCursor items)
+    {
+        while (items.MoveNext())
+        {
+            _items.Put(kind, items.Name, items.Value, isNew: true);
+        }
     }
 
     /// <summary>Walks items whose names are a prefix and an id.</summary>

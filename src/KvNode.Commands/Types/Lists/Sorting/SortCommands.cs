@@ -1,5 +1,6 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Lists.Level1;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -67,13 +68,13 @@ internal static class SortCommands
             return null;
         }
 
-        if (Estimate(cx.Args, cx.Db) > CommandLimits.WriteCostMax)
+        if (cx.Level < ClusterLevel.Second && Estimate(cx.Args, cx.Db) > WholeLists.SortCostMax)
         {
             cx.Reply.Error("ERR there are too many elements to sort"u8);
             return null;
         }
 
-        return SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply) is not { } elements ? null
+        return SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply.BytesMax, cx.Reply) is not { } elements ? null
             : Answer(cx.Db, PatternsOf(cx.Args, options), elements, cx.Level, cx.Reply);
     }
 
@@ -84,10 +85,12 @@ internal static class SortCommands
             return;
         }
 
-        var values = new MemberList(ProtocolLimits.ReplyBytesMax);
+        // The limit of a reply is a flag of the client's node, so it must not decide what is stored.
+        var bytesMax = cx.Level < ClusterLevel.Second ? cx.Reply.BytesMax : ProtocolLimits.ReplyBytesMax;
+        var values = new MemberList(ProtocolLimits.ReplyBytesMax, cx.Db.Meter);
         try
         {
-            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Level, cx.Reply) is not { } elements)
+            if (SortedElements.Read(cx.Db, cx.Args, options, cx.Level, bytesMax, cx.Reply) is not { } elements)
             {
                 return;
             }

@@ -11,6 +11,7 @@ internal static class SortPattern
     /// <returns>False when there is no such key or field.</returns>
     public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> value)
     {
+        db.Meter.Visit((long)pattern.Length + element.Length);
         value = element;
         if (pattern is [(byte)'#'])
         {

@@ -27,6 +27,8 @@ internal sealed class SortedElements
 
         if (!options.KeepsOrder || ownOrder == OwnOrder.Score)
         {
+            elements.PayForSorting();
+            texts?.PayForSorting();
             var (isAlpha, sign) = (options.IsAlpha && !options.KeepsOrder, options.IsDescending ? -1 : 1);
             indexes.AsSpan().Sort((left, right) => sign * (isAlpha ? CompareTexts(left, right) : CompareScores(left, right)) is var order and not 0
                 ? order : left - right);
@@ -45,12 +47,13 @@ internal sealed class SortedElements
 
     public ReadOnlySpan<byte> this[int index] => _elements[_indexes[index]];
 
+    /// <param name="bytesMax">See <see cref="MemberList"/>.</param>
     /// <returns>Null after the error.</returns>
-    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, int level, RespWriter reply)
+    public static SortedElements? Read(KeyspaceView db, CommandArgs args, in SortOptions options, int level, int bytesMax, RespWriter reply)
     {
         if (!db.TryGetInfo(args[1], out var info))
         {
-            return new SortedElements(new MemberList(reply.BytesMax), texts: null, OwnOrder.None, options);
+            return new SortedElements(new MemberList(bytesMax), texts: null, OwnOrder.None, options);
         }
 
         if (DataType.Of(info.Kind) is not PlainType { SortOrder: { } ownOrder } type)
@@ -60,8 +63,8 @@ internal sealed class SortedElements
         }
 
         var by = options.ByAt > 0 && !options.KeepsOrder ? args[options.ByAt] : default;
-        var elements = new MemberList(reply.BytesMax);
-        var texts = options.IsAlpha && !by.IsEmpty ? new MemberList(reply.BytesMax) : null;
+        var elements = new MemberList(bytesMax, db.Meter);
+        var texts = options.IsAlpha && !by.IsEmpty ? new MemberList(bytesMax, db.Meter) : null;
         using var items = type.Scan(db, args[1]);
         while (items.MoveNext())
         {
@@ -76,6 +79,7 @@ internal sealed class SortedElements
                 return null;
             }
 
+            db.Meter.Compute(options.IsAlpha || options.KeepsOrder ? 0 : text.Length);
             elements.Add(element, score);
         }
 

@@ -96,7 +96,7 @@ internal static class GeoSearchCommands
         var request = new GeoRequest(form, mayStore: false);
         using var set = cx.SortedSet(cx.Args[request.KeyAt]);
         return set.IsWrongType || !request.TryRead(cx.Args, set, cx.Reply) ? null
-            : Answer(cx.Reply, request, FoundPlaces.Find(set, request, cx.Reply.BytesMax));
+            : Answer(cx.Reply, request, FoundPlaces.Find(set, request, cx.Reply.BytesMax, cx.Db.Meter));
     }
 
     private static void Store(ref WriteContext cx, GeoForm form)
@@ -111,7 +111,7 @@ internal static class GeoSearchCommands
         FoundPlaces found;
         try
         {
-            found = FoundPlaces.Find(source, request, ProtocolLimits.ReplyBytesMax);
+            found = FoundPlaces.Find(source, request, ProtocolLimits.ReplyBytesMax, cx.Db.Meter);
         }
         catch (ReplyTooLargeException)
         {
