@@ -161,6 +161,12 @@ internal static class Limits
     /// <summary>Each of these two on a node with enough memory.</summary>
     public const int FullQueueBytes = 64 * MiB;
 
+    /// <summary>Later writes to the same key pay for a value of this size while it is in flight.</summary>
+    public const int PendingValueSizeMin = 16 * 1024;
+
+    /// <summary>The keys of such values share so many slots.</summary>
+    public const int PendingValueSlots = 4096;
+
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 

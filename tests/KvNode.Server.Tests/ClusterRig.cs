@@ -138,7 +138,7 @@ internal sealed class RigNode : IAsyncDisposable
         var sink = new Sink();
         var (raw, _) = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(key), Wire.Bytes(value));
         proposer.BeginTurn();
-        proposer.AddWrite(sink, raw, isLong: false);
+        proposer.AddWrite(sink, raw);
         proposer.EndTurn();
         return await sink.Reply.WaitAsync(Patience);
     }

@@ -28,8 +28,8 @@ public class FailureRepliesTests
         byte[] transaction = [.. header, .. Wire.Encode(Wire.Bytes("FLUSHDB")).Raw, .. Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("foo")).Raw];
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: true)));
         var sink = new Sink();
-        batch.AddWrite(sink, transaction, isLong: false);
-        batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("123456789")).Raw, isLong: false);
+        batch.AddWrite(sink, transaction);
+        batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("123456789")).Raw);
         _ = batch.Seal();
         batch.Complete(ElsewhereLed);
         Assert.Equal("-MOVED 12182 h:1\r\n-MOVED 12739 h:1\r\n", sink.Replies);
@@ -117,7 +117,7 @@ public class FailureRepliesTests
     {
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         var sink = new OwnSink();
-        batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("foo")).Raw, isLong: false);
+        batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("foo")).Raw);
         _ = batch.Seal();
         batch.Replies.Integer(1);
         Assert.True(batch.HandOver(0));
@@ -142,7 +142,7 @@ public class FailureRepliesTests
             }
             else
             {
-                batch.AddWrite(sink, raw, isLong: false);
+                batch.AddWrite(sink, raw);
             }
         }
 

@@ -70,6 +70,9 @@ internal sealed class LoneNode : IDisposable
     /// <summary>The most that an entry left in the store's buffers.</summary>
     public long LargestBuffer => _engine.LargestBuffer;
 
+    /// <summary>The most commands that an entry had.</summary>
+    public int MostWrites => _engine.MostWrites;
+
     /// <summary>The time that the following entries carry.</summary>
     public long TimeMs
     {
@@ -317,6 +320,8 @@ internal sealed class LoneNode : IDisposable
 
         public long LargestBuffer { get; private set; }
 
+        public int MostWrites { get; private set; }
+
         public int ClusterLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
 
         public long TimeMs { get; set; }
@@ -439,6 +444,7 @@ internal sealed class LoneNode : IDisposable
                 return;
             }
 
+            MostWrites = Math.Max(MostWrites, EntryHeader.Read(payload.Span).Count);
             IsLastLong = _machine.IsLong(payload.Span);
             _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(1, StampMs))], []);
             var took = Posix.ThreadTime() - began;

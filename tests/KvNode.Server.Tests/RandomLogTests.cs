@@ -120,7 +120,7 @@ public sealed class RandomLogTests : IDisposable
             foreach (var command in _entries[number].Commands)
             {
                 replies.Database = command.Database;
-                batch.AddWrite(replies, Wire.Encode(command.Words).Raw, isLong: false);
+                batch.AddWrite(replies, Wire.Encode(command.Words).Raw);
             }
 
             return new CommittedEntry(

@@ -26,6 +26,19 @@ internal static class CommandCost
         args.Count <= spec.PlainArgumentsMax && spec.OptionWork?.IsGiven(args) != true && !spec.CopiesValue && !spec.Flags.HasFlag(CommandFlags.Slow)
         && (!ReadsValues(spec, args) || (!storeHoldsLongValues && spec.Keys.Last == spec.Keys.First && spec.KeyCountAt == 0));
 
+    /// <summary>It makes a value from other keys, which stay: so each such command can need their time and memory again.</summary>
+    public static bool CopiesKeys(CommandSpec spec) => spec is WriteCommand && (spec.TargetWordFrom > 0
+        || spec.FurtherAccess.HasFlag(KeyAccess.ReadOnly) || (spec.FurtherAccess.HasFlag(KeyAccess.Overwrite) && !spec.LeavesItems));
+
+    /// <summary>It gives a value another name or database, and does not go through its items.</summary>
+    public static bool MovesKeys(CommandSpec spec) =>
+        spec.LeavesItems && (spec.FurtherAccess.HasFlag(KeyAccess.Overwrite) || spec.LeavesDatabase is not null);
+
+    public static bool SwapsDatabases(CommandSpec spec) => spec.LeavesDatabase is not null && !spec.HasKeys;
+
+    /// <summary>The size of the items that a command moves, which its estimate leaves out.</summary>
+    public static long OfMoved(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? view.CountItems(args[1]) * ArgumentBytes : 0;
+
     /// <summary>True when even the estimate would keep others waiting.</summary>
     public static bool IsLong(CommandArgs args) =>
         args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;

@@ -31,6 +31,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     private bool[] _isRead = new bool[64];
     private int _operations;
     private bool _isLong;
+    private long _size;
     private bool _mayBeOvertaken;
 
     // The databases that the writes and the reads speak of at their ends. Both begin in database 0.
@@ -57,6 +58,9 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.Table.CommandCost"/>.</summary>
     public long Cost { get; private set; }
 
+    /// <summary>Its slots in <see cref="PendingValues"/>.</summary>
+    public List<int> PendingSlots { get; } = [];
+
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
     public RespWriter Replies { get; } = new();
 
@@ -66,12 +70,11 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public static ReadOnlySpan<byte> SelectOf(int database) => Selects[database];
 
     /// <summary>Adds a write to the entry. Under the proposer's lock.</summary>
-    /// <param name="isLong">Applying it may take long.</param>
-    /// <param name="cost">Its cost beyond copying it.</param>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
     {
-        _isLong |= isLong;
-        Cost += cost;
+        _isLong |= cost.IsLong;
+        _size = Math.Max(_size, cost.Size);
+        Cost += cost.Work;
         MakeRoomForHeader();
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
         Append(ref _payload, ref _payloadLength, raw);
@@ -80,11 +83,10 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     }
 
     /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
-    /// <inheritdoc cref="AddWrite"/>
-    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         _mayBeOvertaken = true;
-        AddWrite(sink, raw, isLong, cost);
+        AddWrite(sink, raw, cost);
     }
 
     /// <summary>Adds a read to run after the writes added so far. Under the proposer's lock.</summary>
@@ -151,7 +153,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         Sealed = true;
         if (_payloadLength > 0)
         {
-            new EntryHeader(Writes, _isLong || ReadsAreLong).Write(_payload);
+            new EntryHeader(Writes, _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong) { Size = _size }.Write(_payload);
         }
 
         return _payload.AsMemory(0, _payloadLength);
@@ -245,6 +247,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         _readsLength = 0;
         _payloadLength = 0;
         _isLong = false;
+        _size = 0;
         _mayBeOvertaken = false;
         _writesDatabase = 0;
         _readsDatabase = 0;

@@ -7,13 +7,14 @@ namespace KvNode.Server.Execution;
 /// </summary>
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
-/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions), reserved u16 (0),
-/// command count u32.</remarks>
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions), <see cref="Size"/> in
+/// 4 KiB u16, command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
     public const int Bytes = 8;
     public const byte Version = 1;
 
+    private const int SizeUnit = 4096;
     private const byte LongFlag = 1;
     private const byte NoRevisionsFlag = 2;
     private const byte AllFlags = LongFlag | NoRevisionsFlag;
@@ -21,16 +22,23 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
     public bool HasNoRevisions { get; init; }
 
+    /// <summary>The largest <see cref="WriteCost.Size"/> of the commands. It only paces the writes of other nodes; release 1.0.0 writes 0, and
+    /// does not read it.</summary>
+    public long Size { get; init; }
+
     public void Write(Span<byte> target)
     {
         target[0] = Version;
         target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0));
-        BinaryPrimitives.WriteUInt16LittleEndian(target[2..], 0);
+        BinaryPrimitives.WriteUInt16LittleEndian(target[2..], (ushort)Math.Min(Size / SizeUnit, ushort.MaxValue));
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
 
     /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
     public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || payload[1] != 0;
+
+    /// <summary>The <see cref="Size"/> of a payload that nobody has checked.</summary>
+    public static long SizeIn(ReadOnlySpan<byte> payload) => payload.Length < Bytes ? 0 : (long)BinaryPrimitives.ReadUInt16LittleEndian(payload[2..]) * SizeUnit;
 
     /// <exception cref="InvalidDataException">The payload was written by something else or by a newer version.</exception>
     public static EntryHeader Read(ReadOnlySpan<byte> payload)

@@ -26,6 +26,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
+    public PendingValues Pending { get; } = new(executor.Table);
+
     public EntryId Durable
     {
         get
@@ -61,6 +64,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public bool IsLong(ReadOnlySpan<byte> payload) =>
         !payload.IsEmpty && (EntryHeader.MayBeLong(payload) || (store.HasColdPages && _lookout.MayWait(payload)));
+
+    public void Expect(ulong index, ReadOnlySpan<byte> payload) => Pending.Expect(index, payload);
 
     public bool IsCold => store.HasColdPages;
 
@@ -117,6 +122,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.EndStretch(Environment.TickCount64 - beganMs);
         var last = entries[^1];
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : last.Stamp.TimeMs, engineState);
+        Pending.NoteApplied(last.Id.Index);
         HoldClock();
         executor.Channels.Release();
         executor.State.Sink?.Release();

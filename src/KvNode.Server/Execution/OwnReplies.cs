@@ -16,7 +16,7 @@ internal abstract class OwnReplies : IReplySink
             foreach (var (database, raw) in writes)
             {
                 Database = database;
-                proposer.AddWrite(this, raw, isLong: false);
+                proposer.AddWrite(this, raw);
             }
         }
         finally
@@ -68,7 +68,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
     public static Task<byte[]> ToAsync(Proposer proposer, ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null)
     {
         var reply = new OwnReply(count: 1, takePart);
-        proposer.AddLoneWrite(reply, write, isLong, cost: 0);
+        proposer.AddLoneWrite(reply, write, WriteCost.Of(0, isLong));
         return reply._reply.Task;
     }
 

@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Raft;
 
 namespace KvNode.Server.Execution;
@@ -19,7 +20,6 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     private readonly Stack<CommandBatch> _pool = new();
     private CommandBatch? _open;
     private long _bytesInFlight;
-    private long _costInFlight;
     private long _largeBytesInFlight;
     private volatile bool _wasRefused;
 
@@ -32,8 +32,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         ? Volatile.Read(ref _bytesInFlight) > Limits.UncommittedBytesMax
         : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
 
-    /// <summary>False when the writes in flight cost so much that further ones that cost anything must wait.</summary>
-    public bool HasRoomForCost => Interlocked.Read(ref _costInFlight) <= CommandLimits.CostInFlightMax;
+    /// <summary>A client's write that costs anything needs room here.</summary>
+    public CostInFlight InFlight { get; } = new();
+
+    /// <summary>The state machine adds the writes of other nodes.</summary>
+    public PendingValues Pending { get; init; } = new(CommandTable.Default);
 
     /// <summary>The leader did not take the last write, or will not take the next one, mostly because its disk is full. Batches that are refused fail as a
     /// whole, so reads have others then, and each connection waits for its write.</summary>
@@ -49,45 +52,37 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Adds a write that has a batch of its own, and may pass others. So the connection has nothing outstanding, and adds
     /// nothing more until it is answered. Not within a turn: others need not wait while the bytes are copied.</summary>
-    /// <inheritdoc cref="AddWrite"/>
-    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         var batch = new CommandBatch(this);
-        batch.AddLargeWrite(sink, raw, isLong, cost);
-        Interlocked.Add(ref _costInFlight, cost);
+        batch.AddLargeWrite(sink, raw, cost);
+        NoteCost(batch, raw, cost);
         Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes);
         engine.Propose(batch);
     }
 
     /// <summary>Adds one write, large or not. Not within a turn. The connection adds nothing more until it is answered.</summary>
-    /// <inheritdoc cref="AddWrite"/>
-    public void AddLoneWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost)
+    public void AddLoneWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         if (raw.Length >= CommandLimits.LargeCommandBytes)
         {
-            AddLargeWrite(sink, raw, isLong, cost);
+            AddLargeWrite(sink, raw, cost);
             return;
         }
 
         BeginTurn();
-        AddWrite(sink, raw, isLong, cost);
+        AddWrite(sink, raw, cost);
         EndTurn();
     }
 
     /// <summary>Adds a write. Within a turn.</summary>
-    /// <param name="isLong">Applying it may take long.</param>
-    /// <param name="cost">Its cost beyond copying it, see <see cref="Commands.Table.CommandCost"/>.</param>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, bool isLong, long cost = 0)
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
     {
-        if (cost > 0)
-        {
-            Interlocked.Add(ref _costInFlight, cost);
-        }
-
         var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
-        batch.AddWrite(sink, raw, isLong, cost);
+        batch.AddWrite(sink, raw, cost);
+        NoteCost(batch, raw, cost);
         Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
         if (!isOpen)
         {
@@ -183,9 +178,14 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             _wasRefused = outcome.Status == ProposalStatus.Dropped;
         }
 
+        if (batch.PendingSlots.Count > 0)
+        {
+            Pending.Release(batch.PendingSlots);
+        }
+
         if (batch.Cost > 0)
         {
-            Interlocked.Add(ref _costInFlight, -batch.Cost);
+            InFlight.Remove(batch.Cost);
         }
     }
 
@@ -200,6 +200,20 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             {
                 _pool.Push(batch);
             }
+        }
+    }
+
+    private void NoteCost(CommandBatch batch, ReadOnlySpan<byte> raw, in WriteCost cost)
+    {
+        if (cost.Work > 0)
+        {
+            InFlight.Add(cost.Work);
+        }
+
+        var size = Math.Max(cost.Size, raw.Length);
+        if (size >= Limits.PendingValueSizeMin)
+        {
+            Pending.Add(raw, size, batch.PendingSlots);
         }
     }
 

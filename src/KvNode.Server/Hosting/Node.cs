@@ -257,7 +257,10 @@ internal sealed class Node : IAsyncDisposable
         _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, _options.MemoryBoundBytes);
         var proposer = new Proposer(
             _engine,
-            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved));
+            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved))
+        {
+            Pending = _machine.Pending,
+        };
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
         _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
         _control = new NodeControl(

@@ -120,17 +120,39 @@ internal sealed class ClientConnection : IDisposable
         await Output.WhenFlushedAsync();
     }
 
-    /// <summary>Waits until the writes in flight leave room for one that costs much.</summary>
-    /// <param name="forSubscribers">It also waits until the subscribers have caught up.</param>
-    /// <returns>False when the client went away meanwhile.</returns>
-    public async ValueTask<bool> WaitForRoomAsync(bool forSubscribers = false)
+    /// <summary>Waits for a write's turn and for room among the writes in flight, and proposes it.</summary>
+    /// <param name="findCost">Its cost behind the writes that are in flight now.</param>
+    /// <param name="forSubscribers">It first waits until the subscribers have caught up.</param>
+    /// <returns>False when the client went away meanwhile: nothing was proposed.</returns>
+    public async ValueTask<bool> TryProposeInTurnAsync(Func<WriteCost> findCost, Action<WriteCost> propose, bool forSubscribers = false)
     {
-        while (!Output.Closed && (!_services.Proposer.HasRoomForCost || (forSubscribers && _services.Node.Channels.IsBehind)))
+        while (!Output.Closed && forSubscribers && _services.Node.Channels.IsBehind)
         {
             await Task.Delay(1);
         }
 
-        return !Output.Closed;
+        var inFlight = _services.Proposer.InFlight;
+        await inFlight.WaitForTurnAsync();
+        try
+        {
+            while (!Output.Closed)
+            {
+                var cost = findCost();
+                if (inFlight.FindRoom(cost.Work) is not { } change)
+                {
+                    propose(cost);
+                    return true;
+                }
+
+                await change;
+            }
+
+            return false;
+        }
+        finally
+        {
+            inFlight.EndTurn();
+        }
     }
 
     /// <summary>Waits for what may take long. A client that sends nothing more gets its replies, but most such clients have gone: a long wait

@@ -113,7 +113,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public async ValueTask<byte[]?> WriteAsNodeAsync(IReadOnlyList<byte[][]> commands)
     {
         var inner = new InnerReply(_services, _connection, _reader);
-        _services.Proposer.AddLoneWrite(inner, OwnTransaction.Encode(commands), isLong: true, cost: 0);
+        _services.Proposer.AddLoneWrite(inner, OwnTransaction.Encode(commands), WriteCost.Of(0, isLong: true));
         return OwnTransaction.FailureIn(await inner.WaitAsync());
     }
 

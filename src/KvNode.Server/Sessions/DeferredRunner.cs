@@ -20,6 +20,7 @@ internal sealed class DeferredRunner(
             return;
         }
 
+        var version = services.Proposer.Pending.Version;
         var isAnswered = command.IsSlow ? await TryAnswerAsideAsync(command) : TryAnswer(command);
         if (isAnswered || (spec.Wait is { } rule && await blocked.TryRunAsync(command, rule)))
         {
@@ -28,7 +29,7 @@ internal sealed class DeferredRunner(
 
         await (spec switch
         {
-            WriteCommand => WriteAsync(command),
+            WriteCommand => WriteAsync(command, version),
             TransactionCommand => transaction.WatchAsync(command),
             _ => AnswerAsync(command),
         });
@@ -68,13 +69,17 @@ internal sealed class DeferredRunner(
     }
 
     // A write that costs much enters the log when those in flight leave room, and its client's next command waits for it.
-    private async ValueTask WriteAsync(PendingCommand command)
+    private async ValueTask WriteAsync(PendingCommand command, long version)
     {
-        if (await connection.WaitForRoomAsync(forSubscribers: command.Spec.Flags.HasFlag(CommandFlags.PubSub) && services.Node.Channels.IsBehind))
-        {
-            connection.Replies.Expect(1);
-            invoker.Propose(command, sink);
-        }
+        var estimated = invoker.CostOf(command);
+        _ = await connection.TryProposeInTurnAsync(
+            () => estimated.Behind(services.Proposer.Pending.SizeFor(command.Spec, command.Args, version), command.Spec),
+            cost =>
+            {
+                connection.Replies.Expect(1);
+                invoker.Propose(command, sink, cost);
+            },
+            forSubscribers: command.Spec.Flags.HasFlag(CommandFlags.PubSub));
     }
 
     private async ValueTask AnswerAsync(PendingCommand command)

@@ -7,6 +7,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -55,6 +56,9 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private readonly ReplyQueue _replies = session.Connection.Replies;
     private readonly ClientState _client = session.Client;
     private readonly RespWriter _reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
+
+    // As it was before the pass opened a view.
+    private readonly long _pendingVersion = session.Services.Proposer.Pending.Version;
     private StoreReadView? _view;
 
     // The store's state when the pass began to add: good enough for estimates, too old for answers.
@@ -90,6 +94,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         if (_replies.Outstanding == 0)
         {
             _session.Sink.LongestWriteBytes = 0;
+            _session.Sink.AddedBytes = 0;
         }
 
         if (_session.Held.Reason != HoldReason.None && DispatchHeld() is not Turn.Next and var held)
@@ -255,7 +260,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
             if (!_services.Store.HoldsLongValues)
             {
-                return Write(spec, args, isLong: false);
+                return Write(spec, args, cost: default);
             }
         }
 
@@ -280,7 +285,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         {
             Route.TransactionStep => RunStep((TransactionCommand)spec, args),
             Route.Queue => Enqueue(spec, args),
-            Route.Write => Write(spec, args, isLong: false),
+            Route.Write => Write(spec, args, WriteCost.Of(spec, estimate: 0, moved: 0)),
             Route.EstimatedWrite => WriteWithinCost(spec, args),
             Route.Script => RunScript(spec, args),
             Route.ReadForm => DispatchByRoute(ReadRowOf(spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
@@ -354,23 +359,24 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     }
 
     // The bytes of a large one take a way of their own, on which it could pass the writes before it.
-    private Turn Write(CommandSpec spec, CommandArgs args, bool isLong, long cost = 0) =>
-        _services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !Direct) ? Defer(spec, args) : Add(args.Raw, isLong, cost);
+    private Turn Write(CommandSpec spec, CommandArgs args, in WriteCost cost) =>
+        _services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !Direct) ? Defer(spec, args) : Add(spec, args.Raw, cost);
 
-    private Turn Add(ReadOnlySpan<byte> raw, bool isLong, long cost)
+    private Turn Add(CommandSpec spec, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         Owe();
         var sink = _session.Sink;
         sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
+        sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.GrownLength is not null) ? raw.Length : 0;
         if (raw.Length < CommandLimits.LargeCommandBytes)
         {
-            _services.Proposer.AddWrite(sink, raw, isLong, cost);
+            _services.Proposer.AddWrite(sink, raw, cost);
             return Turn.Next;
         }
 
         Settle();
         EndAdding();
-        _services.Proposer.AddLargeWrite(sink, raw, isLong, cost);
+        _services.Proposer.AddLargeWrite(sink, raw, cost);
         return Turn.Full;
     }
 
@@ -389,7 +395,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             return WriteWithinCost(spec, args);
         }
 
-        var cost = spec.Work is null ? 0 : ScriptCosts.Estimate(args);
+        var cost = BehindPending(WriteCost.Of(spec.Work is null ? 0 : ScriptCosts.Estimate(args), isLong: true), spec, args);
         return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args);
     }
 
@@ -402,22 +408,28 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         // The copied value may be one that the same pipeline has just written.
-        var cost = CommandCost.EstimateAtOnce(spec, args, Estimates()) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
-        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost) : Defer(spec, args, isSlow: cost > CommandLimits.CostInFlightMax && !spec.AppliesSlowly);
+        var view = Estimates();
+        var estimate = CommandCost.EstimateAtOnce(spec, args, view) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
+        var cost = BehindPending(WriteCost.Of(spec, estimate, CommandCost.OfMoved(spec, args, view)), spec, args)
+            .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, _session.Sink.AddedBytes);
+        return HasRoomFor(cost) ? WriteLogForm(spec, args, cost)
+            : Defer(spec, args, isSlow: cost.Work > CommandLimits.CostInFlightMax && !spec.AppliesSlowly);
     }
 
-    private readonly bool HasRoomFor(long cost) => cost <= CommandLimits.CostInFlightMax && _services.Proposer.HasRoomForCost;
+    private readonly WriteCost BehindPending(in WriteCost cost, CommandSpec spec, CommandArgs args) =>
+        cost.Behind(_services.Proposer.Pending.SizeFor(spec, args, _pendingVersion), spec);
+
+    private readonly bool HasRoomFor(in WriteCost cost) => _services.Proposer.InFlight.HasRoomFor(cost.Work);
 
     /// <summary>Adds a write that may stand in the log otherwise than the client sent it.</summary>
-    private Turn WriteLogForm(CommandSpec spec, CommandArgs args, long cost)
+    private Turn WriteLogForm(CommandSpec spec, CommandArgs args, in WriteCost cost)
     {
-        var isLong = spec.AppliesSlowly || cost > CommandLimits.PromptCostMax;
         if (_client.LogFormOf(spec, args) is not { } raw)
         {
-            return Write(spec, args, isLong, cost);
+            return Write(spec, args, cost);
         }
 
-        return raw.Length >= CommandLimits.LargeCommandBytes || _services.Proposer.ExpectsRefusal ? Defer(spec, args) : Add(raw, isLong, cost);
+        return raw.Length >= CommandLimits.LargeCommandBytes || _services.Proposer.ExpectsRefusal ? Defer(spec, args) : Add(spec, raw, cost);
     }
 
     private readonly CommandSpec ReadRowOf(CommandSpec write)
@@ -570,15 +582,17 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         return transaction.HasWrites ? TryWrite(transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(transaction);
     }
 
-    private bool TryWrite(QueuedTransaction transaction, long cost)
+    private bool TryWrite(QueuedTransaction transaction, long estimate)
     {
-        if ((cost > 0 && !HasRoomFor(cost)) || _services.Proposer.ExpectsRefusal)
+        var cost = _session.Transaction.CostOf(estimate, _pendingVersion, _session.Sink.AddedBytes);
+        if ((cost.Work > 0 && !HasRoomFor(cost)) || _services.Proposer.ExpectsRefusal)
         {
             return false;
         }
 
         Owe();
-        _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, isLong: transaction.AppliesSlowly || cost > CommandLimits.PromptCostMax, cost);
+        _session.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
+        _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, cost);
         return true;
     }
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -50,12 +49,23 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         services.Executor.Read((ReadCommand)spec!, args, view, reply);
     }
 
-    /// <summary>Gives a write whose cost is known to the log. The client adds nothing more until it is answered.</summary>
-    public void Propose(PendingCommand write, IReplySink sink)
+    /// <summary>The cost of a write that the gate has estimated.</summary>
+    public WriteCost CostOf(PendingCommand write)
     {
-        var isLong = write.Spec.AppliesSlowly || write.Spec.Flags.HasFlag(CommandFlags.Slow) || write.Cost > CommandLimits.PromptCostMax;
+        if (!CommandCost.MovesKeys(write.Spec))
+        {
+            return WriteCost.Of(write.Spec, write.Cost, moved: 0);
+        }
+
+        using var view = reader.OpenView();
+        return WriteCost.Of(write.Spec, write.Cost, CommandCost.OfMoved(write.Spec, write.Args, view));
+    }
+
+    /// <summary>Gives a write to the log. The client adds nothing more until it is answered.</summary>
+    public void Propose(PendingCommand write, IReplySink sink, WriteCost cost)
+    {
         var form = write.Spec.LogForm is null ? null : client.LogFormOf(write.Spec, write.Args);
-        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, isLong, write.Cost);
+        services.Proposer.AddLoneWrite(sink, form ?? write.Raw, cost);
     }
 
     /// <summary>Runs a command for one of this connection's that waits, which gets the reply.</summary>
@@ -75,7 +85,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         }
         else if (command.Spec is WriteCommand)
         {
-            Propose(command, inner);
+            Propose(command, inner, CostOf(command));
         }
         else
         {

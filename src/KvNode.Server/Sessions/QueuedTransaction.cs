@@ -82,6 +82,9 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <inheritdoc cref="CommandSpec.AppliesSlowly"/>
     public bool AppliesSlowly => _cost.AppliesSlowly;
 
+    /// <summary>Its commands of which <see cref="CommandCost.CopiesKeys"/> is true.</summary>
+    public int Copies { get; private set; }
+
     /// <summary>To estimate its cost would keep others waiting.</summary>
     public bool IsLong => _arguments > CommandLimits.PromptArgumentsMax || _length > CommandLimits.PromptBytesMax;
 
@@ -155,6 +158,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
         Append(logForm ?? args.Raw);
         _inView++;
         HasWrites |= spec is WriteCommand;
+        Copies += CommandCost.CopiesKeys(spec) ? 1 : 0;
         _cost.Add(spec, args);
         return true;
     }
@@ -200,6 +204,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
         _localBytes = 0;
         _locals.Clear();
         HasWrites = false;
+        Copies = 0;
         _cost = default;
     }
 

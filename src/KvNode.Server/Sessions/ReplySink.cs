@@ -19,6 +19,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
     /// <summary>Bytes of the longest write that is outstanding, or of one before them. The session's thread.</summary>
     public int LongestWriteBytes { get; set; }
 
+    /// <summary>Bytes of the writes that add to their values, since nothing was outstanding. The session's thread.</summary>
+    public long AddedBytes { get; set; }
+
     public bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
 
     public void CutOff(string reason) => connection.CutOff(reason);

@@ -16,6 +16,9 @@ internal sealed class Transaction(
     private readonly QueuedTransaction _queued = client.Queued;
     private UserRights? _rightsAtMulti;
 
+    // As it was before the estimate.
+    private long _pendingVersion;
+
     /// <summary>Takes a step that needs no store.</summary>
     /// <returns>False: it is a WATCH or an EXEC that has to run.</returns>
     public bool TryAnswer(TransactionCommand command, RespWriter reply)
@@ -118,8 +121,21 @@ internal sealed class Transaction(
         connection.Replies.Answer(reply.Written);
     }
 
+    /// <summary>The cost of the queued commands behind the writes in flight.</summary>
+    /// <param name="version">See <see cref="PendingValues.Version"/>.</param>
+    /// <param name="addedBytes">See <see cref="ReplySink.AddedBytes"/>.</param>
+    public WriteCost CostOf(long estimate, long version, long addedBytes)
+    {
+        var cost = WriteCost.Of(estimate, _queued.AppliesSlowly).WithCopies(_queued.Copies, addedBytes);
+
+        // To look at all keys of a long one would keep others waiting.
+        return _queued.IsLong ? cost with { Work = Math.Max(cost.Work, _queued.Copies > 0 ? CommandLimits.CostInFlightMax : 0) }
+            : cost.Behind(services.Proposer.Pending, version, services.Table, _queued.Commands);
+    }
+
     public async ValueTask ExecuteAsync()
     {
+        _pendingVersion = services.Proposer.Pending.Version;
         using var reply = connection.NewReply();
         connection.Replies.Expect(1);
         try
@@ -182,16 +198,8 @@ internal sealed class Transaction(
         return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments);
     }
 
-    private async ValueTask<bool> TryWriteAsync(IReplySink target, long cost)
-    {
-        if (!await connection.WaitForRoomAsync())
-        {
-            return false;
-        }
-
-        services.Proposer.AddLoneWrite(target, _queued.Bytes, isLong: _queued.AppliesSlowly || cost > CommandLimits.PromptCostMax, cost);
-        return true;
-    }
+    private ValueTask<bool> TryWriteAsync(IReplySink target, long estimate) => connection.TryProposeInTurnAsync(
+        () => CostOf(estimate, _pendingVersion, addedBytes: 0), cost => services.Proposer.AddLoneWrite(target, _queued.Bytes, cost));
 
     /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
     private async ValueTask ReadAsync(RespWriter reply, bool isPart)

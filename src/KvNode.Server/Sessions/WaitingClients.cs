@@ -222,7 +222,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 if (waiter.Spec is WriteCommand)
                 {
-                    _proposer.AddLoneWrite(waiter.Sink, raw, isLong: cost > CommandLimits.PromptCostMax, cost);
+                    _proposer.AddLoneWrite(waiter.Sink, raw, WriteCost.Of(cost));
                 }
                 else
                 {

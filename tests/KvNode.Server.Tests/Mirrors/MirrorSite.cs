@@ -39,7 +39,7 @@ internal sealed class MirrorSite(string directory, string name) : IDisposable
     {
         var reply = new Reply();
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
-        batch.AddWrite(reply, Wire.Encode(words).Raw, isLong: false);
+        batch.AddWrite(reply, Wire.Encode(words).Raw);
         _node.Machine.Apply([new CommittedEntry(new EntryId(_term, ++_index), EntryKind.Normal, batch.Close(), batch, new EntryStamp(1, ClockMs))], "state"u8);
         batch.Complete(new ProposalOutcome(ProposalStatus.Committed));
         return reply.Text;

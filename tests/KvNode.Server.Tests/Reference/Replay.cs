@@ -139,7 +139,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     {
         _replies.SetLength(0);
         var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
-        batch?.AddWrite(this, write, isLong: false);
+        batch?.AddWrite(this, write);
         var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs));
         _node.Machine.Apply([entry], "reference"u8);
         batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
