@@ -18,6 +18,15 @@ public static class StoreLimits
     /// <summary>From here on a value is long: copying it takes a good part of a millisecond.</summary>
     public const int LongValueBytes = 1024 * 1024;
 
+    /// <summary>Most bytes of items that a collection keeps in its head. Beyond that, a write copies more than it saves.</summary>
+    public const int InlineBytesMax = 512;
+
+    /// <summary>Most fields, members or elements there.</summary>
+    public const int InlineEntriesMax = 128;
+
+    /// <summary>Most bytes of inline items that one batch writes and then replaces. Collections that it changes again after that get records.</summary>
+    public const int ReplacedInlineBytesMax = 16 * 1024 * 1024;
+
     /// <summary>The last moment at which a key can expire, in milliseconds since 1970.</summary>
     public const long ExpireAtMsMax = long.MaxValue;
 

@@ -21,9 +21,10 @@ public readonly record struct KeyInfo(ValueKind Kind, long Revision, long Expire
 /// <code>
 /// tag 1 | revision 8 | expire-at 8 (if tag &amp; 0x10) | string: its bytes              | CRC-32C 4 of key and all before it
 ///                                                    | others: id 8, count 8, metadata |
+///                                                    | if tag &amp; 0x20: count 1, metadata, items |
 /// </code>
-/// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). Reserved tag bits, not written at
-/// level 1: 0x20 items inline, 0x40 extensions.
+/// The write buffer holds the same bytes without the checksum (<see cref="RecordChecksum"/>). The tag bit 0x40 is reserved for
+/// extensions.
 /// </remarks>
 internal static class ValueHead
 {
@@ -43,6 +44,7 @@ internal static class ValueHead
 
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
+    private const byte InlineFlag = 0x20;
     private const byte FormMask = 0xE0;
     private const int ShortBytes = 9;
     private const int IdAndCountBytes = 16;
@@ -50,7 +52,10 @@ internal static class ValueHead
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
 
     /// <summary>The value has a form that a program of level 1 cannot read.</summary>
-    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is 0x20 or 0x80;
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or 0x80;
+
+    /// <summary>The value is a collection that has its items in its head, and no id.</summary>
+    public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0;
 
     public static long Revision(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(stored[1..]);
 
@@ -73,15 +78,20 @@ internal static class ValueHead
     public static ReadOnlySpan<byte> Payload(ReadOnlySpan<byte> stored) =>
         stored[((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax)..];
 
-    /// <summary>The collection's id; 0 for a string.</summary>
+    /// <summary>The collection's id; 0 for a string, and for inline items.</summary>
     public static ulong CollectionId(ReadOnlySpan<byte> stored) =>
-        Kind(stored) == ValueKind.String ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
+        Kind(stored) == ValueKind.String || IsInline(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
 
     /// <summary>Number of items of a collection.</summary>
-    public static long ItemCount(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(Payload(stored)[8..]);
+    public static long ItemCount(ReadOnlySpan<byte> stored) =>
+        IsInline(stored) ? Payload(stored)[0] : BinaryPrimitives.ReadInt64BigEndian(Payload(stored)[8..]);
 
     /// <summary>The collection's type keeps these bytes beside the number of items.</summary>
-    public static ReadOnlySpan<byte> Metadata(ReadOnlySpan<byte> stored) => Payload(stored)[IdAndCountBytes..];
+    public static ReadOnlySpan<byte> Metadata(ReadOnlySpan<byte> stored, ValueLayout layout) =>
+        Payload(stored).Slice(IsInline(stored) ? 1 : IdAndCountBytes, layout.MetadataBytes);
+
+    /// <summary>The entries of the items in an inline head.</summary>
+    public static ReadOnlySpan<byte> InlineEntries(ReadOnlySpan<byte> stored, ValueLayout layout) => Payload(stored)[(1 + layout.MetadataBytes)..];
 
     /// <summary>Writes the head.</summary>
     /// <returns>Its length.</returns>
@@ -110,6 +120,17 @@ internal static class ValueHead
         return length + IdAndCountBytes + metadata.Length;
     }
 
+    /// <summary>Writes an inline head up to its entries.</summary>
+    /// <returns>The length of that.</returns>
+    public static int WriteInline(Span<byte> target, in KeyInfo info, int count, ReadOnlySpan<byte> metadata)
+    {
+        var length = Write(target, info);
+        target[0] |= InlineFlag;
+        target[length] = checked((byte)count);
+        metadata.CopyTo(target[(length + 1)..]);
+        return length + 1 + metadata.Length;
+    }
+
     /// <summary>Gives a new head the form of a stored value, whose payload it takes over.</summary>
     public static void CopyForm(Span<byte> head, ReadOnlySpan<byte> stored) => head[0] |= (byte)(stored[0] & FormMask);
 
@@ -131,13 +152,18 @@ internal static class ValueHead
         }
 
         var stored = record[..^RecordChecksum.Bytes];
-        var known = (stored[0] & ~(KindMask | ExpiryFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
+        var known = (stored[0] & ~(KindMask | ExpiryFlag | InlineFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
         return known ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
     }
 
     private static bool HasRightLength(ReadOnlySpan<byte> stored, ValueLayout layout)
     {
         var payload = stored.Length - ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax);
+        if (IsInline(stored))
+        {
+            return layout.Packing != ItemPacking.None && payload - 1 - layout.MetadataBytes is >= 0 and <= StoreLimits.InlineBytesMax;
+        }
+
         return Kind(stored) == ValueKind.String
             ? payload is >= 0 and <= StoreLimits.ValueBytesMax
             : payload == IdAndCountBytes + layout.MetadataBytes;

@@ -1,7 +1,8 @@
 namespace KvNode.Storage;
 
 /// <summary>The form in which the store keeps a type of value. Immutable; any thread.</summary>
-/// <remarks>PERSISTED: the tag, the length of the metadata, the item kinds and <see cref="MayBeEmpty"/> of a type never change.</remarks>
+/// <remarks>PERSISTED: the tag, the length of the metadata, the item kinds, <see cref="MayBeEmpty"/> and a <see cref="Packing"/> of a type never
+/// change.</remarks>
 /// <param name="tag">See <see cref="Tag"/>.</param>
 public sealed class ValueLayout(ValueKind tag)
 {
@@ -20,10 +21,40 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>The key stays when its last item goes.</summary>
     public bool MayBeEmpty { get; init; }
 
+    /// <summary>How a small collection keeps its items in its head.</summary>
+    public ItemPacking Packing { get; init; }
+
     /// <summary>For a type that keeps one fact in two items; else null.</summary>
     public ItemCheck? Check { get; init; }
 
     internal bool HasOneItemKind => ItemKinds.Length == 1;
+
+    internal bool FitsItsPacking => Packing switch
+    {
+        ItemPacking.ByName => HasOneItemKind,
+        ItemPacking.ByValue => ItemKinds.Length == 2,
+        ItemPacking.Numbered => HasOneItemKind && MetadataBytes == sizeof(long),
+        _ => true,
+    };
+}
+
+/// <summary>The form of the items of a small collection in its head.</summary>
+public enum ItemPacking
+{
+    /// <summary>Each item is a record, however few they are.</summary>
+    None,
+
+    /// <summary>Items of one kind, in the order of their names.</summary>
+    ByName,
+
+    /// <summary>Items of two kinds, in pairs. The values of the first kind have one length. The other item has no value, and its name is the first
+    /// one's value and name. The head holds only the first item, in the order of the second. The type stores the first item before the second, says
+    /// whether each is new, and deletes the second before the first.</summary>
+    ByValue,
+
+    /// <summary>Items of one kind whose names are consecutive big-endian numbers of 8 bytes. The metadata is the first name, and the head holds no
+    /// other.</summary>
+    Numbered,
 }
 
 /// <summary>Lets <see cref="Store.Verify"/> find a collection whose items contradict each other.</summary>
@@ -52,6 +83,7 @@ public sealed class ValueLayouts
                 : _byTag[tag] is not null ? "is taken"
                 : layout.MetadataBytes is < 0 or > ValueHead.MetadataBytesMax ? $"needs 0 to {ValueHead.MetadataBytesMax} bytes of metadata"
                 : layout.ItemKinds.Length == 0 || layout.ItemKinds.AsSpan().ContainsAnyExceptInRange('a', 'z') ? "needs lower-case letters as its item kinds"
+                : !layout.FitsItsPacking ? "has other items or metadata than its packing needs"
                 : null;
             _byTag[tag] = fault is null ? layout : throw new ArgumentException($"the tag {tag} {fault}", nameof(layouts));
         }

@@ -61,7 +61,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     public long ItemCount => ValueHead.ItemCount(_keys!.Records.Stored);
 
-    public ReadOnlySpan<byte> Metadata => ValueHead.Metadata(_keys!.Records.Stored);
+    public ReadOnlySpan<byte> Metadata => ValueHead.Metadata(_keys!.Records.Stored, Layout);
 
     public ReadOnlySpan<byte> ItemName => _items!.Name;
 
@@ -90,8 +90,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         }
     }
 
-    public bool MoveNextItem() =>
-        (_items ??= Collection.ScanAll(view, ValueHead.CollectionId(_keys!.Records.Stored), Layout)).MoveNext();
+    public bool MoveNextItem() => (_items ??= new ItemsOfKey(view, _keys!.Records.Stored).Scan()).MoveNext();
 
     public void Dispose()
     {

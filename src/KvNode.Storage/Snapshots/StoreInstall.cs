@@ -47,6 +47,10 @@ public sealed class StoreInstall : IDisposable
     private readonly DiskOptions _diskOptions;
     private readonly Pipe _pipe = new(s_pipeOptions);
     private readonly Thread _loader;
+    private readonly byte[] _draft = new byte[StoreLimits.InlineBytesMax];
+
+    // Walks the items that a collection had in its draft when the next one did not fit.
+    private readonly InlineCursor _taken = new();
     private byte[] _value = [];
     private byte[] _itemName = [];
 
@@ -313,22 +317,73 @@ public sealed class StoreInstall : IDisposable
 
     private void LoadItems(SnapshotReader reader, DiskWriter writer, byte table)
     {
-        var id = _nextCollectionId++;
-        Reserve(writer, reader.Key.Length);
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
-        writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
+        var inline = new InlineItems(reader.Layout, _draft);
+        var mayBeInline = _manifest.UsesSecondLevelForms && InlineItems.AreAllowed(reader.Layout, reader.Database)
+            && reader.ItemCount <= StoreLimits.InlineEntriesMax * reader.Layout.ItemKinds.Length;
+        var hasItem = TryReadItem(reader, out var value);
+        while (hasItem && mayBeInline && TryAdd(ref inline, reader, value))
+        {
+            hasItem = TryReadItem(reader, out value);
+        }
+
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax + StoreLimits.InlineBytesMax];
+        Reserve(writer, reader.Key.Length + inline.Bytes.Length);
+        if (!hasItem && mayBeInline && inline.AgreesWith(reader.Metadata))
+        {
+            var length = ValueHead.WriteInline(head, reader.Info, inline.Items == reader.ItemCount ? inline.Items : throw Contradiction(reader), reader.Metadata);
+            inline.Bytes.CopyTo(head[length..]);
+            writer.PutStored(table, reader.Key, head[..(length + inline.Bytes.Length)]);
+            return;
+        }
 
         // Ids and names ascend, so the table of items is filled from front to back.
-        while (reader.MoveNextItem())
+        var id = _nextCollectionId++;
+        writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
+        var firstKind = (byte)reader.Layout.ItemKinds[0];
+        for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {
-            var nameBytes = Collection.PrefixBytes + reader.ItemName.Length;
-            _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
-
-            // The links of a long name fill branch pages too.
-            Reserve(writer, (long)nameBytes + (Layout.LinksOf(nameBytes) * (long)Layout.LinkBytes) + reader.ValueLength);
-            var length = ReadValue(reader, default);
-            writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, reader.Layout, reader.ItemName), _value.AsSpan(0, length));
+            PutItem(writer, id, firstKind, _taken.Name, _taken.Value);
         }
+
+        for (; hasItem; hasItem = TryReadItem(reader, out value))
+        {
+            PutItem(writer, id, KindOf(reader, out var name), name, value);
+        }
+    }
+
+    private bool TryReadItem(SnapshotReader reader, out ReadOnlySpan<byte> value)
+    {
+        var hasItem = reader.MoveNextItem();
+        var length = hasItem ? ReadValue(reader, default) : 0;
+        value = _value.AsSpan(0, length);
+        return hasItem;
+    }
+
+    /// <summary>Takes the name of the item in hand apart.</summary>
+    private static byte KindOf(SnapshotReader reader, out ReadOnlySpan<byte> name)
+    {
+        name = reader.Layout.HasOneItemKind ? reader.ItemName : reader.ItemName[1..];
+        return reader.Layout.HasOneItemKind ? (byte)reader.Layout.ItemKinds[0] : reader.ItemName[0];
+    }
+
+    /// <returns>False when the item in hand does not fit. It is of the first kind then, as all before it.</returns>
+    private static bool TryAdd(ref InlineItems inline, SnapshotReader reader, ReadOnlySpan<byte> value)
+    {
+        var kind = KindOf(reader, out var name);
+        return !inline.IsDerived(kind) ? inline.TryPut(kind, name, value, isNew: false) : inline.TryGet(kind, name, out _) ? true : throw Contradiction(reader);
+    }
+
+    private static SnapshotFormatException Contradiction(SnapshotReader reader) =>
+        new($"corrupt: the items of the key {KeyText.Show(reader.Key)} contradict each other");
+
+    private void PutItem(DiskWriter writer, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        var nameBytes = Collection.PrefixBytes + name.Length;
+        _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
+
+        // The links of a long name fill branch pages too.
+        Reserve(writer, (long)nameBytes + (Layout.LinksOf(nameBytes) * (long)Layout.LinkBytes) + value.Length);
+        writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), value);
     }
 
     /// <summary>Makes room for one more record: in the transaction, by a commit now and then, and in the map.</summary>

@@ -22,6 +22,7 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
         ListFamily.Family,
         SortFamily.Family,
         SortedSetFamily.Family,
+        SizeFamily.Family,
         GeoFamily.Family,
         StreamFamily.Family,
         TransactionFamily.Family,

@@ -17,6 +17,7 @@ internal static class RandomWords
         ["key"] = static random => $"k{random.Next(12)}",
         ["field"] = static random => $"f{random.Next(5)}",
         ["member"] = static random => $"m{random.Next(9)}",
+        ["wide"] = static random => new string((char)('a' + random.Next(8)), 10 + (30 * random.Next(3))),
         ["id"] = static random => $"{random.Next(1, 40)}-{random.Next(3)}",
         ["ms"] = static random => $"{random.Next(1, 40)}",
         ["database"] = static random => $"{random.Next(3)}",

@@ -20,15 +20,16 @@ public sealed class ValueLayoutTests : IDisposable
     [Fact]
     public void TheLayoutsStayAsTheyArePersisted() => Assert.Equal(
         [
-            (0, "string", 0, "", false),
-            (1, "hash", 0, "m", false),
-            (2, "list", 8, "l", false),
-            (3, "set", 0, "m", false),
-            (4, "zset", 0, "ms", false),
-            (5, "stream", 80, "egpu", true),
+            (0, "string", 0, "", false, ItemPacking.None),
+            (1, "hash", 0, "m", false, ItemPacking.ByName),
+            (2, "list", 8, "l", false, ItemPacking.Numbered),
+            (3, "set", 0, "m", false, ItemPacking.ByName),
+            (4, "zset", 0, "ms", false, ItemPacking.ByValue),
+            (5, "stream", 80, "egpu", true, ItemPacking.None),
         ],
         DataTypes.All.OrderBy(static type => type.Layout.Tag).Select(static type =>
-            ((int)type.Layout.Tag, Encoding.ASCII.GetString(type.Name), type.Layout.MetadataBytes, type.Layout.ItemKinds, type.Layout.MayBeEmpty)));
+            ((int)type.Layout.Tag, Encoding.ASCII.GetString(type.Name), type.Layout.MetadataBytes, type.Layout.ItemKinds, type.Layout.MayBeEmpty,
+                type.Layout.Packing)));
 
     [Theory]
     [InlineData(0, 0, "m", "the tag 0 is taken")]

@@ -19,7 +19,7 @@ internal sealed class BagType() : PlainType(ItemParts.Both, (RdbType, RdbForm.St
     // PERSISTED: the first byte of a DUMP. Redis has no such type, so it is one from 128 to 239.
     private const byte RdbType = 239;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", MetadataBytes = sizeof(long) };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", MetadataBytes = sizeof(long), Packing = ItemPacking.ByName };
 
     public override ReadOnlySpan<byte> Name => "bag"u8;
 

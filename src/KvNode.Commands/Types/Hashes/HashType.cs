@@ -15,7 +15,7 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     private const int PackedFieldsMax = 512;
     private const int PackedBytesMax = 64;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m" };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName };
 
     public override ReadOnlySpan<byte> Name => "hash"u8;
 

@@ -11,7 +11,7 @@ internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.String
 {
     public const ValueKind Tag = (ValueKind)2;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8 };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8, Packing = ItemPacking.Numbered };
 
     public override ReadOnlySpan<byte> Name => "list"u8;
 

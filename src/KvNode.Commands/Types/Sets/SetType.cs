@@ -14,7 +14,7 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
     // Redis's set-max-intset-entries.
     private const int PackedNumbersMax = 512;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m" };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName };
 
     public override ReadOnlySpan<byte> Name => "set"u8;
 

@@ -21,6 +21,7 @@ internal sealed class SortedSetType() : PlainType(
     public override ValueLayout Layout { get; } = new(Tag)
     {
         ItemKinds = "ms",
+        Packing = ItemPacking.ByValue,
         Check = new(SortedSetValue.Fingerprint, static id => $"sorted set {id} has members whose scores do not agree with its order"),
     };
 

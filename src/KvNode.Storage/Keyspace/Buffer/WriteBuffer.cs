@@ -166,6 +166,17 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
+    /// <summary>The value that the last <see cref="Put"/> has stored. Writer only.</summary>
+    public ReadOnlySpan<byte> LastValue => BufferVersion.Value(_pendingVersion);
+
+    /// <summary>Makes a copy that lives as long as the buffer's values. Writer only.</summary>
+    public ReadOnlySpan<byte> Keep(scoped ReadOnlySpan<byte> bytes)
+    {
+        var copy = new Span<byte>(_arena.Allocate(bytes.Length), bytes.Length);
+        bytes.CopyTo(copy);
+        return copy;
+    }
+
     /// <summary>Notes that the key is gone. Writer only.</summary>
     public void Delete(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash)
     {

@@ -73,7 +73,12 @@ internal sealed class ContentCheck(
                 findings.Add($"collection {id} has two keys, one of them {KeyText.Show(cursor.Key)}");
             }
 
-            if (layouts[ValueHead.Kind(stored)].Check is { } check)
+            if (ValueHead.IsInline(stored) && !new InlineItems(layouts[ValueHead.Kind(stored)], stored).IsSound(ValueHead.ItemCount(stored)))
+            {
+                findings.Add($"key {KeyText.Show(cursor.Key)} has items that are malformed, out of order, or not as many as it says");
+            }
+
+            if (id != 0 && layouts[ValueHead.Kind(stored)].Check is { } check)
             {
                 _sums[id] = (check, 0);
             }

@@ -4,9 +4,11 @@ using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
-/// <summary>The common part of all collections: a head at the user's key, and items under the collection's id.</summary>
+/// <summary>The common part of all collections: a head at the user's key, and items under the collection's id or, while they are few, in the
+/// head. No result depends on which it is.</summary>
 /// <remarks>Each type of value wraps one of these and gives its items names. A collection without items does not exist: the
-/// first item makes the key, and <see cref="Save"/> removes it with the last. <see cref="ValueLayout.MayBeEmpty"/> is the exception.</remarks>
+/// first item makes the key, and <see cref="Save"/> removes it with the last. <see cref="ValueLayout.MayBeEmpty"/> is the exception.
+/// Nobody else may look at the key between a change and <see cref="Save"/>, and no copy of the struct may be used after a change.</remarks>
 public ref struct Collection
 {
     internal const int PrefixBytes = Layout.ItemPrefixBytes;
@@ -21,7 +23,10 @@ public ref struct Collection
     private readonly ValueLayout _layout;
     private readonly ReadOnlySpan<byte> _key;
     private KeyInfo _info;
+
+    // Invariant: a collection that exists has either an id or inline items.
     private ulong _id;
+    private InlineItems _inline;
     private bool _isChanged;
 
     // A watcher has seen the key come, or go for a moment: it does not know when it expires.
@@ -47,14 +52,15 @@ public ref struct Collection
         {
             _id = ValueHead.CollectionId(stored);
             Items = ValueHead.ItemCount(stored);
-            ValueHead.Metadata(stored).CopyTo(_metadata);
+            _inline = ValueHead.IsInline(stored) ? new InlineItems(_layout, stored) : default;
+            ValueHead.Metadata(stored, _layout).CopyTo(_metadata);
         }
     }
 
     public readonly bool IsWrongType { get; }
 
     /// <summary>The key is there, with this type of value.</summary>
-    public readonly bool Exists => _id != 0;
+    public readonly bool Exists => _id != 0 || _inline.IsPresent;
 
     /// <summary>Number of items of all kinds.</summary>
     public long Items { get; private set; }
@@ -82,17 +88,18 @@ public ref struct Collection
         return target[..(PrefixBytes + member.Length)];
     }
 
-    /// <summary>The same from the name that the item has in a snapshot.</summary>
-    internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, ValueLayout layout, ReadOnlySpan<byte> name) =>
-        layout.HasOneItemKind ? NameItem(target, id, (byte)layout.ItemKinds[0], name) : NameItem(target, id, name[0], name[1..]);
-
     /// <summary>Walks all items of a collection, as a snapshot names them.</summary>
     internal static ItemCursor ScanAll(KeyspaceView view, ulong id, ValueLayout layout) =>
         new(ScanId(view, id), layout.HasOneItemKind ? PrefixBytes : sizeof(ulong), view.Meter);
 
-    /// <summary>Walks the items of a kind in the collection of this id.</summary>
-    internal static ItemCursor Scan(KeyspaceView view, ulong id, byte kind, in KeyRange members)
+    /// <summary>Walks the items of a kind in a collection of either form, or in none.</summary>
+    internal static ItemCursor Scan(KeyspaceView view, ulong id, in InlineItems inline, byte kind, scoped in KeyRange members)
     {
+        if (id == 0)
+        {
+            return inline.IsPresent ? ItemCursor.Over(view, inline, kind, members) : ItemCursor.Empty;
+        }
+
         Span<byte> end = members.End.Length == 0 ? stackalloc byte[PrefixBytes] : new byte[PrefixBytes + members.End.Length];
         return new ItemCursor(view.Layers.ScanItems(id, new KeyRange
         {
@@ -104,18 +111,19 @@ public ref struct Collection
         }), PrefixBytes, view.Meter, view.Layers);
     }
 
-    /// <inheritdoc cref="TryGet(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>
-    internal static bool TryGet(KeyspaceView view, ulong id, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
+    /// <summary>Reads an item of a collection of either form, or of none.</summary>
+    internal static bool TryGet(
+        KeyspaceView view, ulong id, scoped in InlineItems inline, byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
     {
         value = default;
-        if (member.Length > NameBytesMax)
+        if ((id == 0 && !inline.IsPresent) || member.Length > NameBytesMax)
         {
             return false;
         }
 
-        var name = view.NameItem(id, kind, member);
         view.Meter.Lookup(member.Length);
-        var isFound = view.Layers.TryGetItem(id, name, WriteBuffer.Hash(Tables.Items, name), out value);
+        var name = id == 0 ? default : view.NameItem(id, kind, member);
+        var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, WriteBuffer.Hash(Tables.Items, name), out value);
         view.Meter.Read(isFound ? value.Length : 0);
         return isFound;
     }
@@ -136,18 +144,33 @@ public ref struct Collection
         return copy;
     }
 
+    /// <summary>Counts for a copy of inline items what <see cref="CopyItems"/> counts.</summary>
+    internal static void CountCopy(WriteView writer, in InlineItems inline)
+    {
+        var items = new InlineCursor();
+        foreach (var kind in inline.Layout.ItemKinds)
+        {
+            for (items.Open(inline, (byte)kind, default); items.MoveNext();)
+            {
+                writer.Meter.Write(items.Name.Length + items.Value.Length);
+                writer.ItemBytesWritten += PrefixBytes + items.Name.Length + items.Value.Length;
+            }
+        }
+    }
+
     /// <summary>Reads an item. The span lives as long as those of the view.</summary>
     public readonly bool TryGet(byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
     {
-        value = default;
-        return _id != 0 && TryGet(_view, _id, kind, member, out value);
+        var isFound = TryGet(_view, _id, _inline, kind, member, out value);
+        value = _inline.Draft is null || value.IsEmpty ? value : _view.Layers.Top.Keep(value);
+        return isFound;
     }
 
     /// <summary>Stores an item, replacing the one of this name.</summary>
     /// <returns>True when there was none.</returns>
     public bool Put(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)
     {
-        var isNew = !TryGet(kind, member, out _);
+        var isNew = !TryGet(_view, _id, _inline, kind, member, out _);
         Put(kind, member, value, isNew);
         return isNew;
     }
@@ -158,13 +181,20 @@ public ref struct Collection
         var writer = Writer();
         writer.Meter.Write((long)member.Length + value.Length);
         Create();
-        var layers = writer.Layers;
-        var name = writer.NameItem(_id, kind, member);
-        writer.NoteLength(value);
-        writer.PutItem(name, value, isNew);
-        if (isNew)
+        if (TryDraft(writer) && _inline.TryPut(kind, member, value, isNew))
         {
-            layers.Top.Notes.NoteAdded(layers.Sequence, _id, name);
+            writer.ItemBytesWritten += PrefixBytes + member.Length + value.Length;
+        }
+        else
+        {
+            MoveToRecords(writer);
+            var name = writer.NameItem(_id, kind, member);
+            writer.NoteLength(value);
+            writer.PutItem(name, value, isNew);
+            if (isNew)
+            {
+                writer.Layers.Top.Notes.NoteAdded(writer.Sequence, _id, name);
+            }
         }
 
         Items += isNew ? 1 : 0;
@@ -174,7 +204,7 @@ public ref struct Collection
     /// <returns>True when there was an item of this name.</returns>
     public bool Delete(byte kind, scoped ReadOnlySpan<byte> member)
     {
-        var exists = TryGet(kind, member, out _);
+        var exists = TryGet(_view, _id, _inline, kind, member, out _);
         if (exists)
         {
             DeleteKnown(kind, member);
@@ -188,10 +218,15 @@ public ref struct Collection
     {
         var writer = Writer();
         writer.Meter.Write(member.Length);
-        var layers = writer.Layers;
-        var name = writer.NameItem(_id, kind, member);
-        layers.Top.DeleteItem(++layers.Sequence, name);
-        layers.Top.Notes.NoteDeleted(layers.Sequence, _id, name);
+        if (!TryDraft(writer) || !_inline.TryDelete(kind, member))
+        {
+            MoveToRecords(writer);
+            var layers = writer.Layers;
+            var name = writer.NameItem(_id, kind, member);
+            layers.Top.DeleteItem(++layers.Sequence, name);
+            layers.Top.Notes.NoteDeleted(layers.Sequence, _id, name);
+        }
+
         Items--;
         _isChanged = true;
         _isNewToWatcher |= Items == 0;
@@ -200,13 +235,21 @@ public ref struct Collection
     /// <summary>Makes an empty collection where there is none.</summary>
     public void Create()
     {
-        if (_id != 0)
+        if (Exists)
         {
             return;
         }
 
         var writer = Writer();
-        _id = writer.TakeCollectionId();
+        if (writer.UsesSecondLevelForms && InlineItems.AreAllowed(_layout, Database))
+        {
+            _inline = new InlineItems(_layout, writer.Drafts.Rent());
+        }
+        else
+        {
+            _id = writer.TakeCollectionId();
+        }
+
         if (writer.ValueWatcher is not null && Watcher is { } watcher)
         {
             // It may still have a key that has expired here.
@@ -221,20 +264,18 @@ public ref struct Collection
     /// <summary>Removes all items at once, whatever their number. Further ones belong to a new collection at the same key.</summary>
     public void Clear()
     {
-        _ = Writer().RemoveSilently(_key);
-        _id = 0;
+        Remove(Writer());
         Items = 0;
         _isChanged = true;
     }
 
     /// <summary>Walks the items of a kind, as they are now.</summary>
     /// <param name="members">Only these.</param>
-    public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) =>
-        _id == 0 ? ItemCursor.Empty : Scan(_view, _id, kind, members);
+    public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) => Scan(_view, _id, LastingItems(), kind, members);
 
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>
     /// <param name="count">Items of this kind.</param>
-    public readonly ItemOrder OrderOf(byte kind, long count) => new(_view, _id, kind, count);
+    public readonly ItemOrder OrderOf(byte kind, long count) => new(_view, _id, LastingItems(), kind, count);
 
     /// <summary>Writes the head if anything changed.</summary>
     public void Save()
@@ -248,14 +289,22 @@ public ref struct Collection
         var writer = Writer();
         if (Items == 0 && !_layout.MayBeEmpty)
         {
-            _ = writer.RemoveSilently(_key);
-            _id = 0;
+            Remove(writer);
             return;
         }
 
         Create();
         _info = _info with { Revision = writer.Revision };
-        writer.PutHead(_key, _info, _id, Items, Metadata);
+        if (_inline.IsPresent && _inline.AgreesWith(Metadata))
+        {
+            writer.PutHead(_key, _info, ref _inline, Metadata);
+        }
+        else
+        {
+            MoveToRecords(writer);
+            writer.PutHead(_key, _info, _id, Items, Metadata);
+        }
+
         if (_isNewToWatcher && _info.ExpireAtMs != 0)
         {
             Watcher?.SetExpiry(writer.Database, _key, _info.ExpireAtMs);
@@ -269,6 +318,60 @@ public ref struct Collection
         BinaryPrimitives.WriteUInt64BigEndian(bounds[sizeof(ulong)..], id + 1);
         return view.Layers.ScanItems(
             id, new KeyRange { Start = bounds[..sizeof(ulong)], End = bounds[sizeof(ulong)..], HasEnd = true });
+    }
+
+    /// <summary>The inline items as they are now, whatever is changed later.</summary>
+    private readonly InlineItems LastingItems()
+    {
+        var items = _inline;
+        if (items.Draft is not null)
+        {
+            items.MoveTo(_view.Layers.Top.Keep(items.Bytes));
+        }
+
+        return items;
+    }
+
+    /// <summary>Prepares a change of inline items.</summary>
+    /// <returns>False when the change is for records.</returns>
+    private bool TryDraft(WriteView writer)
+    {
+        if (_inline.IsPresent && _inline.Draft is null && writer.Drafts.TryReplace(_info.Revision, _inline.Bytes.Length))
+        {
+            _inline.CopyTo(writer.Drafts.Rent());
+        }
+
+        return _inline.Draft is not null;
+    }
+
+    /// <summary>Makes records of inline items, if it has such. Nothing counts this work: another node may have records already.</summary>
+    private void MoveToRecords(WriteView writer)
+    {
+        if (!_inline.IsPresent)
+        {
+            return;
+        }
+
+        using var paused = writer.Meter.Pause();
+        _id = writer.TakeCollectionId();
+        foreach (var kind in _layout.ItemKinds)
+        {
+            using var items = ItemCursor.Over(writer, _inline, (byte)kind, default);
+            while (items.MoveNext())
+            {
+                writer.Layers.Top.PutItem(++writer.Layers.Sequence, writer.NameItem(_id, (byte)kind, items.Name), items.Value, isNew: true);
+            }
+        }
+
+        writer.Drafts.Return(_inline.Draft);
+        _inline = default;
+    }
+
+    private void Remove(WriteView writer)
+    {
+        _ = writer.RemoveSilently(_key);
+        writer.Drafts.Return(_inline.Draft);
+        (_id, _inline) = (0, default);
     }
 
     private readonly WriteView Writer() =>

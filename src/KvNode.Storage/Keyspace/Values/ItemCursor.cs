@@ -1,13 +1,15 @@
 namespace KvNode.Storage;
 
-/// <summary>Walks items of one collection, as they were when the walk was opened. One thread at a time; dispose before the
-/// view.</summary>
+/// <summary>Walks items of one collection, as they were when the walk was opened. One thread at a time; dispose once, before the
+/// view. The view may then use the object for another walk.</summary>
 public sealed class ItemCursor : IDisposable
 {
     private readonly MergedCursor? _records;
     private readonly int _prefixBytes;
-    private readonly WorkMeter? _meter;
     private readonly LayerStack? _layers;
+    private readonly InlineCursor? _inline;
+    private readonly KeyspaceView? _view;
+    private WorkMeter? _meter;
     private long _stepsLost;
 
     /// <param name="records">Null: there are none.</param>
@@ -21,17 +23,46 @@ public sealed class ItemCursor : IDisposable
         _layers = layers;
     }
 
-    internal static ItemCursor Empty => new(null, 0, null);
+    private ItemCursor(KeyspaceView view) => (_view, _inline) = (view, new InlineCursor());
+
+    internal static ItemCursor Empty { get; } = new(null, 0, null);
 
     /// <summary>The field or member. Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Name => _records!.Key[_prefixBytes..];
+    public ReadOnlySpan<byte> Name => _inline is null ? _records!.Key[_prefixBytes..] : _inline.Name;
 
     /// <summary>Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Value => _records!.Stored;
+    public ReadOnlySpan<byte> Value => _inline is null ? _records!.Stored : _inline.Value;
+
+    /// <summary>Opens a walk over inline items of a kind.</summary>
+    internal static ItemCursor Over(KeyspaceView view, in InlineItems items, byte kind, scoped in KeyRange names)
+    {
+        var cursor = TakeSpare(view);
+        cursor._inline!.Open(items, kind, names);
+        return cursor;
+    }
+
+    /// <summary>The same over all kinds, as a snapshot names them.</summary>
+    internal static ItemCursor OverAll(KeyspaceView view, in InlineItems items)
+    {
+        var cursor = TakeSpare(view);
+        cursor._inline!.OpenAll(items);
+        return cursor;
+    }
 
     /// <summary>Goes to the next item; false at the end. The first call goes to the first.</summary>
     public bool MoveNext()
     {
+        if (_inline is not null)
+        {
+            var isThere = _inline.MoveNext();
+            if (isThere)
+            {
+                Charge();
+            }
+
+            return isThere;
+        }
+
         while (_records is not null && _records.Step())
         {
             if (_records.IsLive)
@@ -52,7 +83,7 @@ public sealed class ItemCursor : IDisposable
     /// <summary>Goes to the next item, deleted ones included, as <see cref="KeyCursor.Step"/> does.</summary>
     public bool Step()
     {
-        if (_layers is { IsWriting: true })
+        if (_inline is not null || _layers is { IsWriting: true })
         {
             return MoveNext();
         }
@@ -67,7 +98,7 @@ public sealed class ItemCursor : IDisposable
     }
 
     /// <summary>The item exists.</summary>
-    public bool IsLive => _records!.IsLive;
+    public bool IsLive => _inline is not null || _records!.IsLive;
 
     public void Dispose()
     {
@@ -78,13 +109,24 @@ public sealed class ItemCursor : IDisposable
 
         _stepsLost = 0;
         _records?.Dispose();
+        if (_inline is not null)
+        {
+            _view!.SpareCursor = this;
+        }
+    }
+
+    private static ItemCursor TakeSpare(KeyspaceView view)
+    {
+        var cursor = view.SpareCursor ?? new ItemCursor(view);
+        (view.SpareCursor, cursor._meter) = (null, view.Meter);
+        return cursor;
     }
 
     private void Charge()
     {
         if (_meter is { IsOn: true })
         {
-            _meter.Visit((long)Name.Length + _records!.StoredHead.Length);
+            _meter.Visit((long)Name.Length + (_inline is null ? _records!.StoredHead : _inline.Value).Length);
         }
     }
 }

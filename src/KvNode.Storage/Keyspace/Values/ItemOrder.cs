@@ -12,10 +12,12 @@ public readonly struct ItemOrder
 
     private readonly KeyspaceView _view;
     private readonly ulong _id;
+    private readonly InlineItems _inline;
     private readonly byte _kind;
     private readonly long _count;
 
-    internal ItemOrder(KeyspaceView view, ulong id, byte kind, long count) => (_view, _id, _kind, _count) = (view, id, kind, count);
+    internal ItemOrder(KeyspaceView view, ulong id, in InlineItems inline, byte kind, long count) =>
+        (_view, _id, _inline, _kind, _count) = (view, id, inline, kind, count);
 
     public long Count => _count;
 
@@ -45,6 +47,11 @@ public readonly struct ItemOrder
     /// <summary>The number of items before a name, which need not be one of theirs.</summary>
     public long CountBefore(scoped ReadOnlySpan<byte> name)
     {
+        if (_inline.IsPresent)
+        {
+            return CountAll(ItemCursor.Over(_view, _inline, _kind, new KeyRange { End = name, HasEnd = true }));
+        }
+
         if (_id == 0)
         {
             return 0;
@@ -67,9 +74,16 @@ public readonly struct ItemOrder
     public ItemCursor ScanFrom(long rank, bool descending)
     {
         var ascendingRank = descending ? _count - 1 - rank : rank;
-        if (_id == 0 || ascendingRank < 0 || rank >= _count)
+        if ((_id == 0 && !_inline.IsPresent) || ascendingRank < 0 || rank >= _count)
         {
             return ItemCursor.Empty;
+        }
+
+        if (_inline.IsPresent)
+        {
+            var inline = ItemCursor.Over(_view, _inline, _kind, new KeyRange { Descending = descending });
+            Pass(inline, rank);
+            return inline;
         }
 
         if (IsSmall && rank > FewItems && rank > _count / 2)
@@ -118,17 +132,7 @@ public readonly struct ItemOrder
         }
     }
 
-    private long CountBetween(byte[] start, byte[] end)
-    {
-        var count = 0L;
-        using var items = Scan(start, end, descending: false);
-        while (items.MoveNext())
-        {
-            count++;
-        }
-
-        return count;
-    }
+    private long CountBetween(byte[] start, byte[] end) => CountAll(Scan(start, end, descending: false));
 
     private ItemCursor Search(long rank, bool descending)
     {
@@ -184,6 +188,18 @@ public readonly struct ItemOrder
             var name = _view.NameItem(_id, _kind, items.Name);
             return descending ? Scan([], [.. name, 0], descending) : Scan(name.ToArray(), [], descending);
         }
+    }
+
+    private static long CountAll(ItemCursor opened)
+    {
+        using var items = opened;
+        var count = 0L;
+        while (items.MoveNext())
+        {
+            count++;
+        }
+
+        return count;
     }
 
     private static void Pass(ItemCursor items, long count)

@@ -1,21 +1,24 @@
 namespace KvNode.Storage;
 
-/// <summary>The items of any collection, as they are when they are asked for. A string has none.</summary>
+/// <summary>The items of any collection, which must not change while they are in use. A string has none.</summary>
 /// <remarks>It goes on to show the collection when the key is removed within the same batch. Use it no longer than the view.</remarks>
 public readonly struct ItemsOfKey
 {
     private readonly KeyspaceView _view;
     private readonly ulong _id;
+    private readonly InlineItems _inline;
 
-    internal ItemsOfKey(KeyspaceView view, ReadOnlySpan<byte> key)
+    /// <param name="stored">The key's value; empty when there is none.</param>
+    internal ItemsOfKey(KeyspaceView view, ReadOnlySpan<byte> stored)
     {
         _view = view;
-        Exists = view.TryGetStored(key, out var stored);
-        if (Exists)
+        Exists = !stored.IsEmpty;
+        Kind = Exists ? ValueHead.Kind(stored) : default;
+        if (Kind != ValueKind.String)
         {
-            Kind = ValueHead.Kind(stored);
             _id = ValueHead.CollectionId(stored);
-            Count = _id == 0 ? 0 : ValueHead.ItemCount(stored);
+            _inline = ValueHead.IsInline(stored) ? new InlineItems(view.Layouts[Kind], stored) : default;
+            Count = ValueHead.ItemCount(stored);
         }
     }
 
@@ -28,16 +31,14 @@ public readonly struct ItemsOfKey
     public long Count { get; }
 
     /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
-    public ItemCursor Scan() => _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);
+    public ItemCursor Scan() =>
+        _inline.IsPresent ? ItemCursor.OverAll(_view, _inline) : _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);
 
     /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>
-        _id == 0 ? ItemCursor.Empty : Collection.Scan(_view, _id, Collection.Member, names);
+        Collection.Scan(_view, _id, _inline, Collection.Member, names);
 
     /// <summary>Reads one of these.</summary>
-    public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value)
-    {
-        value = default;
-        return _id != 0 && Collection.TryGet(_view, _id, Collection.Member, name, out value);
-    }
+    public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value) =>
+        Collection.TryGet(_view, _id, _inline, Collection.Member, name, out value);
 }

@@ -94,6 +94,9 @@ public abstract class KeyspaceView
 
     internal LayerStack Layers { get; } = new();
 
+    /// <summary>A disposed cursor over inline items, for the next such walk; null when there is none.</summary>
+    internal ItemCursor? SpareCursor { get; set; }
+
     private protected abstract KeyCounter Counter { get; }
 
     private protected abstract KeyDraw KeyDraw { get; }
@@ -262,7 +265,7 @@ public abstract class KeyspaceView
 
     /// <summary>The <see cref="Collection.Metadata"/> of a key; empty for a string, and when there is no such key.</summary>
     public ReadOnlySpan<byte> MetadataOf(ReadOnlySpan<byte> key) =>
-        TryGetStored(key, out var stored) && ValueHead.Kind(stored) != ValueKind.String ? ValueHead.Metadata(stored) : default;
+        TryGetStored(key, out var stored) && ValueHead.Kind(stored) != ValueKind.String ? ValueHead.Metadata(stored, Layouts[ValueHead.Kind(stored)]) : default;
 
     /// <summary>The number of items that the store keeps for a key, of all kinds. A string has none.</summary>
     public long CountItems(ReadOnlySpan<byte> key) => ItemsOf(key).Count;
@@ -282,7 +285,7 @@ public abstract class KeyspaceView
     }
 
     /// <summary>The items of a collection. Only the code of its type knows what they mean.</summary>
-    public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, key);
+    public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, TryGetStored(key, out var stored) ? stored : default);
 
     /// <summary>Opens a walk. The bounds are copied.</summary>
     public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range, ClockMs));

@@ -49,7 +49,7 @@ public sealed partial class WriteView : KeyspaceView
     public IKeyWatcher? KeyWatcher { get; set; }
 
     /// <summary>Bytes of the names and values of all items that the view has stored. A write command adds the same on all nodes.</summary>
-    public long ItemBytesWritten { get; private set; }
+    public long ItemBytesWritten { get; internal set; }
 
     private protected override KeyCounter Counter => _notes.Counter;
 
@@ -57,6 +57,8 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
+
+    internal InlineDrafts Drafts { get; } = new();
 
     internal ulong NextCollectionId { get; private set; }
 
@@ -300,7 +302,11 @@ public sealed partial class WriteView : KeyspaceView
 
         scoped var payload = ValueHead.Payload(stored);
         Span<byte> copy = stackalloc byte[ValueHead.CollectionBytesMax];
-        if (ValueHead.Kind(stored) != ValueKind.String)
+        if (ValueHead.IsInline(stored))
+        {
+            Collection.CountCopy(this, new InlineItems(Layouts[ValueHead.Kind(stored)], stored));
+        }
+        else if (ValueHead.Kind(stored) != ValueKind.String)
         {
             payload.CopyTo(copy);
             ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored)));
@@ -409,6 +415,19 @@ public sealed partial class WriteView : KeyspaceView
         WrittenKeys?.Note(Database, key);
     }
 
+    /// <summary>Writes the head of a collection with its items. The items go on with the copy that is stored.</summary>
+    internal void PutHead(ReadOnlySpan<byte> key, in KeyInfo info, ref InlineItems items, ReadOnlySpan<byte> metadata)
+    {
+        Meter.Write(key.Length);
+        BeginPut(Database, key);
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
+        var length = ValueHead.WriteInline(head, info, items.Items, metadata);
+        Layers.Top.Put(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key), head[..length], items.Bytes);
+        Drafts.Return(items.Draft);
+        items.MoveTo(Layers.Top.LastValue[length..]);
+        WrittenKeys?.Note(Database, key);
+    }
+
     internal void Begin(Layers layers, DiskReader reader, in PublishedState state, ulong tablesTaken)
     {
         Layers.Open(layers, reader, state, isWriter: true);
@@ -417,6 +436,7 @@ public sealed partial class WriteView : KeyspaceView
         UsesSecondLevelForms = false;
         _published = state.Sequence;
         Revision = state.Revision;
+        Drafts.BeginBatch(Revision);
         NextCollectionId = state.NextCollectionId;
         ClockMs = state.ClockMs;
         SetTables(state.Databases, database: 0);

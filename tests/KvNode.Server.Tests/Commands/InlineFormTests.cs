@@ -1,0 +1,211 @@
+using System.Text.RegularExpressions;
+using KvNode.Commands;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+using KvNode.Storage.Snapshots;
+using KvNode.Storage.Tests;
+using KvNode.Testing;
+using KvNode.Transfer.Replicas;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>The same random commands run on a store that has only records, and on one that keeps small collections in their heads. Replies, estimates,
+/// counted work, the commands for replicas, and snapshots are equal.</summary>
+public sealed partial class InlineFormTests
+{
+    private const int Batches = 300;
+    private const int Keys = 3;
+
+    private static readonly string[] OfAllTypes =
+    [
+        "COPY {k} {k} REPLACE", "RENAME {k} {k}", "PEXPIRE {k} 40", "PERSIST {k}", "DUMP {k}", "MEMORY USAGE {k}", "OBJECT ENCODING {k}", "DEL {k}",
+        "COPY {k} {k} DB 1 REPLACE", "MOVE {k} 2",
+    ];
+
+    private static readonly Dictionary<string, string[]> Forms = new()
+    {
+        ["hash"] =
+        [
+            "HSET {k} [{m} {m}]", "HSET {k} {m} {m}", "HSETNX {k} {m} {m}", "HDEL {k} [{m}]", "HINCRBY {k} {m} {n}", "HGET {k} {m}", "HMGET {k} [{m}]",
+            "HGETALL {k}", "HLEN {k}", "HSCAN {k} 0 COUNT 1000", "HRANDFIELD {k} {n} WITHVALUES",
+        ],
+        ["set"] =
+        [
+            "SADD {k} [{m}]", "SADD {k} {m}", "SREM {k} [{m}]", "SPOP {k} {n}", "SMOVE {k} {k} {m}", "SMEMBERS {k}", "SMISMEMBER {k} [{m}]", "SRANDMEMBER {k} {n}",
+            "SUNIONSTORE {k} {k} {k}", "SINTERSTORE {k} {k} {k}", "SDIFFSTORE {k} {k} {k} {k}", "SUNION {k} {k} {k}", "SORT {k} ALPHA",
+            "ZUNION 2 {k} {k}",
+        ],
+        ["sorted set"] =
+        [
+            "ZADD {k} [{n} {m}]", "ZADD {k} GT CH [{n} {m}]", "ZINCRBY {k} {n} {m}", "ZREM {k} [{m}]", "ZPOPMIN {k} {n}", "ZPOPMAX {k}", "ZSCORE {k} {m}",
+            "ZRANK {k} {m}", "ZREVRANK {k} {m}", "ZRANGE {k} {n} {n} WITHSCORES", "ZREVRANGE {k} {n} {n}", "ZRANGE {k} ({n} {n} BYSCORE LIMIT 1 9",
+            "ZREVRANGEBYSCORE {k} {n} {n}", "ZRANGEBYLEX {k} ({m} +", "ZREVRANGEBYLEX {k} ({m} -", "ZCOUNT {k} {n} +inf", "ZREMRANGEBYRANK {k} {n} {n}",
+            "ZREMRANGEBYSCORE {k} {n} 0", "ZRANGESTORE {k} {k} {n} -1", "ZUNIONSTORE {k} 2 {k} {k}", "ZINTERSTORE {k} 2 {k} {k}", "ZDIFF 2 {k} {k}",
+            "ZSCAN {k} 0 COUNT 1000", "ZRANDMEMBER {k} {n} WITHSCORES",
+        ],
+        ["list"] =
+        [
+            "LPUSH {k} [{m}]", "RPUSH {k} [{m}]", "RPUSH {k} {m}", "LPOP {k} {n}", "RPOP {k} {n}", "LSET {k} {n} {m}", "LINDEX {k} {n}", "LRANGE {k} {n} {n}",
+            "LINSERT {k} BEFORE {m} {m}", "LINSERT {k} AFTER {m} {m}", "LREM {k} {n} {m}", "LTRIM {k} {n} {n}", "LTRIM {k} 1 -2", "LPOS {k} {m} RANK -1",
+            "LMOVE {k} {k} LEFT RIGHT", "RPOPLPUSH {k} {k}", "LMPOP 2 {k} {k} LEFT COUNT 3", "SORT {k} ALPHA STORE {k}",
+        ],
+    };
+
+    /// <param name="level">Entries of level 1 can follow those of level 2, and then meet inline items.</param>
+    [Theory]
+    [InlineData("hash", 2)]
+    [InlineData("set", 2)]
+    [InlineData("set", 1)]
+    [InlineData("sorted set", 2)]
+    [InlineData("sorted set", 1)]
+    [InlineData("list", 2)]
+    public void NothingDependsOnTheForm(string type, int level) => Seeds.Run($"{nameof(NothingDependsOnTheForm)}({type}, {level})", random =>
+    {
+        using var records = new Side(level, isInline: false);
+        using var inline = new Side(level, isInline: true);
+        string[] forms = [.. Forms[type], .. Forms[type], .. Forms[type], .. OfAllTypes];
+        for (var batch = 1; batch <= Batches; batch++)
+        {
+            // With the shortest members the number of entries ends the inline form, and else their bytes do.
+            var lengthMax = (batch / 30 % 3) switch { 0 => 12, 1 => 2, _ => 300 };
+            var commands = Enumerable.Range(0, 20).Select(_ => (Fill(forms[random.Next(forms.Length)], random, lengthMax), random.Next(10) == 0)).ToArray();
+            foreach (var (expected, found) in records.Run(commands).Zip(inline.Run(commands)))
+            {
+                Assert.True(expected == found, $"\nrecords {expected}\ninline  {found}");
+            }
+
+            Assert.Equal(records.Store.ComputeDigest(), inline.Store.ComputeDigest());
+            if (batch % 100 == 50)
+            {
+                inline.Install(records);
+            }
+            else if (batch % 40 == 0)
+            {
+                inline.Store.Checkpoint();
+            }
+        }
+
+        Assert.Equal(0, records.InlineHeads);
+        Assert.InRange(inline.InlineHeads, 1, (Batches * Keys) - 1);
+        Assert.Empty(inline.Check());
+    });
+
+    private static string Fill(string form, Random random, int lengthMax)
+    {
+        var times = 1 + random.Next(random.Next(8) == 0 ? 200 : 8);
+        form = Repeated().Replace(form, group => string.Join(' ', Enumerable.Repeat(group.Groups[1].Value, times)));
+        return Placeholder().Replace(form, word => word.Value switch
+        {
+            "{k}" => $"key{random.Next(Keys)}",
+            "{n}" => $"{random.Next(-6, 12)}",
+            _ => Member(random.Next(random.Next(2) == 0 ? 12 : 250), lengthMax),
+        });
+    }
+
+    /// <summary>Some are around the lengths at which an entry gets another length byte, and at which it cannot hold them.</summary>
+    private static string Member(int number, int lengthMax) => number == 0 ? "" : $"{number:x}".PadLeft(
+        lengthMax switch
+        {
+            <= 2 => 0,
+            <= 12 => number % lengthMax,
+            _ => number % 40 < 4 ? 268 + (number % 40) : 12 + (number % 6),
+        },
+        'm');
+
+    [GeneratedRegex(@"\[(.*)\]")]
+    private static partial Regex Repeated();
+
+    [GeneratedRegex(@"\{.\}")]
+    private static partial Regex Placeholder();
+
+    private sealed class Side(int level, bool isInline) : IDisposable
+    {
+        private readonly DiskTestDirectory _directory = new();
+        private readonly ClusterState _state = new(CommandTable.Default);
+        private Store? _store;
+
+        public Store Store => _store ??= Store.Open(_directory.Path, new StoreOptions { Layouts = DataTypes.Layouts, Fatal = static e => Assert.Fail($"{e}") });
+
+        /// <summary>How many heads were inline, summed over the ends of all batches.</summary>
+        public int InlineHeads { get; private set; }
+
+        /// <returns>For each command all that anybody can see of it.</returns>
+        public List<string> Run((string Line, bool IsUndone)[] commands)
+        {
+            using var batch = new TestBatch(Store, Store.AppliedIndex + 1);
+            using var changes = new ChangeWriter();
+            var view = batch.View;
+            view.AdvanceClock(view.ClockMs + 1);
+            view.UsesSecondLevelForms = isInline;
+            view.ValueWatcher = changes;
+            List<string> seen = [.. commands.Select(command => $"{command.Line}: {Run(view, command.Line, command.IsUndone)}")];
+            _ = changes.End();
+            view.ValueWatcher = null;
+            InlineHeads += Enumerable.Range(0, Keys).Count(key => view.TryGetStored(Wire.Bytes($"key{key}"), out var stored) && ValueHead.IsInline(stored));
+            return [.. seen, Wire.Text(changes.Written)];
+        }
+
+        public void Install(Side source)
+        {
+            using var view = source.Store.OpenView();
+            var header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, []);
+            using var stream = new SnapshotStream(header, new StoreRecordSource(view));
+            using var install = StoreInstall.Begin(Store, NamedState.Manifest(header) with { UsesSecondLevelForms = isInline });
+            NamedState.Feed(install, SnapshotSupport.ReadAll(stream, 1000));
+            install.Commit();
+        }
+
+        public IReadOnlyList<string> Check()
+        {
+            Store.Checkpoint();
+            Store.Dispose();
+            _store = null;
+            return Store.Verify(_directory.Path, DataTypes.Layouts).Findings;
+        }
+
+        public void Dispose()
+        {
+            _store?.Dispose();
+            _directory.Dispose();
+        }
+
+        /// <summary>As a script runs it.</summary>
+        private string Run(WriteView view, string line, bool isUndone)
+        {
+            var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
+            var args = new CommandArgs(raw, ranges);
+            using var reply = new RespWriter();
+            var spec = CommandTable.Default.Admit(args, reply, 1 << 20) ?? throw new InvalidOperationException(Wire.Text(reply.Written));
+            view.BeginCommand();
+            view.IsWriting = true;
+            var estimate = CommandCost.Estimate(spec, args, view, level);
+            var written = view.ItemBytesWritten;
+            var mark = isUndone ? view.Mark() : default;
+            view.Meter.Start(long.MaxValue / 2, long.MaxValue / 2);
+            if (spec is WriteCommand command)
+            {
+                var write = new WriteContext(args, view, reply) { Channels = new Channels(), State = _state, Level = level };
+                command.Run(ref write);
+            }
+            else
+            {
+                var read = new ReadContext(args, view, reply, new ScanCursors()) { State = _state, Level = level, Seed = (ulong)view.Revision };
+                ((ReadCommand)spec).Run(ref read);
+            }
+
+            var work = (estimate, view.Meter.Work, view.Meter.WrittenBytes, view.ItemBytesWritten - written);
+            view.Meter.Stop();
+            view.IsWriting = false;
+            if (isUndone)
+            {
+                view.UndoTo(mark);
+            }
+
+            return $"{work} {Wire.Text(reply.Written)}";
+        }
+    }
+}
