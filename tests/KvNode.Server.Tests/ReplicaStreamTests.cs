@@ -64,6 +64,17 @@ public sealed class ReplicaStreamTests : IDisposable
         Assert.Equal(expected, Text(node));
     }
 
+    /// <summary>Most of the keys have no tombstone of their own.</summary>
+    [Fact]
+    public void ReplicasGetEachKeyOfALargePdel()
+    {
+        using var node = new MachineNode(_directory.Sub("a"));
+        var keys = Enumerable.Range(0, 3000).Select(static i => $"k{i:d4}").ToArray();
+        Apply(node, 1, 1000, $"MSET {string.Join(" 1 ", keys)} 1 other 1", "REPLICAS");
+        Apply(node, 2, 1001, "PDEL k*");
+        Assert.Equal(keys, Text(node).Split(' ', '|').Except(["MULTI", "DEL", "EXEC"]));
+    }
+
     /// <summary>How a node stores a part of a long string depends on its batches. Its replicas must not see that.</summary>
     [Fact]
     public void ASmallChangeOfALongStringIsSmallAndTheSameOnAllNodes()

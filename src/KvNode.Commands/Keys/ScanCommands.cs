@@ -1,3 +1,4 @@
+using KvNode.Commands.Keys.Level1;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -7,10 +8,6 @@ namespace KvNode.Commands.Keys;
 /// <summary>Keys by pattern, in byte order.</summary>
 internal static class ScanCommands
 {
-    // One stretch of PDEL: keys are copied out before they are deleted, since a write ends what a cursor has lent.
-    private const int DeleteKeysMax = 1024;
-    private const int DeleteBytesMax = 256 * 1024;
-
     public static CommandSpec[] Table { get; } =
     [
         new ChunkedCommand("KEYS", -2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
@@ -91,52 +88,8 @@ internal static class ScanCommands
     private static void DeletePattern(ref WriteContext cx)
     {
         var pattern = cx.Args[1];
-        if (KeyPattern.MatchesAll(pattern))
-        {
-            var all = cx.Db.Count;
-            cx.Db.Clear();
-            cx.Reply.Integer(all);
-            return;
-        }
-
-        var range = KeyPattern.RangeOf(pattern, new byte[KeyPattern.RangeBytes(pattern)]);
-        var matcher = new KeyMatcher(pattern);
-        var batch = new MemberList(DeleteBytesMax);
-        var deleted = 0L;
-        bool more;
-        do
-        {
-            batch.Clear();
-            more = Gather(cx.Db, matcher, range, batch);
-            for (var i = 0; i < batch.Count; i++)
-            {
-                deleted += cx.Db.Remove(batch[i]) ? 1 : 0;
-            }
-
-            range = more ? new KeyRange { Start = batch[^1], StartExclusive = true, End = range.End, HasEnd = range.HasEnd } : range;
-        }
-        while (more);
-
-        cx.Reply.Integer(deleted);
-    }
-
-    /// <summary>Copies matching keys until the batch is full (then true) or the range ends.</summary>
-    private static bool Gather(WriteView store, KeyMatcher matcher, KeyRange range, MemberList batch)
-    {
-        using var cursor = store.Scan(range);
-        while (cursor.MoveNext())
-        {
-            if (matcher.Matches(cursor.Key))
-            {
-                if (batch.Count == DeleteKeysMax || !batch.HasRoomFor(cursor.Key))
-                {
-                    return true;
-                }
-
-                batch.Add(cursor.Key);
-            }
-        }
-
-        return false;
+        cx.Reply.Integer(KeyPattern.MatchesAll(pattern) ? cx.Db.RemoveAll()
+            : cx.Level < ClusterLevel.Second ? PatternDeletion.Run(cx.Db, pattern)
+            : cx.Db.RemoveMatching(pattern));
     }
 }

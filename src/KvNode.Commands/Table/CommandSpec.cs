@@ -404,7 +404,7 @@ internal sealed class WriteCommand(
         cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
         Run(ref cx);
-        if (events.IsOn && errors == cx.Reply.Errors)
+        if (events.IsHeard && errors == cx.Reply.Errors)
         {
             Event?.Invoke(new CommandEvents(events, cx.Args, cx.Db, Group.Events));
         }

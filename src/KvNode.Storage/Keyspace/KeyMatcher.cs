@@ -50,6 +50,9 @@ public sealed class KeyMatcher
         _endsWithStar = !_matchesNothing && Prepare(rest);
     }
 
+    /// <summary>The pattern is a literal with only stars behind it.</summary>
+    public bool IsPrefix => _last == 0 && _endsWithStar;
+
     /// <summary>Whether the key matches the pattern.</summary>
     public bool Matches(ReadOnlySpan<byte> key)
     {

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
@@ -149,12 +150,15 @@ public class CommandScanTests
     }
 
     [Theory]
-    [InlineData("PDEL k*", 5000)]
-    [InlineData("PDEL k?0*", 499)]
-    [InlineData("PDEL *", 5001)]
-    public void PdelWorksInStretchesWhateverTheNumber(string line, int deleted)
+    [InlineData("PDEL k*", 5000, ClusterLevel.First)]
+    [InlineData("PDEL k*", 5000, ClusterLevel.Second)]
+    [InlineData("PDEL k?0*", 499, ClusterLevel.First)]
+    [InlineData("PDEL k?0*", 499, ClusterLevel.Second)]
+    [InlineData("PDEL *[0-4]", 2500, ClusterLevel.Second)]
+    [InlineData("PDEL *", 5001, ClusterLevel.Second)]
+    public void PdelWorksWhateverTheNumber(string line, int deleted, int level)
     {
-        using var runner = new CommandRunner();
+        using var runner = new CommandRunner { Level = level };
         runner.Store.Put("other", "v");
         for (var i = 0; i < 5000; i++)
         {
@@ -168,7 +172,7 @@ public class CommandScanTests
     [Fact]
     public void PdelCopesWithKeysLargerThanAStretch()
     {
-        using var runner = new CommandRunner();
+        using var runner = new CommandRunner { Level = ClusterLevel.First };
         for (var i = 0; i < 20; i++)
         {
             runner.Store.Put($"k{i:D2}" + new string('x', StoreLimits.KeyBytesMax - 3), "v");

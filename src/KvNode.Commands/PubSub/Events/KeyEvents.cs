@@ -33,6 +33,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>The store's writer asks this first: without events nothing here runs.</summary>
     public bool IsOn => _kinds != KeyEventKinds.None;
 
+    /// <summary>There were events and subscribers when the present command began. If not, <see cref="Changed"/> stays empty.</summary>
+    public bool IsHeard { get; private set; }
+
     /// <summary>There are events, or a client caches.</summary>
     public bool IsWanted => IsOn || tracking.IsOn;
 
@@ -50,6 +53,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     {
         _changed.Clear();
         _view = view;
+        IsHeard = IsOn && channels.HasSubscribers;
     }
 
     /// <summary>The present command has no event of its own for what it has written until now.</summary>
@@ -95,7 +99,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
             tracking.Change(key);
         }
 
-        if (!IsOn || _view is not { } view || database >= StoreLimits.Databases || Knows(database, key))
+        if (!IsHeard || _view is not { } view || database >= StoreLimits.Databases || Knows(database, key))
         {
             return;
         }

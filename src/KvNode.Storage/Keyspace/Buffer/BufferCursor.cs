@@ -14,6 +14,8 @@ internal abstract unsafe class BufferCursor
 
     public bool IsTombstone => _version->Length == BufferVersion.Tombstone;
 
+    public ulong Sequence => _version->Sequence;
+
     /// <summary>The value as stored; not for a tombstone.</summary>
     public ReadOnlySpan<byte> Value => BufferVersion.Value(_version);
 
@@ -78,14 +80,16 @@ internal sealed unsafe class SkipListCursor(BufferKey* list, ulong sequence) : B
 /// <remarks>A binary heap over the runs gives the next key; keys are in one run each, so there are no ties.</remarks>
 internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulong sequence, byte table) : BufferCursor
 {
+    // Keys lie in memory in the order of their first writes: each would cost a cache miss.
+    private const int FetchedAhead = 4;
+
     private readonly BufferOrder.Run[] _runs = runs;
     private readonly nint[] _tail = tail;
     private readonly ulong _sequence = sequence;
     private readonly byte _table = table;
 
-    // Position of each run (the tail is the last), and a heap of the runs that have keys left.
-    private readonly int[] _positions = new int[runs.Length + 1];
-    private readonly int[] _heap = new int[runs.Length + 1];
+    // The runs that have keys left. The tail is the last run.
+    private readonly Head[] _heap = new Head[runs.Length + 1];
     private int _heapCount;
     private bool _backward;
 
@@ -110,12 +114,12 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
     {
         _backward = backward;
         _heapCount = 0;
-        for (var run = 0; run < _positions.Length; run++)
+        for (var run = 0; run < _heap.Length; run++)
         {
-            _positions[run] = KeySorter.LowerBound(Run(run), table, key) - (backward ? 1 : 0);
-            if ((uint)_positions[run] < (uint)Run(run).Length)
+            var position = KeySorter.LowerBound(Run(run), table, key) - (backward ? 1 : 0);
+            if ((uint)position < (uint)Run(run).Length)
             {
-                Push(run);
+                Raise(new Head(Run(run)[position], run, position), _heapCount++);
             }
         }
 
@@ -124,12 +128,10 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
 
     private ReadOnlySpan<nint> Run(int run) => run < _runs.Length ? _runs[run].Span : _tail;
 
-    private BufferKey* KeyOf(int run) => (BufferKey*)Run(run)[_positions[run]];
-
     // Stands on the heap's first key that is visible; false when the table has none left.
     private bool TakeVisible()
     {
-        while (_heapCount > 0 && KeyOf(_heap[0]) is var key && key->Table == _table)
+        while (_heapCount > 0 && (BufferKey*)_heap[0].Key is var key && key->Table == _table)
         {
             if (TryStandOn(key, _sequence))
             {
@@ -149,56 +151,56 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
             return;
         }
 
-        var run = _heap[0];
-        _positions[run] += _backward ? -1 : 1;
-        if ((uint)_positions[run] >= (uint)Run(run).Length)
+        var (top, step) = (_heap[0], _backward ? -1 : 1);
+        var keys = Run(top.Run);
+        var position = top.Position + step;
+        if (position + (FetchedAhead * step) is var ahead && (uint)ahead < (uint)keys.Length)
         {
-            _heap[0] = _heap[--_heapCount];
+            // The key, and the head of its first value.
+            CacheLine.Prefetch((byte*)keys[ahead]);
+            CacheLine.Prefetch((byte*)keys[ahead] + 64);
         }
 
-        SiftDown();
+        Sink((uint)position < (uint)keys.Length ? new Head(keys[position], top.Run, position) : _heap[--_heapCount]);
     }
 
-    private bool Before(int left, int right)
-    {
-        var order = BufferKey.Sorted(KeyOf(left)).SequenceCompareTo(BufferKey.Sorted(KeyOf(right)));
-        return _backward ? order > 0 : order < 0;
-    }
+    private bool Before(nint left, nint right) =>
+        BufferKey.Sorted((BufferKey*)left).SequenceCompareTo(BufferKey.Sorted((BufferKey*)right)) < 0 != _backward;
 
-    private void Push(int run)
+    /// <summary>Puts a head into a free place of the heap, or above it.</summary>
+    private void Raise(Head head, int at)
     {
-        var at = _heapCount++;
-        _heap[at] = run;
-        while (at > 0 && Before(_heap[at], _heap[(at - 1) / 2]))
+        for (; at > 0 && Before(head.Key, _heap[(at - 1) / 2].Key); at = (at - 1) / 2)
         {
-            (_heap[at], _heap[(at - 1) / 2]) = (_heap[(at - 1) / 2], _heap[at]);
-            at = (at - 1) / 2;
+            _heap[at] = _heap[(at - 1) / 2];
         }
+
+        _heap[at] = head;
     }
 
-    private void SiftDown()
+    /// <summary>Puts a head into the place of the first one, or below it.</summary>
+    private void Sink(Head head)
     {
         var at = 0;
-        while (true)
+        for (var child = 1; child < _heapCount; child = (2 * at) + 1)
         {
-            var least = at;
-            for (var child = 2 * at + 1; child <= 2 * at + 2; child++)
+            child += child + 1 < _heapCount && Before(_heap[child + 1].Key, _heap[child].Key) ? 1 : 0;
+
+            // A run that loses the first place seldom has one of the next. So the free place goes to the bottom, with one comparison a level.
+            if (at == 0 && Before(head.Key, _heap[child].Key))
             {
-                if (child < _heapCount && Before(_heap[child], _heap[least]))
-                {
-                    least = child;
-                }
+                break;
             }
 
-            if (least == at)
-            {
-                return;
-            }
-
-            (_heap[at], _heap[least]) = (_heap[least], _heap[at]);
-            at = least;
+            _heap[at] = _heap[child];
+            at = child;
         }
+
+        Raise(head, at);
     }
+
+    /// <summary>The next key of a run.</summary>
+    private readonly record struct Head(nint Key, int Run, int Position);
 }
 
 /// <summary>Walks every user key of a finished buffer with its newest version, by table and key.</summary>
@@ -214,6 +216,8 @@ internal sealed unsafe class FlushCursor(nint[] keys)
     public ReadOnlySpan<byte> Key => BufferKey.Bytes(Record);
 
     public bool IsTombstone => Version->Length == BufferVersion.Tombstone;
+
+    public ulong Sequence => Version->Sequence;
 
     /// <summary>The value as stored; not for a tombstone.</summary>
     public ReadOnlySpan<byte> Value => BufferVersion.Value(Version);

@@ -78,6 +78,15 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         }
     }
 
+    /// <summary>Records have come to life that the log does not name.</summary>
+    public void Forget()
+    {
+        lock (_gate)
+        {
+            Clear();
+        }
+    }
+
     /// <summary>A short name behind this one: the next one, unless this one is long.</summary>
     private static byte[] Above(ReadOnlySpan<byte> name)
     {

@@ -50,6 +50,9 @@ internal sealed unsafe class WriteBuffer
     // A longer list of marked keys is not kept for the next mark.
     private const int MarkedKeptMax = 4096;
 
+    // Each lookup that finds its key asks all range tombstones, so a buffer with so many is flushed early.
+    private const int RangesUntilFlush = 4;
+
     private readonly Arena _arena = new();
     private readonly BufferOrder _order;
 
@@ -61,6 +64,7 @@ internal sealed unsafe class WriteBuffer
     private readonly Queue<nint> _listsToSweep = [];
     private long _earliestExpiry = long.MaxValue;
     private long _stepsLost;
+    private RangeTombstone[] _ranges = [];
 
     // Outgrown tables stay until the end: a reader may still be probing one. Together they are no larger than the last.
     private readonly List<Table> _outgrown = [];
@@ -127,8 +131,12 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Memory held, in bytes.</summary>
     public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes) + Volatile.Read(ref _expiringBytes);
 
-    /// <summary>Walks over deleted items have taken more time than the flush that removes these.</summary>
-    public bool IsWornOut => Volatile.Read(ref _stepsLost) is > StepsLostMin and var lost && lost > StepsLostMin + StepsLostPerByte * Bytes;
+    /// <summary>The range tombstones, oldest first. A view ignores those after its sequence number. Any thread.</summary>
+    public RangeTombstone[] Ranges => Volatile.Read(ref _ranges);
+
+    /// <summary>Walks over deleted items have taken more time than the flush that removes these, or range tombstones slow the lookups.</summary>
+    public bool IsWornOut => Ranges.Length >= RangesUntilFlush
+        || (Volatile.Read(ref _stepsLost) is > StepsLostMin and var lost && lost > StepsLostMin + StepsLostPerByte * Bytes);
 
     /// <summary>Different user keys of all tables, deleted ones included.</summary>
     public int Keys => _order.Count;
@@ -188,6 +196,9 @@ internal sealed unsafe class WriteBuffer
             _changes.Add(_pendingKey);
         }
     }
+
+    /// <summary>Notes that all keys of a pattern are gone. Writer only.</summary>
+    public void DeleteRange(RangeTombstone range) => Volatile.Write(ref _ranges, [.. _ranges, range]);
 
     /// <summary>Stores an item of a collection. Writer only.</summary>
     /// <param name="isNew">The collection has no item of this name.</param>
@@ -335,6 +346,14 @@ internal sealed unsafe class WriteBuffer
         return BufferLookup.Value;
     }
 
+    /// <summary>The sequence number of the key's last write up to <paramref name="sequence"/>; 0 when there is none.</summary>
+    public ulong LastWrite(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash)
+    {
+        var found = Volatile.Read(ref _table).Find(table, key, hash, out _);
+        var version = found == null ? null : BufferKey.VisibleAt(found, sequence);
+        return version == null ? 0 : version->Sequence;
+    }
+
     /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>. Writer only.</summary>
     public void Mark(ulong sequence) => (_marked, _markedAt) = (_marked ?? _spareMarked, sequence);
 
@@ -352,6 +371,13 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Takes back the writes after a sequence number. There is a mark, and no reader sees them yet.</summary>
     public void UndoTo(ulong sequence)
     {
+        while (_ranges is [.. var earlier, var last] && last.Sequence > sequence)
+        {
+            // Its keys are back, and no log names them.
+            Volatile.Write(ref _ranges, earlier);
+            DeadKeys.Forget();
+        }
+
         foreach (var marked in _marked!)
         {
             var key = (BufferKey*)marked;
@@ -457,7 +483,8 @@ internal sealed unsafe class WriteBuffer
             Volatile.Write(ref _earliestExpiry, expireAtMs);
         }
 
-        if (!_pendingKey->IsLasting || expireAtMs != 0)
+        // A range tombstone may have deleted the lasting value.
+        if (!_pendingKey->IsLasting || expireAtMs != 0 || (_ranges is [.., var last] && _pendingVersion->Older->Sequence < last.Sequence))
         {
             _pendingKey->IsLasting = expireAtMs == 0;
             _changes.Add(_pendingKey);

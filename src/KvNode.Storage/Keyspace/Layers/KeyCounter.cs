@@ -33,7 +33,7 @@ internal sealed class KeyCounter
                 oldest, 0, oldest.FirstSequence, clockMs, onDisk.Expiring == 0 ? onDisk : onDisk - CountDue(layers.Disk, table, clockMs));
         }
 
-        var count = known.Count + (ReferenceEquals(known.Buffer, layers.Top)
+        var count = known.Count - CountInRanges(layers, known.Sequence, table, clockMs) + (ReferenceEquals(known.Buffer, layers.Top)
             ? CountChanges(layers, layers.Top, known.Changes, known.Sequence, table, clockMs)
             : CountChanges(layers, known.Buffer, known.Changes, known.Sequence, table, clockMs) +
                 CountChanges(layers, layers.Top, 0, known.Sequence, table, clockMs));
@@ -97,6 +97,7 @@ internal sealed class KeyCounter
     private static KeyCounts CountChanges(LayerStack layers, WriteBuffer buffer, int from, ulong since, byte table, long clockMs)
     {
         var keys = buffer.CopyChanges(from, table);
+        var ranges = layers.RangesBetween(since, layers.Sequence);
         var change = default(KeyCounts);
         for (var i = 0; i < keys.Length; i++)
         {
@@ -112,10 +113,33 @@ internal sealed class KeyCounter
                 continue;
             }
 
-            change += CountOne(layers, table, key, layers.Sequence, clockMs) - CountOne(layers, table, key, since, clockMs);
+            change += CountOne(layers, table, key, layers.Sequence, clockMs)
+                - (ranges.Matches(table, key) ? default : CountOne(layers, table, key, since, clockMs));
         }
 
         return change;
+    }
+
+    /// <summary>The keys of an earlier moment that later range tombstones match. If one of them exists now, a buffer has noted it.</summary>
+    private static KeyCounts CountInRanges(LayerStack layers, ulong since, byte table, long clockMs)
+    {
+        var ranges = layers.RangesBetween(since, layers.Sequence);
+        var count = default(KeyCounts);
+        for (var i = 0; i < ranges.Count; i++)
+        {
+            if (ranges[i].Table != table)
+            {
+                continue;
+            }
+
+            using var keys = layers.ScanKeys(table, ranges[i].Range, clockMs, since);
+            while (keys.MoveNext())
+            {
+                count += ranges.IndexOf(table, keys.Key) == i ? KeyCounts.Of(keys.StoredHead) : default;
+            }
+        }
+
+        return count;
     }
 
     private static void Warm(DiskReader disk, byte table, ReadOnlySpan<nint> keys)

@@ -12,6 +12,9 @@ internal sealed class LayerStack
     private Layers _layers = null!;
     private int _addedItems;
 
+    // False: no buffer has a range tombstone that this stack sees.
+    private bool _hasRanges;
+
     /// <summary>The layer that takes the writes.</summary>
     public WriteBuffer Top => _layers.Active;
 
@@ -83,6 +86,7 @@ internal sealed class LayerStack
         Sequence = state.Sequence;
         Changes = state.Changes;
         _addedItems = state.AddedItems;
+        _hasRanges = layers.Active.Ranges.Length > 0 || layers.Sealed?.Ranges.Length > 0;
         IsPublished = !isWriter;
         DeletedItemsMax = int.MaxValue;
     }
@@ -104,7 +108,8 @@ internal sealed class LayerStack
     {
         var hash = WriteBuffer.Hash(table, key);
         var found = FindInBuffers(table, key, hash, sequence, out stored);
-        return found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value;
+        return (found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value)
+            && !(_hasRanges && IsInDeletedRange(table, key, hash, sequence, stored));
     }
 
     /// <summary>As <see cref="TryGetKey(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
@@ -112,8 +117,19 @@ internal sealed class LayerStack
     {
         var hash = WriteBuffer.Hash(table, key);
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
-        return found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value;
+        return (found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value)
+            && !(_hasRanges && IsInDeletedRange(table, key, hash, Sequence, stored));
     }
+
+    /// <inheritdoc cref="WriteBuffer.DeleteRange"/>
+    public void DeleteRange(RangeTombstone range)
+    {
+        Top.DeleteRange(range);
+        _hasRanges = true;
+    }
+
+    /// <summary>The range tombstones after one sequence number, up to another.</summary>
+    public DeletedRanges RangesBetween(ulong after, ulong upTo) => _hasRanges ? new DeletedRanges(Flushing, Top, after, upTo) : default;
 
     /// <summary>The collection is older than the buffers.</summary>
     public bool MayBeOnDisk(ulong collectionId) => collectionId < (_layers.Sealed ?? Top).FirstCollectionId;
@@ -147,9 +163,12 @@ internal sealed class LayerStack
     {
         // The buffer logs the changes of the databases only.
         var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
-        var dead = new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending);
-        return new MergedCursor(Top.OpenCursor(Sequence, table), _layers.Sealed?.OpenCursor(Sequence, table), Disk.OpenCursor(table), range, dead);
+        return ScanKeys(table, range, Sequence, new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending));
     }
+
+    /// <summary>The same as of an earlier moment, which these layers still show.</summary>
+    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs, ulong sequence) =>
+        ScanKeys(table, range, sequence, new DeadRun(stretches: null, table, new WalkMoment(sequence, Logged: 0, clockMs), range.Descending));
 
     /// <summary>Walks items of a collection.</summary>
     public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
@@ -158,6 +177,25 @@ internal sealed class LayerStack
         var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
         return new MergedCursor(Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
             MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending));
+    }
+
+    private MergedCursor ScanKeys(byte table, in KeyRange range, ulong sequence, in DeadRun dead) =>
+        new(Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
+        {
+            Ranges = _hasRanges ? new MergedCursor.RangeView(RangesBetween(0, sequence), Top.FirstSequence) : null,
+        };
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private bool IsInDeletedRange(byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, ReadOnlySpan<byte> stored)
+    {
+        var ranges = RangesBetween(0, sequence);
+        if (!ranges.Matches(table, key))
+        {
+            return false;
+        }
+
+        var written = Top.LastWrite(sequence, table, key, hash) is not 0 and var inTop ? inTop : Flushing?.LastWrite(sequence, table, key, hash) ?? 0;
+        return ranges.FindDeleting(table, key, written, stored) is not null;
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -26,6 +26,9 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     private Layer _current;
     private DeadRun _dead = dead;
 
+    // The range tombstone that deletes the current record.
+    private RangeTombstone? _deletedBy;
+
     private enum Layer : byte
     {
         None,
@@ -33,6 +36,9 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
         Flushing,
         Disk,
     }
+
+    /// <summary>Null: there are no range tombstones. Only for a walk over user keys.</summary>
+    public RangeView? Ranges { get; init; }
 
     /// <summary>A short record of the disk is verified with its key.</summary>
     public ReadOnlySpan<byte> Key
@@ -52,7 +58,8 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     /// <summary>The record is neither deleted nor expired.</summary>
     public bool IsLive => !_dead.IsOpen;
 
-    public bool IsTombstone => _current == Layer.Top ? _top!.IsTombstone : _current == Layer.Flushing && _flushing!.IsTombstone;
+    /// <summary>The record is a tombstone, or a range tombstone deletes it.</summary>
+    public bool IsTombstone => _deletedBy is not null || (_current == Layer.Top ? _top!.IsTombstone : _current == Layer.Flushing && _flushing!.IsTombstone);
 
     /// <summary>The value as stored, verified, without the disk's checksum; not for a tombstone.</summary>
     public ReadOnlySpan<byte> Stored => _current switch
@@ -82,12 +89,18 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     /// <summary>Goes to the next key that any layer knows, live or not. It leaves out stretches that are known to have no live one.</summary>
     public bool Step()
     {
-        if (_dead.IsOpen && _dead.TryJump(KeyOf(_current), out var target))
+        if (_dead.IsOpen)
         {
-            JumpTo(target);
+            JumpOverDead();
         }
 
         var isFound = Advance();
+        if (Ranges is not null && isFound && !IsTombstone)
+        {
+            var written = _current == Layer.Top ? _top!.Sequence : _current == Layer.Flushing ? _flushing!.Sequence : 0;
+            _deletedBy = Ranges.Tombstones.FindDeleting(_disk!.Table, KeyOf(_current), written, StoredHead);
+        }
+
         if (isFound && IsTombstone)
         {
             _dead.Add(KeyOf(_current), expiredAtMs: 0);
@@ -136,6 +149,28 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
         }
 
         return End();
+    }
+
+    private void JumpOverDead()
+    {
+        var deletedBy = _deletedBy;
+        _deletedBy = null;
+        if (_dead.TryJump(KeyOf(_current), out var target))
+        {
+            JumpTo(target);
+        }
+        else if (deletedBy is { IsSolid: true } && (_current == Layer.Disk || (_current == Layer.Flushing && deletedBy.Sequence > Ranges!.TopAfter)))
+        {
+            // The layers below a tombstone have no live key in its range. Its own buffer may have later writes there.
+            var range = deletedBy.Range;
+            if (_current == Layer.Flushing)
+            {
+                _flushingLive = _descending ? _flushing!.SeekBefore(range.Start) : range.HasEnd && _flushing!.SeekAtOrAfter(range.End);
+            }
+
+            _diskLive = _diskLive && (_descending ? _disk!.SeekBefore(range.Start) : range.HasEnd && _disk!.SeekAtOrAfter(range.End));
+            _current = Layer.None;
+        }
     }
 
     /// <summary>Passes the keys before this one; when descending, this one and those behind it. The next step is the first one
@@ -239,4 +274,7 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
     private bool StepFlushing() => _descending ? _flushing!.MovePrevious() : _flushing!.MoveNext();
 
     private bool StepDisk() => _descending ? _disk!.MovePrevious() : _disk!.MoveNext();
+
+    /// <param name="TopAfter">Later sequence numbers are of the top buffer.</param>
+    internal sealed record RangeView(DeletedRanges Tombstones, ulong TopAfter);
 }

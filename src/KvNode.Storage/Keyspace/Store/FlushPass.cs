@@ -20,6 +20,9 @@ internal sealed class FlushPass
     /// <summary>Items of dead collections and keys of emptied databases removed in one transaction.</summary>
     public const int RemovalsMax = 20_000;
 
+    // Ids that wait in memory while a range is deleted.
+    private const int LostIdsMax = 512 * 1024;
+
     private readonly DiskWriter _writer;
     private readonly ValueLayouts _layouts;
     private readonly long _clockMs;
@@ -54,43 +57,18 @@ internal sealed class FlushPass
     public long Expired { get; private set; }
 
     /// <summary>Brings LMDB from the state before the buffer to the one after it.</summary>
-    /// <param name="progress">Told now and then how many records of the buffer are written.</param>
-    public void Write(WriteBuffer buffer, Action<int> progress)
+    /// <param name="progress">Told now and then which part of the work is done, from 0 to 1.</param>
+    public void Write(WriteBuffer buffer, Action<double> progress)
     {
-        var keys = buffer.OpenFlush();
-        var ahead = keys.Copy();
-        for (var done = 0; keys.MoveNext(); done++)
-        {
-            if (done % FlushWarmer.Keys == 0)
-            {
-                _warmer.Warm(ahead);
-            }
-
-            ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
-            var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || _databases.Contains(keys.Table));
-            if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
-            {
-                isThere = false;
-                Expired++;
-            }
-
-            Replace(keys.Table, keys.Key, isThere ? keys.Value : default);
-        }
-
-        WriteExpiries();
+        using var ranges = new RangeFlush(buffer, _writer, _databases);
+        var records = (double)buffer.Records + ranges.KeysMax;
+        WriteKeys(buffer, ranges, done => progress(done / records));
         _written.Sort();
-        WriteItems(buffer, done => progress(buffer.Keys + done));
-
-        // A collection may have moved to another key: then it lives on.
-        foreach (var id in _lost)
-        {
-            if (_written.BinarySearch(id) < 0)
-            {
-                _writer.PutSystem(RemovedKey(id), default);
-            }
-        }
-
-        _lost.Clear();
+        DeleteRanges(ranges, done => progress((buffer.Keys + done) / records));
+        WriteExpiries();
+        var before = buffer.Keys + ranges.KeysMax;
+        WriteItems(buffer, done => progress((before + done) / records));
+        ListLost();
     }
 
     /// <summary>Removes some of what nobody can see any more, and writes the counts.</summary>
@@ -126,7 +104,7 @@ internal sealed class FlushPass
         return isMore || budget <= 0;
     }
 
-    private static void ReportIfDue(Action<int> progress, int done, int nextBytes)
+    private static void ReportIfDue(Action<long> progress, long done, int nextBytes)
     {
         const int LongBytes = 8 << 10;
         if (done % FlushWarmer.Keys == 0 || nextBytes >= LongBytes)
@@ -141,6 +119,57 @@ internal sealed class FlushPass
         Layout.RemovedPrefix.CopyTo(name);
         BinaryPrimitives.WriteUInt64BigEndian(name.AsSpan(Layout.RemovedPrefix.Length), id);
         return name;
+    }
+
+    private void WriteKeys(WriteBuffer buffer, RangeFlush ranges, Action<long> progress)
+    {
+        var keys = buffer.OpenFlush();
+        var ahead = keys.Copy();
+        for (var done = 0; keys.MoveNext(); done++)
+        {
+            if (done % FlushWarmer.Keys == 0)
+            {
+                _warmer.Warm(ahead);
+            }
+
+            ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
+            var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || _databases.Contains(keys.Table)) && !ranges.Deletes(keys);
+            if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
+            {
+                isThere = false;
+                Expired++;
+            }
+
+            Replace(keys.Table, keys.Key, isThere ? keys.Value : default);
+        }
+    }
+
+    private void DeleteRanges(RangeFlush ranges, Action<long> progress)
+    {
+        for (var done = 0L; ranges.MoveNext(); done++)
+        {
+            ReportIfDue(progress, done, nextBytes: 0);
+            Replace(ranges.Table, ranges.Key, default);
+            if (_lost.Count >= LostIdsMax)
+            {
+                ListLost();
+            }
+        }
+    }
+
+    /// <summary>Lists the collections that lost a head for removal. One that has moved to another key lives on.</summary>
+    private void ListLost()
+    {
+        _lost.Sort();
+        foreach (var id in _lost)
+        {
+            if (_written.BinarySearch(id) < 0)
+            {
+                _writer.PutSystem(RemovedKey(id), default);
+            }
+        }
+
+        _lost.Clear();
     }
 
     /// <summary>Stores a user key's value, or removes the key, and keeps everything that depends on it.</summary>
@@ -234,7 +263,7 @@ internal sealed class FlushPass
         keys.Clear();
     }
 
-    private void WriteItems(WriteBuffer buffer, Action<int> progress)
+    private void WriteItems(WriteBuffer buffer, Action<long> progress)
     {
         var items = new FlushItems(buffer, _written);
         var ahead = new FlushItems(buffer, _written);

@@ -450,7 +450,7 @@ public sealed partial class Store
         // Writers keep this much of their room for the removals and the commit.
         const double Rest = 0.1;
         var share = FlushShare;
-        pass.Write(buffer, done => ReportProgress(share * (1 - Rest) * done / buffer.Records));
+        pass.Write(buffer, part => ReportProgress(share * (1 - Rest) * part));
         ReportProgress(share);
     }
 

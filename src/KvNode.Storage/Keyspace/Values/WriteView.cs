@@ -25,7 +25,7 @@ public sealed partial class WriteView : KeyspaceView
 
     private readonly StoreNotes _notes;
 
-    // Writes after this sequence number are of this batch.
+    // Writes after this sequence number are of this batch, and no range tombstone has deleted them.
     private ulong _published;
     private bool _isRevisionHeld;
 
@@ -193,6 +193,13 @@ public sealed partial class WriteView : KeyspaceView
         KeyWatcher?.Changing(Database, key);
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         return true;
+    }
+
+    /// <summary>For <see cref="PatternRemoval"/>, which has told the watchers.</summary>
+    internal void DeleteRange(RangeTombstone range)
+    {
+        Layers.DeleteRange(range);
+        _published = range.Sequence;
     }
 
     /// <summary>Removes every key of the database. A large one gets an empty table; the flush thread empties the old one.</summary>

@@ -1,0 +1,63 @@
+namespace KvNode.Storage;
+
+/// <summary>Some range tombstones of both buffers, oldest first.</summary>
+/// <remarks>Sequence numbers go on from one buffer to the next, so they alone say which records a tombstone deletes. A record on disk counts as
+/// older than all. If the disk has the sealed buffer's later writes already, that buffer still answers for them.</remarks>
+internal readonly struct DeletedRanges
+{
+    private readonly ArraySegment<RangeTombstone> _flushing;
+    private readonly ArraySegment<RangeTombstone> _top;
+
+    /// <summary>Takes the tombstones after one sequence number, up to another.</summary>
+    public DeletedRanges(WriteBuffer? flushing, WriteBuffer top, ulong after, ulong upTo) =>
+        (_flushing, _top) = (Between(flushing?.Ranges ?? [], after, upTo), Between(top.Ranges, after, upTo));
+
+    public int Count => _flushing.Count + _top.Count;
+
+    public RangeTombstone this[int index] => index < _flushing.Count ? _flushing[index] : _top[index - _flushing.Count];
+
+    /// <summary>The index of the first one that matches a key; <see cref="Count"/> if none does.</summary>
+    public int IndexOf(byte table, ReadOnlySpan<byte> key)
+    {
+        var index = 0;
+        while (index < Count && !this[index].Matches(table, key))
+        {
+            index++;
+        }
+
+        return index;
+    }
+
+    public bool Matches(byte table, ReadOnlySpan<byte> key) => IndexOf(table, key) < Count;
+
+    /// <summary>The first one that deletes a value; null if none does.</summary>
+    /// <inheritdoc cref="RangeTombstone.Deletes"/>
+    public RangeTombstone? FindDeleting(byte table, ReadOnlySpan<byte> key, ulong written, ReadOnlySpan<byte> stored)
+    {
+        for (var i = 0; i < Count; i++)
+        {
+            if (this[i] is var range && range.Deletes(written, stored) && range.Matches(table, key))
+            {
+                return range;
+            }
+        }
+
+        return null;
+    }
+
+    private static ArraySegment<RangeTombstone> Between(RangeTombstone[] ranges, ulong after, ulong upTo)
+    {
+        var (first, end) = (0, ranges.Length);
+        while (end > 0 && ranges[end - 1].Sequence > upTo)
+        {
+            end--;
+        }
+
+        while (first < end && ranges[first].Sequence <= after)
+        {
+            first++;
+        }
+
+        return new ArraySegment<RangeTombstone>(ranges, first, end - first);
+    }
+}
