@@ -122,6 +122,9 @@ internal static class CommandLimits
     /// <summary>Keys whose use a node remembers for an LRU or LFU policy, in 8 bytes each.</summary>
     public const int KeyUsesMax = 1 << 20;
 
+    /// <summary>Keys whose reads a follower reports to the leader in one second, in 8 bytes each.</summary>
+    public const int ReportedReadsMax = 1 << 14;
+
     /// <summary>Most bytes of stored values that one write may go through; one value of any length always.</summary>
     public const long WriteCostMax = 128L * MiB;
 

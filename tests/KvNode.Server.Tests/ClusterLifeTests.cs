@@ -1,6 +1,9 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
@@ -50,6 +53,42 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Assert.True(b.Cursors.TryFind(cursor, out var next));
         Assert.Equal([1, 2, 3], next);
         Assert.Null(await b.Engine.AskHostAsync(a.Status.NodeId + 1, ScanCursors.Ask(cursor)));
+    }
+
+    /// <summary>The keys fill more than one report.</summary>
+    [Theory]
+    [InlineData("allkeys-lru", 1)]
+    [InlineData("allkeys-lfu", 2)]
+    public async Task TheLeaderHearsOfReadsAtAFollower(string policy, int worthMin)
+    {
+        var a = await _rig.StartAsync("a");
+        var b = await _rig.StartAsync("b", join: a.Address);
+        await b.SeesAsync(voters: 2);
+        Assert.Equal("+OK\r\n", await b.SetAsync("hot"));
+        using var runner = new CommandRunner();
+        _ = runner.Run($"CONFIG SET maxmemory-policy {policy}");
+        Array.ForEach([a, b], node => node.Stats.Apply(ClusterSettings.Of(runner.Store.Store)));
+        var executor = new Executor(CommandTable.Default, b.Stats);
+        using (var view = b.Store.OpenView())
+        using (var reply = new RespWriter())
+        {
+            foreach (var key in Enumerable.Range(0, 20_000).Select(static i => $"cold{i}").Concat(Enumerable.Repeat("hot", 200)))
+            {
+                var args = CommandReader.Parse(Wire.Encode(Wire.Bytes("MGET"), Wire.Bytes(key), Wire.Bytes("hot")).Raw);
+                Assert.True(CommandTable.Default.TryFindForClients(args, out var get));
+                executor.Read((ReadCommand)get, args, view, reply);
+            }
+        }
+
+        ReadReports.Send(b.Engine, b.Stats.KeyUses);
+        await a.UntilAsync(
+            () =>
+            {
+                using var view = a.Store.OpenView();
+                return a.Stats.KeyUses!.WorthOf(view, 0, "hot"u8) >= worthMin
+                    && Enumerable.Range(0, 20_000).Count(i => a.Stats.KeyUses.WorthOf(view, 0, Wire.Bytes($"cold{i}")) > 0) > 10_000;
+            },
+            () => "the reads do not arrive");
     }
 
     [Fact]

@@ -47,7 +47,7 @@ internal sealed class RigNode : IAsyncDisposable
             // A node that flushes gives up its log, and then brings others up to date by a snapshot.
             WriteBufferBytes = mayFlush is null ? 64 << 20 : 1 << 20,
         });
-        var executor = new Executor(CommandTable.Default, new ServerStats());
+        var executor = new Executor(CommandTable.Default, Stats);
         Cursors = executor.Cursors;
         _machine = new KvStateMachine(_store, executor);
         Engine = new RaftEngine(
@@ -80,6 +80,10 @@ internal sealed class RigNode : IAsyncDisposable
     public RaftEngine Engine { get; }
 
     public ScanCursors Cursors { get; }
+
+    public ServerStats Stats { get; } = new();
+
+    public Store Store => _store;
 
     public System.Collections.Concurrent.ConcurrentQueue<string> Notes { get; } = new();
 

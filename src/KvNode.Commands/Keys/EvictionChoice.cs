@@ -18,8 +18,11 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     /// <summary>A drawn key brings the keys behind it into the sample: they lie in the same page.</summary>
     private const int KeysOfDraw = 8;
 
-    /// <summary>A run fills several pages. Keys of more than <see cref="OwnPagesBytes"/> free their space one by one.</summary>
-    private const int RunBytes = 256 * 1024;
+    /// <summary>A run fills several pages, and more than these only as far as the excess asks for.</summary>
+    private const int RunBytesMin = 16 * 1024;
+    private const int RunBytesMax = 256 * 1024;
+
+    /// <summary>Larger keys free their space one by one.</summary>
     private const int OwnPagesBytes = 8 * 1024;
 
     /// <summary>A run has at most one in so many keys, so that a small store keeps most of its keys.</summary>
@@ -61,7 +64,8 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
             Add(view, key);
         }
 
-        return Take(view, count, keyBytes > OwnPagesBytes ? 0 : (int)Math.Min(RunBytes / keyBytes, ends[^1] / RunShare));
+        var runBytes = Math.Clamp(count * keyBytes, RunBytesMin, RunBytesMax);
+        return Take(view, count, keyBytes > OwnPagesBytes ? 0 : (int)Math.Min(runBytes / keyBytes, ends[^1] / RunShare));
     }
 
     /// <param name="run">So many records from each chosen key on may go with it.</param>

@@ -14,7 +14,10 @@ internal static class UsedKeys
         var isQuestion = command.Acl.HasFlag(AclCategories.Keyspace) ? command.Name != "DUMP" : command.Name == "MEMORY|USAGE";
         if (command.Name == "TOUCH" || !(isQuestion || client is { NoTouch: true }))
         {
-            NoteKeys(uses, command, args, view);
+            foreach (var at in new KeyPositions(command, args))
+            {
+                uses.NoteLocal(view, args[at]);
+            }
         }
     }
 
@@ -23,15 +26,10 @@ internal static class UsedKeys
     {
         if (uses.CountsFrequency ? command.Name != "EVICT" : CommandCost.ReadsValues(command, args) || command.Acl.HasFlag(AclCategories.Scripting))
         {
-            NoteKeys(uses, command, args, view);
-        }
-    }
-
-    private static void NoteKeys(KeyUses uses, CommandSpec command, CommandArgs args, KeyspaceView view)
-    {
-        foreach (var at in new KeyPositions(command, args))
-        {
-            uses.Note(view, args[at]);
+            foreach (var at in new KeyPositions(command, args))
+            {
+                uses.Note(view, args[at]);
+            }
         }
     }
 }

@@ -47,6 +47,12 @@ internal interface INodeControl : IFeatureHost
 
     ClientPause Pause { get; }
 
+    /// <summary><see cref="IFeatureHost.IsFull"/> may be outdated. Cheap.</summary>
+    bool IsSizeUnsettled => false;
+
+    /// <summary>Ends when it is up to date.</summary>
+    Task SettleSizeAsync() => Task.CompletedTask;
+
     /// <summary><c>--enable-debug-command</c>.</summary>
     bool IsDebugAllowed { get; }
 

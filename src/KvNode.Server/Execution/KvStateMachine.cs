@@ -156,7 +156,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         }
     }
 
-    public byte[] AnswerHost(ReadOnlySpan<byte> question) => executor.Cursors.Answer(question);
+    public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
+        executor.Stats.KeyUses?.TryAddReport(store, question) == true ? [] : executor.Cursors.Answer(question);
 
     public void Dispose() => _discard.Dispose();
 

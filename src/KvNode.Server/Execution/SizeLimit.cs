@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
@@ -9,52 +10,94 @@ namespace KvNode.Server.Execution;
 
 /// <summary>Holds the store within the cluster's <c>maxmemory</c>. Beyond it, writes that need space are refused.</summary>
 /// <remarks>
-/// The leader deletes the keys that the policy names. The deletions go through the log, and each names the revision of its key: a key
-/// that has changed since stays. Writes are then refused only when there is no such key, or when they
-/// outrun the deletions by a tenth of the limit.
+/// <para>The leader deletes the keys that the policy names. The deletions go through the log, and each names the revision of its key: a key
+/// that has changed since stays. Writers wait when they outrun the deletions by a tenth of the limit.</para>
+/// <para>Only a flush tells the exact size. So a measurement holds until the writes since may have used up the room that it found. The next write
+/// then waits for a new one. All this happens before the log: no entry depends on a node's file.</para>
 /// </remarks>
 internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
 {
     private const int KeysAtOnce = 1000;
-    private int _isBusy;
 
-    // The limit that the store was beyond; -1 for none. Another one may have been set since.
-    private long _exceeded = -1;
+    // A byte of the write buffer takes about so many on disk at most, where pages are half full.
+    private const int Growth = 2;
+
+    // Writes may pass the limit by one in so many bytes. Without this, each write close to the limit would cost a flush.
+    private const int SlackShare = 100;
+
+    private static readonly TimeSpan EvictionWaitMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan EvictionPoll = TimeSpan.FromMilliseconds(20);
+
+    private readonly Lock _measuring = new();
+    private readonly Lock _gate = new();
+    private Task _settling = Task.CompletedTask;
+    private int _isBusy;
+    private volatile Measurement? _last;
+
+    // Writers have waited for eviction in vain. They are refused at once until there is room.
+    private volatile bool _hasGivenUp;
 
     /// <summary>Writes that need space are refused.</summary>
-    public bool IsFull => Volatile.Read(ref _exceeded) is >= 0 and var exceeded && exceeded == stats.Settings.MaxMemoryBytes;
+    public bool IsFull => _last is { IsFull: true } last && last.IsOf(stats.Settings);
 
-    /// <summary>Looks whether the store is within its limit. Once a second; returns at once.</summary>
+    /// <summary><see cref="IsFull"/> may be outdated: a write that needs space should wait for <see cref="SettleAsync"/>. Cheap.</summary>
+    public bool IsUnsettled => stats.Settings is { MaxMemoryBytes: > 0 } settings
+        && (_last is not { } last || !last.IsOf(settings) || (last is { IsFull: true, HasVictims: true } ? !_hasGivenUp : store.WrittenBytes > last.WrittenBytesMax));
+
+    /// <summary>Looks whether the store is within its limit, and evicts. Once a second; returns at once.</summary>
     public void Check()
     {
         if (Interlocked.Exchange(ref _isBusy, 1) == 0)
         {
-            _ = Task.Run(HoldAsync);
+            _ = Task.Run(EvictAsync);
         }
     }
 
-    private async Task HoldAsync()
+    /// <summary>Ends when <see cref="IsFull"/> knows of all writes that were applied before the call. All callers share one measurement.</summary>
+    public async Task SettleAsync()
+    {
+        // The first one may have begun before the caller's last write.
+        for (var round = 0; round < 2 && IsUnsettled; round++)
+        {
+            Task settling;
+            lock (_gate)
+            {
+                settling = _settling = _settling.IsCompleted ? Task.Run(AwaitRoomAsync) : _settling;
+            }
+
+            await settling;
+        }
+    }
+
+    private async Task AwaitRoomAsync()
+    {
+        var began = Stopwatch.GetTimestamp();
+        while (Measure().Count > 0)
+        {
+            Check();
+            if (!IsFull)
+            {
+                return;
+            }
+
+            if (Stopwatch.GetElapsedTime(began) > EvictionWaitMax)
+            {
+                _hasGivenUp = true;
+                return;
+            }
+
+            await Task.Delay(EvictionPoll);
+        }
+    }
+
+    private async Task EvictAsync()
     {
         try
         {
-            var settings = ClusterSettings.Of(store);
-            while (IsBeyond(settings.MaxMemoryBytes) && settings.Evicts)
+            while (Measure() is { Count: > 0 } victims && engine.Status.Role == RaftRole.Leader && await DeleteAsync(victims))
             {
-                var left = FindKeys(settings);
-                SetFull(settings, left.Count == 0 || store.LiveBytes > settings.MaxMemoryBytes / 10 * 11);
-                if (left.Count == 0 || engine.Status.Role != RaftRole.Leader || !await DeleteAsync(left))
-                {
-                    return;
-                }
-
-                settings = ClusterSettings.Of(store);
+                // The next measurement tells whether they were enough.
             }
-
-            SetFull(settings, IsBeyond(settings.MaxMemoryBytes));
-        }
-        catch (IOException)
-        {
-            // The disk is full. The node says so itself, and refuses all writes.
         }
         finally
         {
@@ -62,23 +105,41 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
         }
     }
 
-    private void SetFull(ClusterSettings settings, bool isFull) => Volatile.Write(ref _exceeded, isFull ? settings.MaxMemoryBytes : -1);
-
-    /// <summary>The size is known of what has been flushed. So the write buffer is flushed where it could decide.</summary>
-    private bool IsBeyond(long bytesMax)
+    /// <returns>The keys to evict next.</returns>
+    private IReadOnlyList<ExpiringKey> Measure()
     {
-        if (bytesMax == 0)
+        lock (_measuring)
         {
-            return false;
+            try
+            {
+                var (written, settings) = (store.WrittenBytes, ClusterSettings.Of(store));
+                var (bytesMax, bytes) = (settings.MaxMemoryBytes, settings.MaxMemoryBytes == 0 ? 0 : FindSize(settings.MaxMemoryBytes));
+                var victims = bytes > bytesMax && settings.Evicts ? FindKeys(settings) : [];
+                var room = bytesMax - bytes + (settings.Evicts && (bytes <= bytesMax || victims.Count > 0) ? bytesMax * 0.1 : 0);
+                var allowed = room < 0 ? 0 : (long)(Math.Max(room, (double)bytesMax / SlackShare) / Growth);
+                _last = new Measurement(bytesMax, settings.EvictionPolicy, IsFull: room < 0, HasVictims: victims.Count > 0, written + allowed);
+                _hasGivenUp = _hasGivenUp && room < 0;
+                return victims;
+            }
+            catch (Exception e) when (e is IOException or ObjectDisposedException)
+            {
+                // The node stops, or the disk is full. The node says so itself, and refuses all writes.
+                return [];
+            }
+        }
+    }
+
+    /// <summary>The size is known of what has been flushed. So the write buffer is flushed where it could decide; else this is an upper bound.</summary>
+    private long FindSize(long bytesMax)
+    {
+        var bound = (Growth * store.Status.BufferBytes) + store.LiveBytes;
+        if (bound <= bytesMax)
+        {
+            return bound;
         }
 
-        var buffered = store.Status.BufferBytes;
-        if (buffered > 0 && store.LiveBytes + buffered > bytesMax)
-        {
-            store.Checkpoint();
-        }
-
-        return store.LiveBytes > bytesMax;
+        store.Checkpoint();
+        return store.LiveBytes;
     }
 
     /// <summary>About as many keys as take the space beyond the limit. The next look finds out whether they did.</summary>
@@ -103,6 +164,12 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
         var deleted = await deletions.Done;
         _ = Interlocked.Add(ref stats.EvictedKeys, deleted);
         return deleted > 0;
+    }
+
+    /// <param name="WrittenBytesMax">It holds up to this <see cref="Store.WrittenBytes"/>.</param>
+    private sealed record Measurement(long BytesMax, string Policy, bool IsFull, bool HasVictims, long WrittenBytesMax)
+    {
+        public bool IsOf(ClusterSettings settings) => BytesMax == settings.MaxMemoryBytes && Policy == settings.EvictionPolicy;
     }
 
     /// <summary>Counts the keys that were deleted.</summary>

@@ -317,6 +317,7 @@ internal sealed class Node : IAsyncDisposable
         // CONFIG SET applies them at once. A snapshot may bring others.
         _stats.Apply(ClusterSettings.Of(_store));
         _sizeLimit?.Check();
+        ReadReports.Send(_engine, _stats.KeyUses);
         EachFeature(feature => feature.Poll(_control!));
         _clients.Sweep();
         _answers.Sweep();

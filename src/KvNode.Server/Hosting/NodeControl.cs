@@ -72,6 +72,10 @@ internal sealed class NodeControl(
 
     public bool IsFull => SizeLimit is { IsFull: true };
 
+    public bool IsSizeUnsettled => SizeLimit is { IsUnsettled: true };
+
+    public Task SettleSizeAsync() => SizeLimit?.SettleAsync() ?? Task.CompletedTask;
+
     public long DatasetBytes => store.LiveBytes + store.Status.BufferBytes;
 
     public T? Part<T>()

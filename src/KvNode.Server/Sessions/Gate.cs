@@ -17,7 +17,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     private bool _hasCaughtUp;
 
     /// <summary>False: neither <see cref="IsPaused"/> nor <see cref="AdmitsInNodeState"/> need be asked.</summary>
-    public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || IsNodeReadOnly;
+    public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || services.Node.IsSizeUnsettled || IsNodeReadOnly;
 
     /// <summary>A write may cost so much, beside its arguments.</summary>
     public long CostMax => Math.Max(CommandLimits.WriteCostMax, services.RespLimits.ValueBytesMax);
@@ -33,6 +33,12 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
     public bool AdmitsInNodeState(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
+        if (!_hasCaughtUp && client.WantsReplies && services.Node.IsSizeUnsettled && MayTakeSpace(spec, args))
+        {
+            held.Hold(args, HoldReason.CatchUp);
+            return false;
+        }
+
         var refusal = IsNodeReadOnly && spec.ShownFlags.HasFlag(CommandFlags.Write) ? RespError.ReadOnlyReplica
             : services.Node.IsFull && (spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || TakesSpaceWithin(spec, args)) ? RespError.OutOfMemory
             : default;
@@ -115,6 +121,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public async ValueTask CatchUpAsync()
     {
         await services.Engine.CatchUpAsync(reader.Level);
+        await services.Node.SettleSizeAsync();
         _hasCaughtUp = true;
     }
 
@@ -122,6 +129,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public void NoteInput() => _hasCaughtUp = false;
 
     private static void Reject(CommandSpec spec) => Interlocked.Increment(ref spec.Stats.Rejected);
+
+    private bool MayTakeSpace(CommandSpec spec, CommandArgs args) => spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace)
+        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting)) || TakesSpaceWithin(spec, args);
 
     /// <summary>Nothing tells a script within another command that there is no space.</summary>
     private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.InnerCommandAt > 0

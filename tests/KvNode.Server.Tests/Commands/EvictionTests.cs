@@ -56,6 +56,13 @@ public sealed class EvictionTests : IDisposable
     }
 
     [Fact]
+    public void AnExcessOfOneKeyCostsAFewPages()
+    {
+        Put(Names("key", 30_000), expireAtMs: 0);
+        Assert.InRange(Choose("allkeys-lru", uses: null, 1, keyBytes: 100).Length, 1, 200);
+    }
+
+    [Fact]
     public void FrequencyBeatsRecency()
     {
         Put([.. Names("often", 100), .. Names("once", 100)], expireAtMs: 0);

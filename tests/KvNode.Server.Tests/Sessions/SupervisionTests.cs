@@ -164,7 +164,6 @@ public sealed class SupervisionTests : IAsyncLifetime
         using var client = Connect();
         Fill(client, "a");
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "1mb"));
-        CheckUntil(() => _services!.Node.IsFull);
         Assert.Equal("-OOM command not allowed when used memory > 'maxmemory'.", client.Text("SET", "x", "1"));
         Assert.StartsWith("-OOM command not allowed when used memory > 'maxmemory'.", client.Text("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "x"), StringComparison.Ordinal);
         Assert.StartsWith("-OOM allow-oom flag is not set", client.Text("EVAL", "#!lua\nreturn 1", "0"), StringComparison.Ordinal);
@@ -178,8 +177,35 @@ public sealed class SupervisionTests : IAsyncLifetime
 
         Assert.Equal("nil", client.Text("GET", "x"));
         Assert.Equal("+OK", client.Text("FLUSHALL"));
-        CheckUntil(() => !_services!.Node.IsFull);
         Assert.Equal("+OK", client.Text("SET", "x", "1"));
+    }
+
+    /// <summary>No timer looks at the size in these tests.</summary>
+    [Theory]
+    [InlineData("SET x 1")]
+    [InlineData("EVAL return(redis.call('SET','x',1)) 0")]
+    public void MaxmemoryTakesEffectWithTheNextWrite(string write)
+    {
+        using var client = Connect();
+        RespArgument[] words = [.. write.Split(' ').Select(static word => (RespArgument)word)];
+        foreach (var policy in (string[])["noeviction", "volatile-lru"])
+        {
+            Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "1", "maxmemory-policy", policy));
+            Assert.StartsWith("-OOM", client.Text(words), StringComparison.Ordinal);
+            Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "1gb"));
+            Assert.Equal("+OK", client.Text(words));
+        }
+    }
+
+    [Fact]
+    public void AFastWriterStopsAtMaxmemory()
+    {
+        const int BytesMax = 2 << 20;
+        using var client = Connect();
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", $"{BytesMax}"));
+        var taken = Enumerable.Range(0, 400).TakeWhile(i => client.Text("SET", $"k{i}", new string('x', 12_000)) == "+OK").Count();
+        Assert.InRange(taken, 150, 175);
+        Assert.InRange(_services!.Store.LiveBytes, BytesMax, BytesMax * 1.02);
     }
 
     [Fact]

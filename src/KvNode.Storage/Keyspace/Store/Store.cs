@@ -28,6 +28,8 @@ public sealed partial class Store : IDisposable
     // ever sealed between batches.
     private readonly Lock _batchLock = new();
     private bool _isBatchOpen;
+    private long _bytesBeforeBatch;
+    private long _writtenBytes;
 
     // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
     private readonly object _gate = new();
@@ -164,6 +166,9 @@ public sealed partial class Store : IDisposable
     /// <summary>The state's own clock: the greatest leader time published, milliseconds since the Unix epoch.</summary>
     public long ClockMs => ReadPublished().ClockMs;
 
+    /// <summary>Bytes that published batches have added to write buffers, and one for each write command. It only grows. Any thread.</summary>
+    public long WrittenBytes => Volatile.Read(ref _writtenBytes);
+
     /// <summary>Index of the last published batch.</summary>
     public ulong AppliedIndex => ReadPublished().Index;
 
@@ -178,6 +183,7 @@ public sealed partial class Store : IDisposable
         _isBatchOpen = true;
         var tablesTaken = Volatile.Read(ref _tablesTaken);
         var layers = PinLayers();
+        _bytesBeforeBatch = layers.Active.Bytes;
         _writer.Begin(layers, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;
     }
@@ -206,7 +212,9 @@ public sealed partial class Store : IDisposable
         };
         _ = Interlocked.Or(ref _tablesTaken, _writer.TablesTaken);
         _writer.End();
+        var written = _layers.Active.Bytes - _bytesBeforeBatch + state.Revision - _published.Revision;
         SetPublished(state);
+        Volatile.Write(ref _writtenBytes, _writtenBytes + written);
         _layers.Active.SweepItems();
         _publishedEngine.Set(engineState);
         var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
