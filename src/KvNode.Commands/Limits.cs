@@ -152,6 +152,12 @@ internal static class CommandLimits
     /// its client's next command is read when it is answered.</summary>
     public const int LargeCommandBytes = EntryBytesSoft;
 
+    /// <summary>A longer string leaves in pieces, at the pace of the client.</summary>
+    public const int WholeReplyBytesMax = 16 * MiB;
+
+    /// <summary>A long string is copied in pieces of this size.</summary>
+    public const int StringPieceBytes = 64 * ChunkedString.BlockBytes;
+
     /// <summary>Replies are handed to the connection in pieces of about this size.</summary>
     public const int ReplyChunkBytes = 64 * KiB;
 

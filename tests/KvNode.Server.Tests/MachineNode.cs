@@ -72,7 +72,7 @@ internal sealed class MachineNode : IDisposable
         var text = new StringBuilder();
         while (cursor.MoveNext())
         {
-            _ = text.Append(text.Length > 0 ? " " : "").Append(Wire.Text(cursor.Key)).Append('=').Append(Wire.Text(cursor.Value));
+            _ = text.Append(text.Length > 0 ? " " : "").Append(Wire.Text(cursor.Key)).Append('=').Append(Wire.Text(cursor.Value.Join()));
         }
 
         return text.ToString();

@@ -296,7 +296,7 @@ public sealed class ScriptTests
             view.Database = KeyspaceView.SystemDatabase;
             using var order = view.Scan(new KeyRange { Start = "q"u8 });
             Assert.True(order.MoveNext());
-            Assert.True(view.TryGet("b"u8, out var totals, out _));
+            Assert.True(view.TryGetRecord("b"u8, out var totals));
             Assert.Equal(BinaryPrimitives.ReadInt64BigEndian(order.Key[1..]) - 1, BinaryPrimitives.ReadInt64BigEndian(totals[8..]));
         }
 

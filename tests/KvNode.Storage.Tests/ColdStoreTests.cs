@@ -161,7 +161,7 @@ public sealed class ColdStoreTests : IDisposable
         var count = 0;
         while (count < keysMax && keys.MoveNext())
         {
-            count += keys.Value.IsEmpty ? 0 : 1;
+            count += keys.Value.Length == 0 ? 0 : 1;
         }
 
         return count;

@@ -288,7 +288,7 @@ public sealed class StoreTests : IDisposable
             using var cursor = view.Scan(new KeyRange { Descending = seen % 2 == 0 });
             while (cursor.MoveNext())
             {
-                byScan += BitConverter.ToInt64(cursor.Value);
+                byScan += BitConverter.ToInt64(cursor.Value.Join());
             }
 
             Assert.Equal((1000L, 1000L, 10L), (byGet, byScan, view.Count));

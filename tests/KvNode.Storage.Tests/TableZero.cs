@@ -13,8 +13,12 @@ internal static class TableZero
 
     public static DiskCursor OpenCursor(this DiskReader reader) => reader.OpenCursor(0);
 
-    public static bool TryGet(this KeyspaceView view, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value) =>
-        view.TryGet(key, out value, out _);
+    public static bool TryGet(this KeyspaceView view, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
+    {
+        var isFound = view.TryGet(key, out var text, out _);
+        value = text.Join();
+        return isFound;
+    }
 
     /// <summary>Says how many keys table 0 has.</summary>
     public static void SetCount(this DiskWriter writer, long keys)

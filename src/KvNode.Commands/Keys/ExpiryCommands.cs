@@ -21,6 +21,7 @@ internal static class ExpiryCommands
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             CopiesValue = true,
+            Parts = StringParts.None,
             Event = KeyEvent.Plain("persist"),
         },
         TimeLeft("TTL", "1.0.0", "Returns the seconds until a key expires.", Round),
@@ -39,6 +40,7 @@ internal static class ExpiryCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             CopiesValue = true,
+            Parts = StringParts.None,
             Check = ConditionFits,
             Event = KeyEvent.Plain("expire"),
         };

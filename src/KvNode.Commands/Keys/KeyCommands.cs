@@ -113,7 +113,8 @@ internal static class KeyCommands
                 continue;
             }
 
-            if (ValueSearch.Contains(value, needle))
+            cx.Db.Meter.Read(value.Length);
+            if (value.Contains(needle))
             {
                 deleted += cx.Db.Remove(key) ? 1 : 0;
             }

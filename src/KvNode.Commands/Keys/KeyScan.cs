@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -132,7 +133,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
 
     /// <summary>One key, or with values a key and its string; null where it holds something else.</summary>
     public static void Write(
-        RespWriter reply, bool withValues, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, ValueKind kind)
+        RespWriter reply, bool withValues, ReadOnlySpan<byte> key, StringValue value, ValueKind kind)
     {
         if (!withValues)
         {

@@ -32,6 +32,7 @@ internal static class MoveCommands
             Syntax = "key db",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             CopiesValue = true,
+            Parts = StringParts.None,
             LeavesItems = true,
             LeavesDatabase = static _ => true,
             Event = NotifyMove,
@@ -54,6 +55,7 @@ internal static class MoveCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             FurtherAccess = KeyAccess.Overwrite | access,
             CopiesValue = true,
+            Parts = StringParts.None,
             LeavesItems = true,
             Event = NotifyRename,
         };

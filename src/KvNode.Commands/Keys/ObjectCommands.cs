@@ -58,7 +58,7 @@ internal static class ObjectCommands
     private static long WorkOfItems(CommandArgs args, KeyspaceView view) => Math.Min(SamplesMax, view.CountItems(args[2])) * RecordBytes;
 
     /// <summary>False after the reply for a key that is not there.</summary>
-    private static bool TryFind(ref ReadContext cx, out ReadOnlySpan<byte> text, out ValueKind kind)
+    private static bool TryFind(ref ReadContext cx, out StringValue text, out ValueKind kind)
     {
         var isFound = cx.Db.TryGet(cx.Args[2], out text, out kind);
         cx.CountLookup(isFound);

@@ -36,7 +36,7 @@ internal static class FunctionStore
         }
 
         using var system = new SystemDatabase(view);
-        if (!view.TryGet(KeyOfFunction(Encoding.Latin1.GetString(function)), out var stored, out _))
+        if (!view.TryGetRecord(KeyOfFunction(Encoding.Latin1.GetString(function)), out var stored))
         {
             return false;
         }
@@ -50,7 +50,7 @@ internal static class FunctionStore
     public static ReadOnlySpan<byte> SourceOf(KeyspaceView view, string library)
     {
         using var system = new SystemDatabase(view);
-        var found = view.TryGet(KeyOf('f', library), out var source, out _);
+        var found = view.TryGetRecord(KeyOf('f', library), out var source);
         Invariant.Check(found, "a library that has functions has a source");
         return source;
     }
@@ -78,7 +78,7 @@ internal static class FunctionStore
     public static (int Libraries, int Functions, long Bytes) Totals(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        return !view.TryGet(TotalsKey, out var stored, out _) ? default
+        return !view.TryGetRecord(TotalsKey, out var stored) ? default
             : (BinaryPrimitives.ReadInt32BigEndian(stored), BinaryPrimitives.ReadInt32BigEndian(stored[4..]), BinaryPrimitives.ReadInt64BigEndian(stored[8..]));
     }
 
@@ -87,7 +87,7 @@ internal static class FunctionStore
     {
         using var system = new SystemDatabase(view);
         var functions = new List<LibraryFunction>();
-        var found = view.TryGet(KeyOf('m', library), out var rest, out _);
+        var found = view.TryGetRecord(KeyOf('m', library), out var rest);
         Invariant.Check(found, "a library has functions");
         while (!rest.IsEmpty)
         {
@@ -137,9 +137,9 @@ internal static class FunctionStore
     {
         var functions = FunctionsOf(view, library);
         using var system = new SystemDatabase(view);
-        _ = view.TryGet(KeyOf('f', library), out var source, out _);
+        _ = view.TryGetRecord(KeyOf('f', library), out var source);
         var sourceBytes = source.Length;
-        _ = view.TryGet(KeyOf('m', library), out var record, out _);
+        _ = view.TryGetRecord(KeyOf('m', library), out var record);
         _ = AddToTotals(view, -1, -functions.Count, -CostOf(sourceBytes, record.Length, functions.Count));
         foreach (var function in functions)
         {

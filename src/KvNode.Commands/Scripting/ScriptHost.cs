@@ -90,7 +90,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             _reply.Error(refusal);
         }
         else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default) && ShortNames.Fit(spec!, args, _level, _reply)
-            && IsWithinCost(spec!, args))
+            && WholeStrings.Fit(spec!, args, _level, _reply, (int)CommandLimits.ValueBytes.Default) && IsWithinCost(spec!, args))
         {
             Run(spec!, args);
 

@@ -29,7 +29,7 @@ internal static class ScriptStore
     public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> name, out ReadOnlySpan<byte> source)
     {
         using var system = new SystemDatabase(view);
-        var found = view.TryGet(KeyOf(name), out var stored, out _);
+        var found = view.TryGetRecord(KeyOf(name), out var stored);
         source = found ? stored[1..] : default;
         return found;
     }
@@ -40,7 +40,7 @@ internal static class ScriptStore
         using var system = new SystemDatabase(view);
         var key = KeyOf(name);
         var (bytes, oldest) = ReadTotals(view);
-        if (view.TryGet(key, out var stored, out _))
+        if (view.TryGetRecord(key, out var stored))
         {
             if (!isLoaded || stored[0] == ByLoad)
             {
@@ -76,8 +76,8 @@ internal static class ScriptStore
         using var order = view.Scan(new KeyRange { Start = OrderOf(oldest), End = "r"u8, HasEnd = true });
         var found = order.MoveNext();
         Invariant.Check(found, "scripts that EVAL brought have an order");
-        var key = KeyOf(order.Value);
-        found = view.TryGet(key, out var stored, out _);
+        var key = KeyOf(order.Value.Join());
+        found = view.TryGetRecord(key, out var stored);
         Invariant.Check(found, "a script with a place in the order is there");
         oldest = BinaryPrimitives.ReadInt64BigEndian(order.Key[1..]);
         _ = view.Remove(order.Key);
@@ -96,7 +96,7 @@ internal static class ScriptStore
     }
 
     // The revision was not always there.
-    private static (long Bytes, long Oldest) ReadTotals(WriteView view) => !view.TryGet(TotalsKey, out var stored, out _) ? default
+    private static (long Bytes, long Oldest) ReadTotals(WriteView view) => !view.TryGetRecord(TotalsKey, out var stored) ? default
         : (BinaryPrimitives.ReadInt64BigEndian(stored), stored.Length == sizeof(long) ? 0 : BinaryPrimitives.ReadInt64BigEndian(stored[sizeof(long)..]));
 
     private static void WriteTotals(WriteView view, long bytes, long oldest)

@@ -169,7 +169,7 @@ internal sealed record ClusterSettings
     public static ClusterSettings In(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        var text = view.TryGet(Key, out var stored, out _) ? stored : default;
+        var text = view.TryGetRecord(Key, out var stored) ? stored : default;
         var last = Volatile.Read(ref s_last);
         if (!text.SequenceEqual(last.Text))
         {

@@ -48,6 +48,12 @@ internal static class CommandCost
         // A walk over many keys: one is in flight at a time, and others' writes get in between.
         var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
         var work = level < ClusterLevel.Second ? spec.Level1Work ?? spec.Work : spec.Work ?? spec.OptionWork?.Work;
+        if (level >= ClusterLevel.Second && spec.Parts is { } parts)
+        {
+            _ = view.TryGet(args[1], out var text, out _);
+            return cost + StringParts.Estimate(parts, args, text);
+        }
+
         cost += (spec.LengthAfter?.Invoke(args) ?? 0) + (work?.Invoke(args, view) ?? 0);
         if (!ReadsValues(spec, args))
         {

@@ -179,6 +179,9 @@ internal abstract class CommandSpec(
     /// <summary>How long a string may become because a number in the arguments says so; null for most.</summary>
     public Func<CommandArgs, long>? LengthAfter { get; init; }
 
+    /// <summary>The parts of the string at its first key that it touches; null: all of it, if it reads values.</summary>
+    public PartFinder? Parts { get; init; }
+
     /// <summary>How long a string of this length may be after the command; null: no longer than it was, or than the arguments say.</summary>
     public Func<CommandArgs, long, long>? GrownLength { get; init; }
 
@@ -345,6 +348,9 @@ internal sealed class ReadCommand(
 
     /// <summary>Makes the same reply for a client that takes it in pieces, because it is long. Null for most.</summary>
     public LongReply? Long { get; init; }
+
+    /// <summary>The row is <see cref="Long"/> only if this is beyond <see cref="CommandLimits.WholeReplyBytesMax"/>; null: it always is.</summary>
+    public CommandWork? ReplyBytes { get; init; }
 
     /// <summary>The work of writing the reply, if neither <see cref="CommandSpec.Work"/> nor the values of the keys show it.</summary>
     public CommandWork? ReplyWork { get; init; }

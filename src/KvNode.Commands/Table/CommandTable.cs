@@ -147,10 +147,7 @@ internal sealed class CommandTable
     /// <summary>The limits and the options of a command that was found; false after the error has been written.</summary>
     /// <inheritdoc cref="Admit"/>
     public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
-        FitsLimits(spec, args, reply, valueBytesMax) && ResultFits(spec, args, reply, valueBytesMax) && (spec.Check is not { } check || check(args, reply));
-
-    private static bool ResultFits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
-        spec.LengthAfter is not { } lengthAfter || lengthAfter(args) <= valueBytesMax || reply.Refuse(RespError.StringTooLong);
+        FitsLimits(spec, args, reply, valueBytesMax) && (spec.Check is not { } check || check(args, reply));
 
     /// <summary>A key that the store cannot keep would end every node.</summary>
     private static bool HasLongKey(CommandSpec spec, CommandArgs args)

@@ -14,8 +14,14 @@ internal static class KeyWarmer
         var isCollection = false;
         foreach (var at in new KeyPositions(spec, args))
         {
-            if (args[at].Length > StoreLimits.KeyBytesMax || view.Warm(args[at]) is not (not 0 and var id))
+            var chunked = default(StringValue);
+            if (args[at].Length > StoreLimits.KeyBytesMax || view.Warm(args[at], out chunked) is not (not 0 and var id))
             {
+                if (chunked.IsInChunks)
+                {
+                    StringParts.Warm(spec, args, chunked);
+                }
+
                 continue;
             }
 

@@ -80,7 +80,7 @@ internal sealed class UserDirectory : IFeature
             while (records.MoveNext())
             {
                 var name = Encoding.Latin1.GetString(records.Key[1..]);
-                var rights = RightsOf(records.Value);
+                var rights = RightsOf(records.Value.Join());
                 _bytes += records.Key.Length + records.Value.Length;
                 _ = found.Add(name);
                 ofDefault = name == User.DefaultName ? rights : ofDefault;
@@ -115,7 +115,7 @@ internal sealed class UserDirectory : IFeature
         var text = RecordOf(rights);
         using var system = new SystemDatabase(view);
         byte[] key = [Kind, .. name];
-        var bytes = _bytes + text.Length - (view.TryGet(key, out var before, out _) ? before.Length : -key.Length);
+        var bytes = _bytes + text.Length - (view.TryGetRecord(key, out var before) ? before.Length : -key.Length);
         if (text.Length > CommandLimits.UserBytesMax || bytes > CommandLimits.UsersBytesMax)
         {
             return RuleProblem.TooLong;
@@ -143,7 +143,7 @@ internal sealed class UserDirectory : IFeature
         foreach (var (name, record) in records)
         {
             byte[] key = [Kind, .. Encoding.Latin1.GetBytes(name)];
-            var isKnown = view.TryGet(key, out var before, out _);
+            var isKnown = view.TryGetRecord(key, out var before);
             if (!isKnown || !before.SequenceEqual(record))
             {
                 _bytes += record.Length - (isKnown ? before.Length : -key.Length);
@@ -157,7 +157,7 @@ internal sealed class UserDirectory : IFeature
     {
         using var system = new SystemDatabase(view);
         byte[] key = [Kind, .. name];
-        if (!view.TryGet(key, out var stored, out _))
+        if (!view.TryGetRecord(key, out var stored))
         {
             return false;
         }

@@ -271,6 +271,22 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         _length += bytes.Length;
     }
 
+    /// <summary>Adds bytes that the caller fills in.</summary>
+    /// <returns>False: the reply to a write is lost, and no memory is taken for them.</returns>
+    public bool TryExtend(int bytes, out Span<byte> added)
+    {
+        added = default;
+        if (_writeAt >= 0 && _buffer.Length - _length < bytes && (long)_length + bytes > BytesMax)
+        {
+            (_isLost, _length) = (true, _writeAt);
+            return false;
+        }
+
+        added = Reserve(bytes)[..bytes];
+        _length += bytes;
+        return true;
+    }
+
     private void Line(byte type, ReadOnlySpan<byte> text)
     {
         var span = Reserve(text.Length + 3);

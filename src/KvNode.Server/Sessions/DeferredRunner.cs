@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
@@ -44,6 +45,7 @@ internal sealed class DeferredRunner(
         if (gate.AdmitsDeferred(command, reply))
         {
             WarmIfSlow(command);
+            StreamIfLong(command);
             if (command.Spec is LocalCommand { IsAfterWrites: false, CatchesUp: null } local)
             {
                 invoker.RunLocal(local, command.Args, reply);
@@ -65,6 +67,15 @@ internal sealed class DeferredRunner(
         {
             using var view = reader.OpenView();
             ColdGate.WarmHere(command.Spec, command.Args, view);
+        }
+    }
+
+    private void StreamIfLong(PendingCommand command)
+    {
+        if (command.IsSlow && command.Spec is ReadCommand { ReplyBytes: { } replyBytes } && services.Store.HoldsLongValues)
+        {
+            using var view = reader.OpenView();
+            command.IsStreamed = replyBytes(command.Args, view) > CommandLimits.WholeReplyBytesMax;
         }
     }
 
@@ -137,7 +148,7 @@ internal sealed class DeferredRunner(
             return;
         }
 
-        if (command.Spec is not ReadCommand { Long: null } read)
+        if (command.IsStreamed || command.Spec is not ReadCommand read)
         {
             await new ChunkedRead(services, connection, reader, command, reply).RunAsync();
             return;

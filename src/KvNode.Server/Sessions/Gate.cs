@@ -197,13 +197,15 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return true;
     }
 
-    /// <summary>False: a member's program is too old for the command, or for a name in it.</summary>
+    /// <summary>False: a member's program is too old for the command, or for a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply)) && (!ShortNames.MayRefuse(args) || NamesFit(spec, args, reply));
+        (spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply))
+        && ((!ShortNames.MayRefuse(args) && spec.LengthAfter is null) || FitsLevel(spec, args, reply));
 
-    private bool NamesFit(CommandSpec spec, CommandArgs args, RespWriter reply)
+    private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (spec is not WriteCommand || ShortNames.Fit(spec, args, services.Engine.ClusterLevel, reply))
+        var level = services.Engine.ClusterLevel;
+        if (spec is not WriteCommand || (ShortNames.Fit(spec, args, level, reply) && WholeStrings.Fit(spec, args, level, reply, services.RespLimits.ValueBytesMax)))
         {
             return true;
         }

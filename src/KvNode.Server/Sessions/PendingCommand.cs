@@ -18,6 +18,9 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
     /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
     public long Cost { get; set; }
 
+    /// <summary>Of a read: its client takes the reply in pieces.</summary>
+    public bool IsStreamed { get; set; } = spec is ReadCommand { Long: not null, ReplyBytes: null };
+
     /// <summary>Parsed at the first use, which for a slow command is on its own thread.</summary>
     public CommandArgs Args
     {

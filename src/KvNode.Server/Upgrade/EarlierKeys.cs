@@ -35,6 +35,8 @@ internal sealed class EarlierKeys(RawStore store) : IRecordSource
 
     public ReadOnlySpan<byte> Value => Stored[1..];
 
+    public int ValueLength => Value.Length;
+
     public long ItemCount => 0;
 
     public ReadOnlySpan<byte> ItemName => default;
@@ -42,6 +44,8 @@ internal sealed class EarlierKeys(RawStore store) : IRecordSource
     public ReadOnlySpan<byte> ItemValue => default;
 
     private ReadOnlySpan<byte> Stored => _keyLength == 0 && store.TryGet("sys"u8, "empty"u8, out var value) ? value : _path.Peek().Cursor.Value;
+
+    public void CopyValue(int offset, Span<byte> target) => Value.Slice(offset, target.Length).CopyTo(target);
 
     /// <exception cref="DiskFormatException">The store is damaged.</exception>
     public bool MoveNext()

@@ -42,6 +42,9 @@ internal static class ValueHead
     /// <summary>So many types of value fit in a tag.</summary>
     public const int Tags = KindMask + 1;
 
+    /// <summary>The string is in chunks: see <see cref="StringChunks"/>.</summary>
+    public const byte ChunksFlag = 0x80;
+
     private const byte KindMask = 0x0F;
     private const byte ExpiryFlag = 0x10;
     private const byte InlineFlag = 0x20;
@@ -52,10 +55,15 @@ internal static class ValueHead
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
 
     /// <summary>The value has a form that a program of level 1 cannot read.</summary>
-    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or 0x80;
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or ChunksFlag;
 
     /// <summary>The value is a collection that has its items in its head, and no id.</summary>
     public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0;
+
+    /// <summary>The payload is the string's bytes.</summary>
+    public static bool IsWholeString(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == (byte)ValueKind.String;
+
+    public static bool IsInChunks(ReadOnlySpan<byte> stored) => (stored[0] & ~ExpiryFlag) == ChunksFlag;
 
     public static long Revision(ReadOnlySpan<byte> stored) => BinaryPrimitives.ReadInt64BigEndian(stored[1..]);
 
@@ -73,14 +81,14 @@ internal static class ValueHead
 
     public static KeyInfo Info(ReadOnlySpan<byte> stored) => new(Kind(stored), Revision(stored), ExpireAt(stored));
 
-    /// <summary>The bytes after the head: a string's value, or a collection's id and count.</summary>
+    /// <summary>The bytes after the head: a whole string's value, or the id and the count of the items.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ReadOnlySpan<byte> Payload(ReadOnlySpan<byte> stored) =>
         stored[((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax)..];
 
-    /// <summary>The collection's id; 0 for a string, and for inline items.</summary>
+    /// <summary>The id of the items or chunks that the value owns; 0 for a whole string, and for inline items.</summary>
     public static ulong CollectionId(ReadOnlySpan<byte> stored) =>
-        Kind(stored) == ValueKind.String || IsInline(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
+        IsWholeString(stored) || IsInline(stored) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(Payload(stored));
 
     /// <summary>Number of items of a collection.</summary>
     public static long ItemCount(ReadOnlySpan<byte> stored) =>
@@ -152,6 +160,13 @@ internal static class ValueHead
         }
 
         var stored = record[..^RecordChecksum.Bytes];
+        if (IsInChunks(stored))
+        {
+            var isSound = stored.Length == ((stored[0] & ExpiryFlag) == 0 ? ShortBytes : BytesMax) + StringChunks.PayloadBytes
+                && StringChunks.LengthOf(stored) is > 0 and <= StoreLimits.ValueBytesMax;
+            return isSound ? null : "has a string in chunks with a wrong head";
+        }
+
         var known = (stored[0] & ~(KindMask | ExpiryFlag | InlineFlag)) == 0 && layouts.Find(Kind(stored)) is { } layout && HasRightLength(stored, layout);
         return known ? null : $"has a value with the tag 0x{stored[0]:x2} that this program does not know";
     }

@@ -23,8 +23,11 @@ public interface IRecordSource : IDisposable
     /// <summary>Of the key's value.</summary>
     ValueLayout Layout => ValueLayout.OfStrings;
 
-    /// <summary>A string's bytes.</summary>
-    ReadOnlySpan<byte> Value { get; }
+    /// <summary>Of a string.</summary>
+    int ValueLength { get; }
+
+    /// <summary>Fills the target with the string's bytes from an offset on.</summary>
+    void CopyValue(int offset, Span<byte> target);
 
     /// <summary>Items of a collection.</summary>
     long ItemCount { get; }
@@ -57,7 +60,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
 
     public ValueLayout Layout => view.Layouts[Info.Kind];
 
-    public ReadOnlySpan<byte> Value => _keys!.Value;
+    public int ValueLength => _keys!.Value.Length;
 
     public long ItemCount => ValueHead.ItemCount(_keys!.Records.Stored);
 
@@ -89,6 +92,8 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
             view.Database++;
         }
     }
+
+    public void CopyValue(int offset, Span<byte> target) => _keys!.Value.CopyTo(offset, target);
 
     public bool MoveNextItem() => (_items ??= new ItemsOfKey(view, _keys!.Records.Stored).Scan()).MoveNext();
 
@@ -144,10 +149,16 @@ internal sealed class RecordEncoder(IRecordSource source)
             {
                 _headOffset += Copy(_head.AsSpan(_headOffset, _headLength - _headOffset), target, ref length);
             }
+            else if (_valueOffset < _valueLength && _isItem)
+            {
+                _valueOffset += Copy(source.ItemValue[_valueOffset..], target, ref length);
+            }
             else if (_valueOffset < _valueLength)
             {
-                var value = _isItem ? source.ItemValue : source.Value;
-                _valueOffset += Copy(value[_valueOffset..], target, ref length);
+                var count = Math.Min(_valueLength - _valueOffset, target.Length - length);
+                source.CopyValue(_valueOffset, target.Slice(length, count));
+                _valueOffset += count;
+                length += count;
             }
             else if (!TryBeginPart())
             {
@@ -227,7 +238,7 @@ internal sealed class RecordEncoder(IRecordSource source)
         AppendBytes(key);
         if (info.Kind == ValueKind.String)
         {
-            BeginValue(source.Value.Length);
+            BeginValue(source.ValueLength);
             return;
         }
 

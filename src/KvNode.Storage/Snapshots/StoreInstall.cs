@@ -281,7 +281,11 @@ public sealed class StoreInstall : IDisposable
             _counts[table] += new KeyCounts(1, info.ExpireAtMs == 0 ? 0 : 1);
         }
 
-        if (info.Kind == ValueKind.String)
+        if (info.Kind == ValueKind.String && isUserKey && _manifest.UsesSecondLevelForms && reader.ValueLength > StoreLimits.WholeStringBytesMax)
+        {
+            LoadChunks(reader, writer, table);
+        }
+        else if (info.Kind == ValueKind.String)
         {
             LoadString(reader, writer, table);
         }
@@ -313,6 +317,32 @@ public sealed class StoreInstall : IDisposable
         var length = ValueHead.Write(head, reader.Info);
         length = ReadValue(reader, head[..length]);
         writer.PutStored(table, reader.Key, _value.AsSpan(0, length));
+    }
+
+    /// <summary>Leaves out the chunks that have only zeros.</summary>
+    private void LoadChunks(SnapshotReader reader, DiskWriter writer, byte table)
+    {
+        var (id, chunks) = (_nextCollectionId++, 0L);
+        Span<byte> name = stackalloc byte[StringChunks.NameBytes];
+        EnsureValueRoom(StringChunks.Bytes);
+        for (var offset = 0; offset < reader.ValueLength; offset += StringChunks.Bytes)
+        {
+            var chunk = _value.AsSpan(0, Math.Min(StringChunks.Bytes, reader.ValueLength - offset));
+            for (var read = 0; read < chunk.Length;)
+            {
+                read += reader.ReadValue(chunk[read..]);
+            }
+
+            if (chunk.ContainsAnyExcept((byte)0))
+            {
+                Reserve(writer, StringChunks.NameBytes + chunk.Length);
+                writer.PutStored(Tables.Items, StringChunks.Name(name, id, offset / StringChunks.Bytes), chunk);
+                chunks++;
+            }
+        }
+
+        Reserve(writer, reader.Key.Length);
+        writer.PutStored(table, reader.Key, StringChunks.WriteHead(stackalloc byte[StringChunks.HeadBytesMax], reader.Info, id, chunks, reader.ValueLength));
     }
 
     private void LoadItems(SnapshotReader reader, DiskWriter writer, byte table)

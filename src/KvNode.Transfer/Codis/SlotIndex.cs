@@ -37,7 +37,7 @@ internal readonly ref struct SlotIndex
         _view = view;
         _database = view.Database;
         view.Database = KeyspaceView.SystemDatabase;
-        _ = view.TryGet(s_names[_database].State, out _state, out _);
+        _ = view.TryGetRecord(s_names[_database].State, out _state);
     }
 
     public bool Exists => !_state.IsEmpty;

@@ -118,7 +118,7 @@ internal sealed record Mirror(byte[] Prefix)
     public static Mirror? Find(KeyspaceView view, ReadOnlySpan<byte> prefix)
     {
         using var system = new SystemDatabase(view);
-        return view.TryGet([.. s_start, .. prefix], out var text, out _) ? Parse(prefix.ToArray(), text) : null;
+        return view.TryGetRecord([.. s_start, .. prefix], out var text) ? Parse(prefix.ToArray(), text) : null;
     }
 
     /// <summary>All mirrors, in the order of their prefixes.</summary>
@@ -129,7 +129,7 @@ internal sealed record Mirror(byte[] Prefix)
         using var rows = view.Scan(new KeyRange { Start = s_start });
         while (rows.MoveNext() && rows.Key.StartsWith(s_start))
         {
-            found.Add(Parse(rows.Key[s_start.Length..].ToArray(), rows.Value));
+            found.Add(Parse(rows.Key[s_start.Length..].ToArray(), rows.Value.Join()));
         }
 
         return found;

@@ -70,7 +70,7 @@ internal sealed class MirrorChanges(byte[] prefix)
     public MirrorOffsets Offsets(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        return view.TryGet(_offsets, out var offsets, out _) ? MirrorOffsets.Read(offsets) : default;
+        return view.TryGetRecord(_offsets, out var offsets) ? MirrorOffsets.Read(offsets) : default;
     }
 
     public void SetOffsets(WriteView view, in MirrorOffsets offsets)
@@ -101,7 +101,7 @@ internal sealed class MirrorChanges(byte[] prefix)
     public long MarkOf(KeyspaceView view, long offset)
     {
         using var system = new SystemDatabase(view);
-        var marks = view.TryGet(_marks, out var stored, out _) ? stored : default;
+        var marks = view.TryGetRecord(_marks, out var stored) ? stored : default;
         for (var at = marks.Length - MarkBytes; at >= 0; at -= MarkBytes)
         {
             if (BinaryPrimitives.ReadInt64BigEndian(marks[at..]) < offset)
@@ -224,7 +224,7 @@ internal sealed class MirrorChanges(byte[] prefix)
         // The other site names the last offset that it knows. However many leaders there were since, the offset still has its mark.
         var known = Mirror.Find(view, prefix) is { IsRedis: false } mirror ? mirror.Confirmed : long.MaxValue;
         using var system = new SystemDatabase(view);
-        var before = view.TryGet(_marks, out var stored, out _) ? stored : default;
+        var before = view.TryGetRecord(_marks, out var stored) ? stored : default;
         while (before.Length >= TransferLimits.MirrorMarksMax * MarkBytes && BinaryPrimitives.ReadInt64BigEndian(before[MarkBytes..]) < known)
         {
             before = before[MarkBytes..];

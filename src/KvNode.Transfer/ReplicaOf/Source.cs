@@ -137,7 +137,7 @@ internal sealed class SourceState
     public void Load(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        _current = view.TryGet(Key, out var text, out _) && view.TryGetInfo(Key, out var info) ? Source.Parse(text, info.Revision) : null;
+        _current = view.TryGetRecord(Key, out var text) && view.TryGetInfo(Key, out var info) ? Source.Parse(text, info.Revision) : null;
         _cluster.Primary = _current?.Address;
     }
 

@@ -5,6 +5,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -17,7 +18,7 @@ internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 
 /// <summary>The data of a view as an RDB file. Every Redis reads it unless it has functions or newer types, such as streams.
 /// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
-/// <remarks>It holds one string or one piece of a collection in memory.
+/// <remarks>It holds one piece of a value in memory.
 /// <code>
 /// REDIS0006 or REDIS0010
 /// each library:             F5, source
@@ -155,7 +156,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         if (info.Kind == ValueKind.String)
         {
             // The walk has the value at hand, so no lookup is needed.
-            RdbWriter.WriteString(_piece, key.Value);
+            StringType.Write(_piece, key.Value, step);
         }
         else
         {

@@ -26,7 +26,7 @@ internal readonly record struct ReplicationPosition(uint History, bool IsOn, lon
     public static ReplicationPosition In(KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        if (!view.TryGet(Key, out var stored, out _))
+        if (!view.TryGetRecord(Key, out var stored))
         {
             return default;
         }

@@ -7,8 +7,6 @@ public sealed record Difference(string Script, string Redis, string KvNode, stri
     [
         new("MSET b 1 a 2 c 3; KEYS * LIMIT 2", "-ERR wrong number of arguments for 'keys' command", "[\"a\", \"b\"]",
             "keys are in order, so KEYS can answer page by page"),
-        new("SETRANGE k 100000000 x", ":100000001", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)",
-            "a short command must not take much memory on every node"),
         new("SET n 0; INCRBYFLOAT n 0x10", "\"16\"", "-ERR value is not a valid float", "only decimal numbers are worth their code"),
         new("WATCH k; SET k 1; DEL k; MULTI; PING; EXEC", "nil*", "[+PONG]", "an absent key has no revision"),
         new("INCRBYFLOAT n 1e309; STRLEN n", ":309", ":0", "the cost of a number is bounded"),

@@ -14,6 +14,7 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
     [
         StringFamily.Family,
         BitFamily.Family,
+        LongStringFamily.Family,
         HyperLogLogFamily.Family,
         KeyFamily.Family,
         MoveFamily.Family,

@@ -9,6 +9,8 @@ internal static class RandomWords
         "-@all", "+get", "(~k* +@all)", "(%R~k2 &k*)", "clearselectors", "%x~", "sanitize-payload", "&k*)",
     ];
 
+    private static readonly int[] Edges = [4, 4076, 4076, 2 * 4076, 16 * 1024, 10 * 4076, 256 * 1024];
+
     // Each stands alone: of several wrong rules, a node may name another one than Redis.
     private static readonly string[] WrongRules = ["+nosuch", "+@all)", "(~k1", "(+nosuch)", "%x~", "foo", "#1"];
 
@@ -25,6 +27,9 @@ internal static class RandomWords
         ["float"] = static random => Float(random),
         ["offset"] = static random => $"{random.Next(60)}",
         ["bit"] = static random => $"{random.Next(200)}",
+        ["far offset"] = static random => $"{NearEdge(random)}",
+        ["far bit"] = static random => $"{(NearEdge(random) * 8) + random.Next(8)}",
+        ["long text"] = static random => new string((char)('a' + random.Next(26)), NearEdge(random)),
         ["long"] = static random => $"{random.NextInt64(long.MinValue, long.MaxValue) >> random.Next(64)}",
         ["encoding"] = static random => random.Next(2) == 0 ? $"i{random.Next(1, 65)}" : $"u{random.Next(1, 64)}",
         ["overflow"] = static random => random.Next(3) switch { 0 => "WRAP", 1 => "SAT", _ => "FAIL" },
@@ -46,6 +51,9 @@ internal static class RandomWords
     };
 
     public static string Next(string name, Random random) => ByName[name](random);
+
+    /// <summary>Close to a length at which a string changes its form, or to the end of a chunk.</summary>
+    private static int NearEdge(Random random) => Edges[random.Next(Edges.Length)] + random.Next(-3, 4);
 
     private static string Float(Random random)
     {

@@ -65,7 +65,7 @@ internal sealed class TestKeyspace : IDisposable
     {
         using var view = Store.OpenView();
         return !view.TryGet(Wire.Bytes(key), out var value, out var kind) ? null
-            : kind == ValueKind.String ? Wire.Text(value) : $"({Wire.Text(DataType.Of(kind).Name)})";
+            : kind == ValueKind.String ? Wire.Text(value.Join()) : $"({Wire.Text(DataType.Of(kind).Name)})";
     }
 
     public void Write(Action<WriteView> write)

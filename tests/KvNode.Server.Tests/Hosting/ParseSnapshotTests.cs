@@ -388,7 +388,7 @@ public sealed class ParseSnapshotTests : IDisposable
         public KeyInfo Info => new(
             records[_index].Kind ?? (ItemCount > 0 ? HashType.Tag : ValueKind.String), 0, records[_index].ExpireAtMs);
 
-        public ReadOnlySpan<byte> Value => records[_index].Value;
+        public int ValueLength => records[_index].Value.Length;
 
         public ValueLayout Layout => new(Info.Kind);
 
@@ -397,6 +397,8 @@ public sealed class ParseSnapshotTests : IDisposable
         public ReadOnlySpan<byte> ItemName => records[_index].Fields[_field].Name;
 
         public ReadOnlySpan<byte> ItemValue => records[_index].Fields[_field].Value;
+
+        public void CopyValue(int offset, Span<byte> target) => records[_index].Value.AsSpan(offset, target.Length).CopyTo(target);
 
         public bool MoveNext()
         {

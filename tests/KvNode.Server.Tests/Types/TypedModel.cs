@@ -267,7 +267,7 @@ internal static class TypedCommands
 
     private static void SetPart(WriteView view, Random random, byte[] key, SortedDictionary<byte[], TypedModel.Value>? keys)
     {
-        if (!view.TryGet(key, out var text, out var kind) || kind != ValueKind.String || text.IsEmpty)
+        if (!view.TryGet(key, out var text, out var kind) || kind != ValueKind.String || text.Length == 0)
         {
             return;
         }

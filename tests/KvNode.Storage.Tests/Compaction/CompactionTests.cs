@@ -99,7 +99,7 @@ public sealed class CompactionTests : IDisposable
             for (var number = 1; number < Keys; number++)
             {
                 Assert.True(cursor.MoveNext());
-                Assert.Equal(number, BitConverter.ToInt32(cursor.Value));
+                Assert.Equal(number, BitConverter.ToInt32(cursor.Value.Join()));
             }
 
             Assert.False(cursor.MoveNext());

@@ -191,6 +191,8 @@ internal abstract class StringSource : IRecordSource
 
     public abstract ReadOnlySpan<byte> Value { get; }
 
+    public int ValueLength => Value.Length;
+
     public ValueLayout Layout => TestLayouts.All[Info.Kind];
 
     public virtual long ItemCount => 0;
@@ -200,6 +202,8 @@ internal abstract class StringSource : IRecordSource
     public virtual ReadOnlySpan<byte> ItemValue => default;
 
     public abstract bool MoveNext();
+
+    public void CopyValue(int offset, Span<byte> target) => Value.Slice(offset, target.Length).CopyTo(target);
 
     public virtual bool MoveNextItem() => false;
 

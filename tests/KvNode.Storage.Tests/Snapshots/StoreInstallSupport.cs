@@ -83,7 +83,7 @@ internal static class NamedState
         while (cursor.MoveNext())
         {
             Assert.True(cursor.Key.SequenceEqual(Key(count++)));
-            Assert.True(cursor.Value.SequenceEqual(Value(n)), $"state {n} shows {Encoding.ASCII.GetString(cursor.Value)}");
+            Assert.True(cursor.Value.Join().SequenceEqual(Value(n)), $"state {n} shows {Encoding.ASCII.GetString(cursor.Value.Join())}");
         }
 
         Assert.Equal(Count(n), count);

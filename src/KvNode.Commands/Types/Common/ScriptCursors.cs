@@ -27,7 +27,7 @@ internal static class ScriptCursors
     public static bool TryAdopt(KeyspaceView view, ulong cursor, ScanCursors others, out byte[] next)
     {
         using var system = new SystemDatabase(view);
-        var isKnown = view.TryGet(KeyOf(cursor), out var stored, out _) && BinaryPrimitives.ReadUInt64BigEndian(stored) == cursor;
+        var isKnown = view.TryGetRecord(KeyOf(cursor), out var stored) && BinaryPrimitives.ReadUInt64BigEndian(stored) == cursor;
         next = isKnown ? stored[sizeof(ulong)..].ToArray() : [];
         if (isKnown)
         {

@@ -48,8 +48,7 @@ internal static class CompareCommands
         _ = cx.Db.TryGetInfo(cx.Args[1], out var info);
         cx.CountLookup(exists);
         cx.Reply.ArrayHeader(2);
-        cx.Reply.BulkOrNull(exists && kind == ValueKind.String, value);
-
+        StoredStrings.Answer(cx.Db, cx.Reply, exists && kind == ValueKind.String, value);
         cx.Reply.Integer(info.Revision);
     }
 

@@ -25,6 +25,7 @@ internal static class CounterCommands
             Since = "2.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
             CopiesValue = true,
+            Parts = static (args, ref parts) => parts.Add(parts.Length, args[2].Length),
             Event = KeyEvent.Plain("append"),
             GrownLength = static (args, length) => length + args[2].Length,
         },
@@ -65,7 +66,7 @@ internal static class CounterCommands
         }
 
         var number = 0L;
-        if (exists && !CommandNumbers.TryParse(text, out number))
+        if (exists && !CommandNumbers.TryParse(StoredStrings.Short(text, NumberBytesMax), out number))
         {
             cx.Reply.Error(RespError.NotInteger);
             return;
@@ -91,7 +92,7 @@ internal static class CounterCommands
         }
 
         var number = default(ExtendedFloat);
-        if ((exists && !ExtendedFloat.TryParse(text, out number)) || !ExtendedFloat.TryParse(cx.Args[2], out var amount))
+        if ((exists && !ExtendedFloat.TryParse(StoredStrings.Short(text, ExtendedFloat.TextBytesMax), out number)) || !ExtendedFloat.TryParse(cx.Args[2], out var amount))
         {
             cx.Reply.Error(RespError.NotFloat);
             return;
@@ -124,9 +125,6 @@ internal static class CounterCommands
             return;
         }
 
-        using var joined = new StringDraft(text, (int)length);
-        addition.CopyTo(joined.Bytes[text.Length..]);
-        cx.Db.SetString(cx.Args[1], joined.Bytes, expireAtMs);
-        cx.Reply.Integer(length);
+        cx.Reply.Integer(StringChange.Write(cx.Db, cx.Args[1], text, expireAtMs, text.Length, addition));
     }
 }

@@ -12,7 +12,7 @@ internal readonly record struct ExtendedFloat
 {
     private const int MantissaBits = 64;
     private const int ExponentMax = 1024 - MantissaBits;
-    private const int TextBytesMax = 400;
+    public const int TextBytesMax = 400;
 
     // Beyond, a number is infinite, or too small to change any other, however many digits it has.
     private const int DecimalExponentMax = 2 * TextBytesMax;

@@ -37,7 +37,7 @@ internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandA
     }
 
     /// <summary>Tests the command's first key, which was just read. False after the error has been written.</summary>
-    public bool TryTest(ref WriteContext cx, bool exists, ReadOnlySpan<byte> value, ValueKind valueKind, out bool holds)
+    public bool TryTest(ref WriteContext cx, bool exists, StringValue value, ValueKind valueKind, out bool holds)
     {
         switch (Kind)
         {

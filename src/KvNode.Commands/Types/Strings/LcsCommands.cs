@@ -53,13 +53,28 @@ internal static class LcsCommands
         {
             cx.Reply.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"u8);
         }
-        else if (options.AnswersLength)
+        else
         {
-            cx.Reply.Integer(LongestCommonSubsequence.Length(first, second));
+            // The table has a bit for each pair.
+            var pairs = (long)first.Length * second.Length;
+            cx.Db.Meter.Compute(pairs);
+            cx.Db.Meter.Hold(pairs / 8);
+
+            // Beside an empty string the other may be very long, and has nothing in common with it.
+            var isEmpty = first.Length == 0 || second.Length == 0;
+            Compare(cx.Reply, options, isEmpty ? default : first.Join(), isEmpty ? default : second.Join());
+        }
+    }
+
+    private static void Compare(RespWriter reply, LcsOptions options, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    {
+        if (options.AnswersLength)
+        {
+            reply.Integer(LongestCommonSubsequence.Length(first, second));
         }
         else
         {
-            Answer(cx.Reply, options, first, LongestCommonSubsequence.Find(first, second));
+            Answer(reply, options, first, LongestCommonSubsequence.Find(first, second));
         }
     }
 

@@ -15,12 +15,13 @@ internal static class RangeCommands
             "Overwrites a part of a string from an offset on, and returns the string's length.", SetRange)
         {
             Syntax = "key offset value",
-            Complexity = "O(N) where N is the length of the string.",
+            Complexity = "O(N) where N is the length of the part.",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             CopiesValue = true,
             LengthAfter = static args =>
                 !args[3].IsEmpty && CommandNumbers.TryParse(args[2], out var offset) ? Math.Min(offset, int.MaxValue) + args[3].Length : 0,
+            Parts = static (args, ref parts) => parts.Add(CommandNumbers.TryParse(args[2], out var offset) ? offset : -1, args[3].Length),
             Event = KeyEvent.Plain("setrange"),
         },
     ];
@@ -31,20 +32,47 @@ internal static class RangeCommands
             Syntax = "key start end",
             Complexity = "O(N) where N is the length of the part.",
             Since = since,
+            Parts = static (args, ref parts) =>
+            {
+                var (offset, count) = RangeOf(args, parts.Length);
+                parts.Add(offset, count);
+            },
+            Long = BeginGetRange,
+            ReplyBytes = static (args, view) => RangeOf(args, (int)StoredStrings.LengthOf(args, view)).Count,
         };
 
     private static void GetRange(ref ReadContext cx)
     {
-        if (!CommandNumbers.TryParse(cx.Args[2], out var start) || !CommandNumbers.TryParse(cx.Args[3], out var end))
+        if (TryFindRange(ref cx, out var text, out var range))
         {
-            cx.Reply.Error(RespError.NotInteger);
-        }
-        else if (StoredStrings.TryGet(ref cx, out _, out var text))
-        {
-            var isEmpty = ByteRange.IsBackward(start, end) || !ByteRange.TryFit(ref start, ref end, text.Length);
-            cx.Reply.Bulk(isEmpty ? default : text[(int)start..((int)end + 1)]);
+            cx.Reply.Bulk(text, range.Offset, range.Count);
         }
     }
+
+    private static IEnumerator<Pause>? BeginGetRange(ref ReadContext cx) =>
+        TryFindRange(ref cx, out var text, out var range) ? cx.Reply.BulkInPieces(text, range.Offset, range.Count) : null;
+
+    /// <summary>False after the error has been written.</summary>
+    private static bool TryFindRange(ref ReadContext cx, out StringValue text, out (int Offset, int Count) range)
+    {
+        (text, range) = (default, default);
+        if (!CommandNumbers.TryParse(cx.Args[2], out _) || !CommandNumbers.TryParse(cx.Args[3], out _))
+        {
+            return cx.Reply.Refuse(RespError.NotInteger);
+        }
+
+        var isString = StoredStrings.TryGet(ref cx, out _, out text);
+        range = RangeOf(cx.Args, text.Length);
+        cx.Db.Meter.Read(range.Count);
+        return isString;
+    }
+
+    /// <summary>The bytes that GETRANGE asks for in a string of this length.</summary>
+    private static (int Offset, int Count) RangeOf(CommandArgs args, int length) =>
+        CommandNumbers.TryParse(args[2], out var start) && CommandNumbers.TryParse(args[3], out var end)
+        && !ByteRange.IsBackward(start, end) && ByteRange.TryFit(ref start, ref end, length)
+            ? ((int)start, (int)(end - start + 1))
+            : default;
 
     private static void SetRange(ref WriteContext cx)
     {
@@ -78,14 +106,6 @@ internal static class RangeCommands
             return;
         }
 
-        var length = Math.Max(text.Length, (int)offset + part.Length);
-        if (!cx.Db.TrySetPart(cx.Args[1], (int)offset, part))
-        {
-            using var changed = new StringDraft(text, length);
-            part.CopyTo(changed.Bytes[(int)offset..]);
-            cx.Db.SetString(cx.Args[1], changed.Bytes, expireAtMs);
-        }
-
-        cx.Reply.Integer(length);
+        cx.Reply.Integer(StringChange.Write(cx.Db, cx.Args[1], text, expireAtMs, (int)offset, part));
     }
 }

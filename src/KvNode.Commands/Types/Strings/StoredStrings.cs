@@ -8,14 +8,14 @@ namespace KvNode.Commands.Types.Strings;
 internal static class StoredStrings
 {
     /// <param name="text">Empty where there is no such key.</param>
-    public static bool TryGet(ref WriteContext cx, out bool exists, out ReadOnlySpan<byte> text)
+    public static bool TryGet(ref WriteContext cx, out bool exists, out StringValue text)
     {
         exists = cx.Db.TryGet(cx.Args[1], out text, out var kind);
         return !exists || IsString(kind, cx.Reply);
     }
 
     /// <param name="expireAtMs">When the key expires; 0 = never.</param>
-    public static bool TryGet(ref WriteContext cx, out bool exists, out ReadOnlySpan<byte> text, out long expireAtMs)
+    public static bool TryGet(ref WriteContext cx, out bool exists, out StringValue text, out long expireAtMs)
     {
         var isString = TryGet(ref cx, out exists, out text);
         expireAtMs = exists && cx.Db.TryGetInfo(cx.Args[1], out var info) ? info.ExpireAtMs : 0;
@@ -23,32 +23,26 @@ internal static class StoredStrings
     }
 
     /// <summary>Counts the lookup too.</summary>
-    public static bool TryGet(ref ReadContext cx, out bool exists, out ReadOnlySpan<byte> text)
+    public static bool TryGet(ref ReadContext cx, out bool exists, out StringValue text)
     {
         exists = cx.Db.TryGet(cx.Args[1], out text, out var kind);
         cx.CountLookup(exists);
         return !exists || IsString(kind, cx.Reply);
     }
 
-    private static bool IsString(ValueKind kind, RespWriter reply) =>
-        kind == ValueKind.String || reply.Refuse(RespError.WrongType);
-}
+    /// <summary>The length of the string at a command's first key: an estimate.</summary>
+    public static long LengthOf(CommandArgs args, KeyspaceView view) => view.TryGet(args[1], out var value, out _) ? value.Length : 0;
 
-/// <summary>A copy of a string to change, with zeros behind it up to the length asked for.</summary>
-internal readonly ref struct StringDraft
-{
-    private readonly byte[] _buffer;
-
-    public StringDraft(ReadOnlySpan<byte> text, int lengthMin)
+    /// <summary>Answers with a whole string, or with null.</summary>
+    public static void Answer(KeyspaceView db, RespWriter reply, bool exists, StringValue text)
     {
-        var length = Math.Max(text.Length, lengthMin);
-        _buffer = BufferPool.Rent<byte>(length);
-        Bytes = _buffer.AsSpan(0, length);
-        text.CopyTo(Bytes);
-        Bytes[text.Length..].Clear();
+        db.Meter.Read(text.Length);
+        reply.BulkOrNull(exists, text);
     }
 
-    public Span<byte> Bytes { get; }
+    /// <summary>The bytes of a string; empty if it is longer than the caller can use.</summary>
+    public static ReadOnlySpan<byte> Short(StringValue text, int lengthMax) => text.Length <= lengthMax ? text.Join() : default;
 
-    public void Dispose() => BufferPool.Return(_buffer);
+    private static bool IsString(ValueKind kind, RespWriter reply) =>
+        kind == ValueKind.String || reply.Refuse(RespError.WrongType);
 }

@@ -13,6 +13,8 @@ internal static class StringCommands
         new ReadCommand("GET", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the string value of a key.", Get)
         {
             Syntax = "key",
+            Long = BeginGet,
+            ReplyBytes = StoredStrings.LengthOf,
         },
         new ReadCommand("MGET", -2, KeySpec.From(1), CommandFlags.Fast, "string",
             "Returns the string values of several keys.", MultiGet)
@@ -58,12 +60,25 @@ internal static class StringCommands
         cx.Hits++;
         if (kind == ValueKind.String)
         {
+            cx.Db.Meter.Read(value.Length);
             cx.Reply.Bulk(value);
         }
         else
         {
             cx.Reply.Error(RespError.WrongType);
         }
+    }
+
+    private static IEnumerator<Pause>? BeginGet(ref ReadContext cx)
+    {
+        if (!cx.Db.TryGet(cx.Args[1], out var value, out var kind) || kind != ValueKind.String)
+        {
+            Get(ref cx);
+            return null;
+        }
+
+        cx.Hits++;
+        return cx.Reply.BulkInPieces(value, 0, value.Length);
     }
 
     private static void MultiGet(ref ReadContext cx)
@@ -92,7 +107,20 @@ internal static class StringCommands
     {
         foreach (var key in keys)
         {
-            _ = Write(db, key, reply);
+            var exists = db.TryGet(key, out var value, out var kind);
+            if (value.Length > CommandLimits.StringPieceBytes)
+            {
+                using var pieces = reply.BulkInPieces(value, 0, value.Length);
+                while (pieces.MoveNext())
+                {
+                    yield return default;
+                }
+            }
+            else
+            {
+                reply.BulkOrNull(exists && kind == ValueKind.String, value);
+            }
+
             yield return default;
         }
     }
@@ -102,8 +130,7 @@ internal static class StringCommands
     private static bool Write(KeyspaceView db, ReadOnlySpan<byte> key, RespWriter reply)
     {
         var exists = db.TryGet(key, out var value, out var kind);
-        reply.BulkOrNull(exists && kind == ValueKind.String, value);
-
+        StoredStrings.Answer(db, reply, exists && kind == ValueKind.String, value);
         return exists;
     }
 

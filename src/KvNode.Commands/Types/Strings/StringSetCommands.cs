@@ -118,7 +118,7 @@ internal static class StringSetCommands
 
         if (options.AnswersOld && exists)
         {
-            cx.Reply.Bulk(old);
+            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
         }
         else if (options.AnswersOld || !isWanted)
         {
@@ -166,7 +166,7 @@ internal static class StringSetCommands
     {
         if (StoredStrings.TryGet(ref cx, out var exists, out var old))
         {
-            cx.Reply.BulkOrNull(exists, old);
+            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
             cx.Db.SetString(cx.Args[1], cx.Args[2]);
         }
     }
@@ -175,7 +175,7 @@ internal static class StringSetCommands
     {
         if (StoredStrings.TryGet(ref cx, out var exists, out var old))
         {
-            cx.Reply.BulkOrNull(exists, old);
+            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
             _ = exists && cx.Db.Remove(cx.Args[1]);
         }
     }
@@ -196,7 +196,7 @@ internal static class StringSetCommands
             return;
         }
 
-        cx.Reply.BulkOrNull(exists, old);
+        StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
         if (exists && options.Expiry != ExpiryUnit.None)
         {
             _ = expireAtMs == 0 || expireAtMs > cx.NowMs ? cx.Db.SetExpiry(cx.Args[1], expireAtMs) : cx.Db.Remove(cx.Args[1]);

@@ -39,24 +39,75 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
     }
 
     /// <summary>A Redis would hold this string as a number.</summary>
-    public static bool IsNumber(ReadOnlySpan<byte> text, out long number)
-    {
-        number = 0;
-        return text.Length <= NumberBytesMax && CommandNumbers.TryParse(text, out number);
-    }
+    public static bool IsNumber(StringValue text, out long number) => CommandNumbers.TryParse(StoredStrings.Short(text, NumberBytesMax), out number);
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
     {
-        if (items.MoveNext() && sink.Begin("SET"u8, 2, items.ValueLength) is { } command)
+        if (!items.MoveNext())
+        {
+            return;
+        }
+
+        var length = items.ValueLength;
+        if (length > CommandLimits.ValueBytes.Default)
+        {
+            BeginZeros(key, length, sink);
+            for (var offset = 0; offset < length; offset += CommandLimits.StringPieceBytes)
+            {
+                RewritePiece(key, offset, items.Read(Math.Min(CommandLimits.StringPieceBytes, length - offset)), sink);
+            }
+        }
+        else if (sink.Begin("SET"u8, 2, length) is { } command)
         {
             command.Bulk(key);
-            items.CopyTo(command, items.ValueLength);
+            items.CopyTo(command, length);
         }
     }
 
-    public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink) => sink.Write("SET"u8, key, TextOf(db, key));
+    /// <summary>An entry of cluster level 1 gives replicas one SET, as the older nodes do.</summary>
+    public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
+    {
+        var text = TextOf(db, key);
+        if (text.Length > CommandLimits.ValueBytes.Default && db is not WriteView { UsesSecondLevelForms: false })
+        {
+            BeginZeros(key, text.Length, sink);
+            var buffer = BufferPool.Rent<byte>(CommandLimits.StringPieceBytes);
+            for (var offset = 0; offset < text.Length; offset += CommandLimits.StringPieceBytes)
+            {
+                var piece = buffer.AsSpan(0, CommandLimits.StringPieceBytes);
+                text.CopyTo(offset, piece);
+                RewritePiece(key, offset, piece, sink);
+            }
 
-    public override void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => RdbWriter.WriteString(to, TextOf(db, key));
+            BufferPool.Return(buffer);
+        }
+        else if (sink.Begin("SET"u8, 2, text.Length) is { } command)
+        {
+            command.Bulk(key);
+            command.Bulk(text);
+        }
+    }
+
+    public override void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
+    {
+        var text = TextOf(db, key);
+        db.Meter.Read(text.Length);
+        Write(to, text, step);
+    }
+
+    /// <inheritdoc cref="IRdbCodec.Write"/>
+    public static void Write(RespWriter to, StringValue text, Action? step)
+    {
+        RdbWriter.WriteLength(to, text.Length);
+        var offset = 0;
+        for (; step is not null && text.Length - offset > CommandLimits.StringPieceBytes; offset += CommandLimits.StringPieceBytes)
+        {
+            to.Raw(text, offset, CommandLimits.StringPieceBytes);
+            step();
+        }
+
+        to.Raw(text, offset, text.Length - offset);
+    }
 
     /// <summary>The header of a HyperLogLog caches its count. PFCOUNT writes that in Redis, and not in KvNode.</summary>
     protected override UInt128 DigestOf(ReadOnlySpan<byte> value) =>
@@ -72,5 +123,21 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
         return 1;
     }
 
-    private static ReadOnlySpan<byte> TextOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.TryGet(key, out var text, out _) ? text : default;
+    /// <summary>Begins a string that is too long for one argument at a node with the default --max-value.</summary>
+    private static void BeginZeros(ReadOnlySpan<byte> key, int length, ICommandSink sink)
+    {
+        sink.Write("SET"u8, key, ""u8);
+        sink.Write("SETRANGE"u8, key, length - 1, [0]);
+    }
+
+    /// <summary>Leaves out the zeros at both ends.</summary>
+    private static void RewritePiece(ReadOnlySpan<byte> key, int offset, ReadOnlySpan<byte> piece, ICommandSink sink)
+    {
+        if (piece.IndexOfAnyExcept((byte)0) is >= 0 and var first)
+        {
+            sink.Write("SETRANGE"u8, key, offset + first, piece[first..(piece.LastIndexOfAnyExcept((byte)0) + 1)]);
+        }
+    }
+
+    private static StringValue TextOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.TryGet(key, out var text, out _) ? text : default;
 }

@@ -312,7 +312,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The key's newest value, to change it in place, if it is of this batch and after every mark. Nobody may hold a span of
     /// it. Writer only.</summary>
     /// <param name="published">Later writes are of this batch.</param>
-    public bool TryGetOwn(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, out Span<byte> value)
+    public bool TryGetOwn(ulong published, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value)
     {
         var found = _table.Find(table, key, hash, out _);
         var newest = found == null ? null : (BufferVersion*)found->Newest;
@@ -322,7 +322,7 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>Looks a key up as of <paramref name="sequence"/>. The value lives as long as the reference.</summary>
-    public BufferLookup TryGet(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> value)
+    public BufferLookup TryGet(ulong sequence, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> value)
     {
         value = default;
         var found = Volatile.Read(ref _table).Find(table, key, hash, out _);

@@ -11,6 +11,9 @@ internal sealed class ContentCheck(
 
     // Collections by id whose type has a check, with the sum of their items so far.
     private readonly Dictionary<ulong, (ItemCheck Check, ulong Sum)> _sums = [];
+
+    // The lengths of the strings in chunks, by id.
+    private readonly Dictionary<ulong, int> _lengths = [];
     private long _expiring;
 
     /// <returns>Keys met.</returns>
@@ -73,6 +76,11 @@ internal sealed class ContentCheck(
                 findings.Add($"collection {id} has two keys, one of them {KeyText.Show(cursor.Key)}");
             }
 
+            if (ValueHead.IsInChunks(stored))
+            {
+                _lengths[id] = StringChunks.LengthOf(stored);
+            }
+
             if (ValueHead.IsInline(stored) && !new InlineItems(layouts[ValueHead.Kind(stored)], stored).IsSound(ValueHead.ItemCount(stored)))
             {
                 findings.Add($"key {KeyText.Show(cursor.Key)} has items that are malformed, out of order, or not as many as it says");
@@ -117,6 +125,10 @@ internal sealed class ContentCheck(
             if (!RecordChecksum.Matches(cursor.Key, cursor.Value))
             {
                 findings.Add($"{DamagedRecord.NameItem(reader, cursor.Key)} does not match its checksum");
+            }
+            else if (_lengths.TryGetValue(Layout.ReadId(cursor.Key), out var length) && !StringChunks.Fits(cursor.Key, cursor.Value[..^RecordChecksum.Bytes], length))
+            {
+                findings.Add($"{DamagedRecord.NameItem(reader, cursor.Key)} is no chunk of a string of {length} bytes");
             }
 
             var id = Layout.ReadId(cursor.Key);

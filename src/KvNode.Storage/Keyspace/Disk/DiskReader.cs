@@ -76,9 +76,10 @@ internal sealed class DiskReader(
     /// <summary>Bytes of the pages that keys, values and items take.</summary>
     public long LiveBytes => Sum(static table => table.Bytes);
 
-    /// <summary>Whether the pages of values that have pages of their own are enough for a long one.</summary>
+    /// <summary>Whether the pages of values that have pages of their own are enough for a long one, or a long string was in chunks.</summary>
     public bool MayHoldLongValues =>
-        Sum(static table => (long)table.OverflowPages * table.PageSize) >= StoreLimits.LongValueBytes;
+        Sum(static table => (long)table.OverflowPages * table.PageSize) >= StoreLimits.LongValueBytes
+        || _transaction.TryGet(_databases.System, Layout.LongStringKey, out _);
 
     public bool HoldsExpiring => _transaction.Statistics(_databases[Tables.Expiry]).Entries > 0;
 

@@ -299,6 +299,11 @@ internal sealed partial class DiskWriter : IDisposable
             PutSystem(Layout.LevelKey, level);
             _hasRaisedLevel = true;
         }
+
+        if (isOfSecondLevel && table < Tables.KeyTables && ValueHead.IsInChunks(value) && StringChunks.LengthOf(value) >= StoreLimits.LongValueBytes)
+        {
+            PutSystem(Layout.LongStringKey, default);
+        }
     }
 
     /// <summary>Writes the changed pages to the file and the disk, when they are enough for a step. So the transaction needs little memory,

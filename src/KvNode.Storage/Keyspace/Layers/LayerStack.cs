@@ -135,7 +135,7 @@ internal sealed class LayerStack
     public bool MayBeOnDisk(ulong collectionId) => collectionId < (_layers.Sealed ?? Top).FirstCollectionId;
 
     /// <summary>An item of a collection. The span lives until the stack is closed.</summary>
-    public bool TryGetItem(ulong collectionId, ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
+    public bool TryGetItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
     {
         var found = Top.TryGet(Sequence, Tables.Items, name, hash, out value);
 

@@ -189,7 +189,7 @@ public ref struct Collection
         {
             MoveToRecords(writer);
             var name = writer.NameItem(_id, kind, member);
-            writer.NoteLength(value);
+            writer.NoteLength(value.Length);
             writer.PutItem(name, value, isNew);
             if (isNew)
             {

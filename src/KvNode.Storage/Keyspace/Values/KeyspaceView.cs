@@ -20,8 +20,8 @@ public sealed class KeyCursor : IDisposable
 
     public KeyInfo Info => ValueHead.Info(_records.StoredHead);
 
-    /// <summary>A string's bytes; empty for other kinds. Valid until the next call on this cursor.</summary>
-    public ReadOnlySpan<byte> Value => KeyspaceView.StringOf(_records.Stored);
+    /// <summary>Empty for other kinds than strings. Valid until the next call on this cursor.</summary>
+    public StringValue Value => StringValue.Of(_view.Layers, _records.Stored);
 
     internal MergedCursor Records => _records;
 
@@ -214,10 +214,18 @@ public abstract class KeyspaceView
     /// <summary>Notes in <see cref="Cold"/> the next page that a lookup of the key lacks. Of a collection it notes the pages at the ends too, where
     /// pops, ranges and all reads of a small one begin. It throws nothing for a cold page.</summary>
     /// <returns>The id of a collection that may have items on disk, for <see cref="WarmMember"/>; else 0.</returns>
-    public ulong Warm(ReadOnlySpan<byte> key)
+    /// <param name="chunked">The key's string if it may have chunks on disk, for <see cref="StringValue.Warm"/>; else empty.</param>
+    public ulong Warm(ReadOnlySpan<byte> key, out StringValue chunked)
     {
+        chunked = default;
         if (!Layers.TryWarmKey(Table, key, out var stored) || ValueHead.CollectionId(stored) is not (not 0 and var id) || !Layers.MayBeOnDisk(id))
         {
+            return 0;
+        }
+
+        if (ValueHead.IsInChunks(stored))
+        {
+            chunked = StringValue.Of(Layers, stored);
             return 0;
         }
 
@@ -245,8 +253,8 @@ public abstract class KeyspaceView
         return found;
     }
 
-    /// <summary>Reads a key. The value is empty when it is not a string.</summary>
-    public bool TryGet(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out ValueKind kind)
+    /// <summary>Reads a key. The value is empty when it is not a string. The caller charges the meter for the bytes that it reads.</summary>
+    public bool TryGet(ReadOnlySpan<byte> key, out StringValue value, out ValueKind kind)
     {
         if (!TryGetStored(key, out var stored))
         {
@@ -256,9 +264,18 @@ public abstract class KeyspaceView
         }
 
         kind = ValueHead.Kind(stored);
-        value = StringOf(stored);
-        Meter.Read(value.Length);
+        value = StringValue.Of(Layers, stored);
         return true;
+    }
+
+    /// <summary>Reads a string of the <see cref="SystemDatabase"/>. These are never in chunks.</summary>
+    public bool TryGetRecord(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> record)
+    {
+        Invariant.Check(Database == SystemDatabase, "only the system database has records");
+        var isFound = TryGet(key, out var value, out _);
+        record = value.Join();
+        Meter.Read(record.Length);
+        return isFound;
     }
 
     public bool Exists(ReadOnlySpan<byte> key) => TryGetStored(key, out _);
@@ -325,9 +342,6 @@ public abstract class KeyspaceView
         DatabaseTables = tables;
         Database = database;
     }
-
-    internal static ReadOnlySpan<byte> StringOf(ReadOnlySpan<byte> stored) =>
-        ValueHead.Kind(stored) == ValueKind.String ? ValueHead.Payload(stored) : default;
 
     /// <summary>The key of an item in the table of items: id 8, kind 1, member. Valid until the next call.</summary>
     internal ReadOnlySpan<byte> NameItem(ulong collectionId, byte kind, scoped ReadOnlySpan<byte> member)

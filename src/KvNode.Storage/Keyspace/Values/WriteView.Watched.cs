@@ -50,7 +50,7 @@ public sealed partial class WriteView
         }
 
         if (value.Length < LongStringBytes || !TryGetStored(key, out var stored) || ValueHead.Kind(stored) != ValueKind.String
-            || ValueHead.Payload(stored) is var old && !TryFindChange(old, value, out var first, out var end))
+            || StringValue.Of(Layers, stored) is var old && old.Length > value.Length || !TryFindChange(old.Join(), value, out var first, out var end))
         {
             watcher.SetString(Database, key, value, expireAtMs);
             return;

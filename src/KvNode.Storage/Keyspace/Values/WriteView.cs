@@ -62,6 +62,8 @@ public sealed partial class WriteView : KeyspaceView
 
     internal ulong NextCollectionId { get; private set; }
 
+    internal bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
+
     /// <summary>A bit for each table that may not be taken.</summary>
     internal ulong TablesTaken { get; private set; }
 
@@ -114,7 +116,6 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="expireAtMs">When the key becomes absent; 0 = never.</param>
     public void SetString(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs = 0)
     {
-        Meter.Write((long)key.Length + value.Length);
         BeginPut(Database, key);
         if (ValueWatcher is not null)
         {
@@ -122,26 +123,46 @@ public sealed partial class WriteView : KeyspaceView
             TellString(key, value, expireAtMs);
         }
 
-        NoteExpiry(Table, key, expireAtMs);
-        NoteLength(value);
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax];
-        var length = ValueHead.Write(head, new KeyInfo(ValueKind.String, Revision, expireAtMs));
-        Layers.Top.Put(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key), head[..length], value);
+        if (!StoresInChunks(value.Length))
+        {
+            Meter.Write((long)key.Length + value.Length);
+            PutWhole(Database, key, value, expireAtMs);
+            return;
+        }
+
+        var chunks = new ChunkedString(this, value.Length);
+        chunks.Add(0, value);
+        Meter.Write(key.Length);
+        chunks.Save(Database, key, expireAtMs);
     }
 
-    /// <summary>Writes over a part of a string if the present batch has stored it: many small changes of a long string then copy it
-    /// once.</summary>
-    /// <returns>False when nothing was done. <see cref="SetString"/> with the whole string has the same effect.</returns>
+    /// <summary>The same for a string that was made piece by piece. It never expires.</summary>
+    public void SetString(ReadOnlySpan<byte> key, in ChunkedString value)
+    {
+        BeginPut(Database, key);
+        Meter.Write(key.Length);
+        value.Save(Database, key, expireAtMs: 0);
+        TellCopy(Database, key);
+    }
+
+    /// <summary>A new string of this length goes into chunks.</summary>
+    public bool StoresInChunks(int length) => length > StoreLimits.WholeStringBytesMax && MayMakeChunks;
+
+    /// <summary>A change that leaves a string of this length is made by a <see cref="StringEditor"/>. Otherwise the whole string is stored again.</summary>
+    public bool EditsInChunks(int length) => length > StringChunks.Bytes && MayMakeChunks;
+
+    /// <summary>Writes over a part of a whole string if the present batch has stored it: many small changes then copy it once.</summary>
+    /// <returns>False when nothing was done. SetString with the whole string has the same effect, and the same charge.</returns>
     public bool TrySetPart(ReadOnlySpan<byte> key, int offset, ReadOnlySpan<byte> part)
     {
         if (!Layers.Top.TryGetOwn(_published, Table, key, WriteBuffer.Hash(Table, key), out var stored)
-            || ValueHead.Kind(stored) != ValueKind.String || ValueHead.IsDue(stored, ClockMs)
+            || !ValueHead.IsWholeString(stored) || ValueHead.IsDue(stored, ClockMs)
             || ValueHead.Payload(stored).Length - offset < part.Length)
         {
             return false;
         }
 
-        Meter.Read(part.Length);
+        Meter.Write((long)key.Length + ValueHead.Payload(stored).Length);
         KeyWatcher?.Changing(Database, key);
         if (ValueWatcher is not null)
         {
@@ -154,7 +175,7 @@ public sealed partial class WriteView : KeyspaceView
         return true;
     }
 
-    /// <summary>Changes when a key of any kind becomes absent; 0 = never. A string is copied.</summary>
+    /// <summary>Changes when a key of any kind becomes absent; 0 = never.</summary>
     /// <returns>False when there is no such key.</returns>
     public bool SetExpiry(ReadOnlySpan<byte> key, long expireAtMs)
     {
@@ -163,7 +184,7 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
-        PutStored(Database, key, stored, expireAtMs, ValueHead.Payload(stored));
+        PutAgain(Database, key, stored, expireAtMs);
         Watcher?.SetExpiry(Database, key, expireAtMs);
         return true;
     }
@@ -292,7 +313,7 @@ public sealed partial class WriteView : KeyspaceView
 
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
-        PutStored(database, newKey, stored, ValueHead.ExpireAt(stored), ValueHead.Payload(stored));
+        PutAgain(database, newKey, stored, ValueHead.ExpireAt(stored));
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         TellMove(key, database, newKey);
         return true;
@@ -307,13 +328,20 @@ public sealed partial class WriteView : KeyspaceView
             return false;
         }
 
+        if (ValueHead.Kind(stored) == ValueKind.String)
+        {
+            StringCopies.Copy(this, stored, database, newKey);
+            TellCopy(database, newKey);
+            return true;
+        }
+
         scoped var payload = ValueHead.Payload(stored);
         Span<byte> copy = stackalloc byte[ValueHead.CollectionBytesMax];
         if (ValueHead.IsInline(stored))
         {
             Collection.CountCopy(this, new InlineItems(Layouts[ValueHead.Kind(stored)], stored));
         }
-        else if (ValueHead.Kind(stored) != ValueKind.String)
+        else
         {
             payload.CopyTo(copy);
             ValueHead.WriteCollectionId(copy, Collection.CopyItems(this, ValueHead.CollectionId(stored)));
@@ -356,11 +384,24 @@ public sealed partial class WriteView : KeyspaceView
         Database = selected;
     }
 
+    /// <summary>Stores a value under another key or time of expiry. Its items stay where they are.</summary>
+    private void PutAgain(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, long expireAtMs)
+    {
+        if (ValueHead.Kind(stored) == ValueKind.String)
+        {
+            StringCopies.Move(this, stored, database, key, expireAtMs);
+        }
+        else
+        {
+            PutStored(database, key, stored, expireAtMs, ValueHead.Payload(stored));
+        }
+    }
+
     /// <param name="like">The new value has the type and the form of this one.</param>
     private void PutStored(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> like, long expireAtMs, ReadOnlySpan<byte> payload)
     {
         // The payload of a collection depends on its form.
-        Meter.Write((long)key.Length + (ValueHead.Kind(like) == ValueKind.String ? payload.Length : 0));
+        Meter.Write(key.Length);
         BeginPut(database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
         var length = ValueHead.Write(head, new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs));
@@ -372,15 +413,15 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>Before a key is stored. The disk takes no longer one, and would refuse it when nobody knows any more which entry wrote it.</summary>
-    private void BeginPut(int database, ReadOnlySpan<byte> key)
+    internal void BeginPut(int database, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
         KeyWatcher?.Changing(database, key);
     }
 
-    internal void NoteLength(ReadOnlySpan<byte> value)
+    internal void NoteLength(int valueBytes)
     {
-        if (value.Length >= StoreLimits.LongValueBytes)
+        if (valueBytes >= StoreLimits.LongValueBytes)
         {
             _notes.HoldsLongValues = true;
         }
@@ -401,6 +442,34 @@ public sealed partial class WriteView : KeyspaceView
     {
         ItemBytesWritten += (long)name.Length + value.Length;
         Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
+    }
+
+    /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
+    internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
+        Layers.Top.TryGetOwn(_published, Tables.Items, name, WriteBuffer.Hash(Tables.Items, name), out value);
+
+    /// <summary>Stores a whole string. The caller has called <see cref="BeginPut"/>, and charges the meter.</summary>
+    internal void PutWhole(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)
+    {
+        var table = database == Database ? Table : TableOf(database);
+        NoteExpiry(table, key, expireAtMs);
+        NoteLength(value.Length);
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax];
+        var length = ValueHead.Write(head, new KeyInfo(ValueKind.String, Revision, expireAtMs));
+        Layers.Top.Put(++Layers.Sequence, table, key, WriteBuffer.Hash(table, key), head[..length], value);
+    }
+
+    /// <summary>The same for the head of a string in chunks. It goes over the one before if that is of this batch.</summary>
+    internal void PutChunked(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
+    {
+        var table = TableOf(database);
+        var hash = WriteBuffer.Hash(table, key);
+        NoteLength(StringChunks.LengthOf(head));
+        if (!Layers.Top.TryOverwrite(_published, table, key, hash, head))
+        {
+            NoteExpiry(table, key, ValueHead.ExpireAt(head));
+            Layers.Top.Put(++Layers.Sequence, table, key, hash, head);
+        }
     }
 
     internal ulong TakeCollectionId() => NextCollectionId++;

@@ -38,7 +38,10 @@ internal static class SortPattern
         byte[] key = [.. pattern[..star], .. element, .. after];
         if (!hasField)
         {
-            return db.TryGet(key, out value, out var kind) && kind == ValueKind.String;
+            var isString = db.TryGet(key, out var text, out var kind) && kind == ValueKind.String;
+            db.Meter.Read(text.Length);
+            value = text.Join();
+            return isString;
         }
 
         using var hash = db.Hash(key);

@@ -18,27 +18,33 @@ internal static class BitCommands
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
             CopiesValue = true,
             LengthAfter = static args => BitOffset.TryParse(args[2], out var offset) ? (offset >> 3) + 1 : 0,
+            Parts = FindBit,
             Event = KeyEvent.Plain("setbit"),
         },
         new ReadCommand("GETBIT", 3, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Returns a bit of a string.", GetBit)
         {
             Syntax = "key offset",
             Since = "2.2.0",
+            Parts = FindBit,
         },
         new ReadCommand("BITCOUNT", -2, KeySpec.At(1), CommandFlags.None, "bitmap", "Counts the bits of a string that are 1.", Count)
         {
             Syntax = "key [start end [BYTE | BIT]]",
-            Complexity = "O(N) where N is the length of the string.",
+            Complexity = "O(N) where N is the length of the range.",
             Since = "2.6.0",
-            Work = LengthOfValue,
+            Parts = static (args, ref parts) => FindRange(args, 2, ref parts),
+            Work = static (args, view) => BytesOfRange(args, 2, view),
+            Level1Work = StoredStrings.LengthOf,
         },
         new ReadCommand("BITPOS", -3, KeySpec.At(1), CommandFlags.None, "bitmap",
             "Returns the position of the first bit of a string that is 1, or 0.", Find)
         {
             Syntax = "key bit [start [end [BYTE | BIT]]]",
-            Complexity = "O(N) where N is the length of the string.",
+            Complexity = "O(N) where N is the length of the range.",
             Since = "2.8.7",
-            Work = LengthOfValue,
+            Parts = static (args, ref parts) => FindRange(args, 3, ref parts),
+            Work = static (args, view) => BytesOfRange(args, 3, view),
+            Level1Work = StoredStrings.LengthOf,
         },
         new WriteCommand("BITOP", -4, KeySpec.From(2), CommandFlags.DenyOutOfSpace, "bitmap",
             "Combines the bits of strings, and stores the result as a string.", BitOperation.Run)
@@ -52,7 +58,21 @@ internal static class BitCommands
         },
     ];
 
-    private static long LengthOfValue(CommandArgs args, KeyspaceView view) => view.TryGet(args[1], out var value, out _) ? value.Length : 0;
+    private static void FindBit(CommandArgs args, ref StringParts parts) => parts.Add(BitOffset.TryParse(args[2], out var offset) ? offset >> 3 : -1, 1);
+
+    private static void FindRange(CommandArgs args, int startAt, ref StringParts parts)
+    {
+        var range = RangeOf(args, startAt, parts.Length);
+        parts.Add(range.Offset, range.Bytes);
+    }
+
+    private static long BytesOfRange(CommandArgs args, int startAt, KeyspaceView view) => RangeOf(args, startAt, (int)StoredStrings.LengthOf(args, view)).Bytes;
+
+    /// <summary>The range of a command whose arguments may be wrong.</summary>
+    private static BitRange RangeOf(CommandArgs args, int startAt, int length) => BitRange.Of(
+        args.Count > startAt && CommandNumbers.TryParse(args[startAt], out var start) ? start : 0,
+        args.Count > startAt + 1 && CommandNumbers.TryParse(args[startAt + 1], out var end) ? end : -1,
+        args.HasWord(startAt + 2, "BIT"u8), length);
 
     private static void SetBit(ref WriteContext cx)
     {
@@ -73,23 +93,15 @@ internal static class BitCommands
             return;
         }
 
-        var isSet = BitRange.Get(text, offset);
+        var at = (int)(offset >> 3);
+        var old = text.At(at);
+        var isSet = (old & BitRange.MaskOf(offset)) != 0;
         var becomesSet = cx.Args[3][0] == (byte)'1';
         cx.Reply.Integer(isSet ? 1 : 0);
-        var at = (int)(offset >> 3);
-        if (isSet == becomesSet && at < text.Length)
+        if (isSet != becomesSet || at >= text.Length)
         {
-            return;
-        }
-
-        var mask = (byte)(0x80 >> (int)(offset & 7));
-        var old = at < text.Length ? text[at] : (byte)0;
-        var changed = (byte)(becomesSet ? old | mask : old & ~mask);
-        if (!cx.Db.TrySetPart(cx.Args[1], at, [changed]))
-        {
-            using var draft = new StringDraft(text, at + 1);
-            draft.Bytes[at] = changed;
-            cx.Db.SetString(cx.Args[1], draft.Bytes, expireAtMs);
+            var changed = (byte)(isSet == becomesSet ? old : old ^ BitRange.MaskOf(offset));
+            _ = StringChange.Write(cx.Db, cx.Args[1], text, expireAtMs, at, [changed]);
         }
     }
 
@@ -101,7 +113,7 @@ internal static class BitCommands
         }
         else if (StoredStrings.TryGet(ref cx, out _, out var text))
         {
-            cx.Reply.Integer(BitRange.Get(text, offset) ? 1 : 0);
+            cx.Reply.Integer((text.At((int)(offset >> 3)) & BitRange.MaskOf(offset)) != 0 ? 1 : 0);
         }
     }
 
@@ -132,7 +144,9 @@ internal static class BitCommands
         }
         else if (TryGetUnit(cx.Args, 4, cx.Reply, out var isInBits))
         {
-            cx.Reply.Integer(BitRange.Of(start, end, isInBits, text.Length).Count(text));
+            var range = BitRange.Of(start, end, isInBits, text.Length);
+            cx.Db.Meter.Read(range.Bytes);
+            cx.Reply.Integer(range.Count(text));
         }
     }
 
@@ -169,6 +183,7 @@ internal static class BitCommands
         {
             var range = BitRange.Of(start, end, isInBits, text.Length);
             var found = range.Find(text, isSet: bit == 1);
+            cx.Db.Meter.Read((found < 0 ? range : range with { Last = found }).Bytes);
 
             // A string is followed by zeros, unless the client says where it ends.
             var isOpen = found < 0 && bit == 0 && cx.Args.Count < 5 && !range.IsEmpty;

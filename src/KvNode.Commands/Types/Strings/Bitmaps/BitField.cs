@@ -18,8 +18,14 @@ internal enum BitFieldOverflow : byte
 /// <summary>A number of 1 to 64 bits somewhere in a string, and what BITFIELD does with it.</summary>
 internal readonly record struct BitField(BitFieldVerb Verb, bool IsSigned, int Bits, long Offset, long Operand, BitFieldOverflow Overflow)
 {
-    // A number of 64 bits that does not begin with a byte touches so many.
-    private const int WindowBytes = 9;
+    /// <summary>A number of 64 bits that does not begin with a byte touches so many.</summary>
+    public const int WindowBytes = 9;
+
+    /// <summary>The offset of the number's first byte. Its window begins there.</summary>
+    public int At => (int)(Offset >> 3);
+
+    /// <summary>So many bytes have bits of the number.</summary>
+    public int Bytes => ((int)(Offset & 7) + Bits + 7) >> 3;
 
     private Int128 Min => IsSigned ? -(Int128.One << (Bits - 1)) : 0;
 
@@ -28,15 +34,15 @@ internal readonly record struct BitField(BitFieldVerb Verb, bool IsSigned, int B
     // How far the number is from the end of its window.
     private int Shift => (WindowBytes * 8) - (int)(Offset & 7) - Bits;
 
-    /// <summary>The number in a string; bits behind its end are 0.</summary>
-    public long Read(ReadOnlySpan<byte> text) => Extend((long)(ulong)(ReadWindow(text) >> Shift));
+    /// <summary>The number in its window.</summary>
+    public long Read(ReadOnlySpan<byte> bytes) => Extend((long)(ulong)(ReadWindow(bytes) >> Shift));
 
-    /// <summary>Changes the number. The string reaches behind it.</summary>
+    /// <summary>Changes the number in its window.</summary>
     /// <param name="answer">The client's answer: the old number for SET, the new one for INCRBY.</param>
     /// <returns>False when the new number does not fit and the old one stays.</returns>
-    public bool TryWrite(Span<byte> text, out long answer)
+    public bool TryWrite(Span<byte> bytes, out long answer)
     {
-        var old = Read(text);
+        var old = Read(bytes);
         var number = Verb == BitFieldVerb.Add ? (Int128)old + Operand : IsSigned ? Operand : (Int128)(ulong)Operand;
         var fits = number >= Min && number <= Max;
         var kept = fits ? (long)number
@@ -49,14 +55,10 @@ internal readonly record struct BitField(BitFieldVerb Verb, bool IsSigned, int B
         }
 
         var mask = ((UInt128.One << Bits) - 1) << Shift;
-        var window = (ReadWindow(text) & ~mask) | (((UInt128)(ulong)kept << Shift) & mask);
-        var at = (int)(Offset >> 3);
+        var window = (ReadWindow(bytes) & ~mask) | (((UInt128)(ulong)kept << Shift) & mask);
         for (var i = WindowBytes - 1; i >= 0; i--, window >>= 8)
         {
-            if (at + i < text.Length)
-            {
-                text[at + i] = (byte)window;
-            }
+            bytes[i] = (byte)window;
         }
 
         return true;
@@ -65,12 +67,12 @@ internal readonly record struct BitField(BitFieldVerb Verb, bool IsSigned, int B
     /// <summary>Redis subtracts in 64 bits. SET of a number that is this far below the least one saturates to the greatest.</summary>
     private bool IsTakenForAbove(Int128 number) => Verb == BitFieldVerb.Set && IsSigned && Max - number > long.MaxValue;
 
-    private UInt128 ReadWindow(ReadOnlySpan<byte> text)
+    private static UInt128 ReadWindow(ReadOnlySpan<byte> bytes)
     {
         var window = UInt128.Zero;
-        for (var at = Offset >> 3; at <= (Offset >> 3) + WindowBytes - 1; at++)
+        foreach (var single in bytes)
         {
-            window = (window << 8) | (at < text.Length ? text[(int)at] : (byte)0);
+            window = (window << 8) | single;
         }
 
         return window;

@@ -22,6 +22,7 @@ internal static class BitFieldCommands
             KeyNotes = "This command allows both access and modification of the key",
             CopiesValue = true,
             LengthAfter = LengthAfter,
+            Parts = FindParts,
             Check = Fits,
             Event = KeyEvent.Plain("setbit"),
             AccessWith = static args => args.HasWord(2, "SET"u8) || args.HasWord(2, "INCRBY"u8) ? null : KeyAccess.ReadOnly | KeyAccess.Access,
@@ -31,6 +32,7 @@ internal static class BitFieldCommands
             Syntax = "key [<GET encoding offset> [<GET encoding offset> ...]]",
             Complexity = "O(1) for each subcommand.",
             Since = "6.0.0",
+            Parts = FindParts,
         },
     ];
 
@@ -49,26 +51,32 @@ internal static class BitFieldCommands
 
         if (length == 0)
         {
-            Answer(cx.Args, cx.Reply, text, fields);
+            Answer(cx.Db, cx.Args, cx.Reply, text, fields);
             return;
         }
 
-        using var changed = new StringDraft(text, (int)length);
-        var isLonger = changed.Bytes.Length > text.Length;
-        var (hasWritten, hasChanged) = (false, false);
+        cx.Db.Meter.Visit(bytes: 0, fields);
+        using var change = new StringChange(cx.Db, cx.Args[1], text, expireAtMs, (int)length);
+        Span<byte> window = stackalloc byte[BitField.WindowBytes];
+        var hasWritten = false;
         cx.Reply.ArrayHeader(fields);
         var reader = new BitFieldReader(cx.Args);
         while (reader.TryNext(cx.Reply, out var field, out _))
         {
+            change.CopyTo(field.At, window);
+            var before = field.Read(window);
             if (field.Verb == BitFieldVerb.Get)
             {
-                cx.Reply.Integer(field.Read(changed.Bytes));
+                cx.Reply.Integer(before);
             }
-            else if (field.Read(changed.Bytes) is var before && field.TryWrite(changed.Bytes, out var answer))
+            else if (field.TryWrite(window, out var answer))
             {
                 cx.Reply.Integer(answer);
                 hasWritten = true;
-                hasChanged |= field.Read(changed.Bytes) != before;
+                if (field.Read(window) != before)
+                {
+                    change.Write(field.At, window[..field.Bytes]);
+                }
             }
             else
             {
@@ -76,11 +84,7 @@ internal static class BitFieldCommands
             }
         }
 
-        if (isLonger || hasChanged)
-        {
-            cx.Db.SetString(cx.Args[1], changed.Bytes, expireAtMs);
-        }
-
+        change.Save();
         if (!hasWritten)
         {
             // The string is longer now, but no number has changed.
@@ -101,17 +105,30 @@ internal static class BitFieldCommands
         }
         else if (StoredStrings.TryGet(ref cx, out _, out var text))
         {
-            Answer(cx.Args, cx.Reply, text, fields);
+            Answer(cx.Db, cx.Args, cx.Reply, text, fields);
         }
     }
 
-    private static void Answer(CommandArgs args, RespWriter reply, ReadOnlySpan<byte> text, int fields)
+    private static void Answer(KeyspaceView db, CommandArgs args, RespWriter reply, StringValue text, int fields)
     {
+        db.Meter.Visit(bytes: 0, fields);
+        Span<byte> window = stackalloc byte[BitField.WindowBytes];
         reply.ArrayHeader(fields);
         var reader = new BitFieldReader(args);
         while (reader.TryNext(reply, out var field, out _))
         {
-            reply.Integer(field.Read(text));
+            text.CopyTo(field.At, window);
+            reply.Integer(field.Read(window));
+        }
+    }
+
+    private static void FindParts(CommandArgs args, ref StringParts parts)
+    {
+        using var unread = new RespWriter();
+        var reader = new BitFieldReader(args);
+        while (reader.TryNext(unread, out var field, out _))
+        {
+            parts.Add(field.At, field.Bytes);
         }
     }
 

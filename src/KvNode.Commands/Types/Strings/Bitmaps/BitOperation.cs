@@ -33,21 +33,22 @@ internal static class BitOperation
             return;
         }
 
-        if (!TryMeasure(ref cx, out var length))
+        var sources = new StringValue[cx.Args.Count - 3];
+        if (!TryFindSources(ref cx, sources))
         {
             return;
         }
 
+        // The order changes no result. So each piece looks only at the sources that reach it.
+        sources.AsSpan().Sort(static (left, right) => right.Length.CompareTo(left.Length));
+        var length = sources[0].Length;
         if (length == 0)
         {
             _ = cx.Db.Remove(cx.Args[2]);
         }
         else
         {
-            _ = cx.Db.TryGet(cx.Args[3], out var first, out _);
-            using var result = new StringDraft(first, length);
-            Combine(ref cx, kind, first.Length, result.Bytes);
-            cx.Db.SetString(cx.Args[2], result.Bytes);
+            Store(cx.Db, cx.Args[2], kind, sources);
         }
 
         cx.Reply.Integer(length);
@@ -60,42 +61,95 @@ internal static class BitOperation
         : Ascii.EqualsIgnoreCase(word, "NOT"u8) ? Kind.Not
         : Kind.None;
 
-    /// <summary>The length of the longest source. False after the error has been written: one is no string.</summary>
-    private static bool TryMeasure(ref WriteContext cx, out int length)
+    /// <summary>False after the error has been written: one is no string.</summary>
+    private static bool TryFindSources(ref WriteContext cx, StringValue[] sources)
     {
-        length = 0;
-        for (var i = 3; i < cx.Args.Count; i++)
+        for (var i = 0; i < sources.Length; i++)
         {
-            if (cx.Db.TryGet(cx.Args[i], out var source, out var kind) && kind != ValueKind.String)
+            if (cx.Db.TryGet(cx.Args[3 + i], out sources[i], out var kind) && kind != ValueKind.String)
             {
                 return cx.Reply.Refuse(RespError.WrongType);
             }
 
-            length = Math.Max(length, source.Length);
+            cx.Db.Meter.Read(sources[i].Length);
         }
 
         return true;
     }
 
-    /// <param name="common">How far all sources so far reach. Behind it an AND has only zeros: to write them once is enough.</param>
-    private static void Combine(ref WriteContext cx, Kind kind, int common, Span<byte> result)
+    /// <summary>A long result is made piece by piece, and its zeros take no room.</summary>
+    /// <param name="sources">The longest is the first.</param>
+    private static void Store(WriteView db, ReadOnlySpan<byte> key, Kind kind, ReadOnlySpan<StringValue> sources)
     {
+        var length = sources[0].Length;
+        var buffer = BufferPool.Rent<byte>(db.StoresInChunks(length) ? CommandLimits.StringPieceBytes : length);
+        try
+        {
+            if (!db.StoresInChunks(length))
+            {
+                Combine(kind, sources, 0, buffer.AsSpan(0, length));
+                db.SetString(key, buffer.AsSpan(0, length));
+                return;
+            }
+
+            var result = new ChunkedString(db, length);
+            for (var offset = 0; offset < (kind == Kind.And ? sources[^1].Length : length); offset += CommandLimits.StringPieceBytes)
+            {
+                var piece = buffer.AsSpan(0, Math.Min(CommandLimits.StringPieceBytes, length - offset));
+                Combine(kind, sources, offset, piece);
+                result.Add(offset, piece);
+            }
+
+            db.SetString(key, result);
+        }
+        finally
+        {
+            BufferPool.Return(buffer);
+        }
+    }
+
+    /// <summary>Makes the piece of the result that begins at an offset.</summary>
+    private static void Combine(Kind kind, ReadOnlySpan<StringValue> sources, int offset, Span<byte> piece)
+    {
+        sources[0].CopyTo(offset, piece);
         if (kind == Kind.Not)
         {
-            Invert(result);
-            return;
+            Invert(piece);
         }
-
-        for (var i = 4; i < cx.Args.Count; i++)
+        else if (kind == Kind.And)
         {
-            _ = cx.Db.TryGet(cx.Args[i], out var source, out _);
-            common = Math.Min(common, source.Length);
-            Combine(kind, result, kind == Kind.And ? source[..common] : source);
+            // Behind the shortest source there are only zeros. To write them once is enough.
+            var common = Math.Min(piece.Length, sources[^1].Length - offset);
+            piece[common..].Clear();
+            piece = piece[..common];
         }
 
+        for (var i = 1; i < sources.Length && sources[i].Length > offset; i++)
+        {
+            Combine(kind, sources[i], offset, piece);
+        }
+    }
+
+    private static void Combine(Kind kind, StringValue source, int offset, Span<byte> piece)
+    {
+        var done = 0;
+        using var parts = source.Walk(offset, piece.Length);
+        while (parts.MoveNext())
+        {
+            var at = parts.Offset - offset;
+            CombineZeros(kind, piece[done..at]);
+            Combine(kind, piece[at..], parts.Bytes);
+            done = at + parts.Bytes.Length;
+        }
+
+        CombineZeros(kind, piece[done..]);
+    }
+
+    private static void CombineZeros(Kind kind, Span<byte> result)
+    {
         if (kind == Kind.And)
         {
-            result[common..].Clear();
+            result.Clear();
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Numerics;
 using System.Runtime.InteropServices;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings.Bitmaps;
 
@@ -7,6 +8,12 @@ namespace KvNode.Commands.Types.Strings.Bitmaps;
 internal readonly record struct BitRange(long First, long Last)
 {
     public bool IsEmpty => First > Last;
+
+    /// <summary>Of the byte that has the first bit.</summary>
+    public int Offset => (int)(First >> 3);
+
+    /// <summary>So many bytes have bits of the range.</summary>
+    public int Bytes => IsEmpty ? 0 : (int)(Last >> 3) - Offset + 1;
 
     /// <summary>A range as clients write it, of a string of so many bytes.</summary>
     public static BitRange Of(long start, long end, bool isInBits, int length)
@@ -19,21 +26,59 @@ internal readonly record struct BitRange(long First, long Last)
         return isInBits ? new BitRange(start, end) : new BitRange(start * 8, (end * 8) + 7);
     }
 
-    public static bool Get(ReadOnlySpan<byte> text, long bit) =>
-        bit >> 3 < text.Length && ((text[(int)(bit >> 3)] >> (int)(7 - (bit & 7))) & 1) != 0;
+    /// <summary>A bit within its byte.</summary>
+    public static int MaskOf(long bit) => 0x80 >> (int)(bit & 7);
 
     /// <summary>How many bits of the range are 1.</summary>
-    public long Count(ReadOnlySpan<byte> text)
+    public long Count(StringValue text)
     {
         if (IsEmpty)
         {
             return 0;
         }
 
-        var bytes = text[(int)(First >> 3)..((int)(Last >> 3) + 1)];
-        var before = bytes[0] & ~(0xFF >> (int)(First & 7)) & 0xFF;
-        var behind = bytes[^1] & (0xFF >> (int)(Last & 7) >> 1);
+        var before = text.At(Offset) & ~(0xFF >> (int)(First & 7)) & 0xFF;
+        var behind = text.At((int)(Last >> 3)) & (0xFF >> (int)(Last & 7) >> 1);
         var count = -(long)(BitOperations.PopCount((uint)before) + BitOperations.PopCount((uint)behind));
+        using var parts = text.Walk(Offset, Bytes);
+        while (parts.MoveNext())
+        {
+            count += Count(parts.Bytes);
+        }
+
+        return count;
+    }
+
+    /// <summary>The first bit of the range that is 1, or 0; -1 for none.</summary>
+    public long Find(StringValue text, bool isSet)
+    {
+        if (IsEmpty)
+        {
+            return -1;
+        }
+
+        // Bytes that hold no such bit.
+        var skipped = (byte)(isSet ? 0 : 0xFF);
+        var at = Offset;
+        var wanted = (text.At(at) ^ skipped) & (0xFF >> (int)(First & 7));
+        if (wanted == 0)
+        {
+            at = IndexOfOther(text, at + 1, Bytes - 1, skipped);
+            if (at < 0)
+            {
+                return -1;
+            }
+
+            wanted = text.At(at) ^ skipped;
+        }
+
+        var found = ((long)at * 8) + BitOperations.LeadingZeroCount((uint)wanted) - 24;
+        return found <= Last ? found : -1;
+    }
+
+    private static long Count(ReadOnlySpan<byte> bytes)
+    {
+        var count = 0L;
         var words = MemoryMarshal.Cast<byte, ulong>(bytes);
         foreach (var word in words)
         {
@@ -48,31 +93,22 @@ internal readonly record struct BitRange(long First, long Last)
         return count;
     }
 
-    /// <summary>The first bit of the range that is 1, or 0; -1 for none.</summary>
-    public long Find(ReadOnlySpan<byte> text, bool isSet)
+    /// <summary>The offset of the first byte in a range that has another value; -1 for none.</summary>
+    private static int IndexOfOther(StringValue text, int offset, int count, byte skipped)
     {
-        if (IsEmpty)
+        // The zeros in a gap between two parts count too.
+        var next = offset;
+        using var parts = text.Walk(offset, count);
+        while (parts.MoveNext() && (skipped == 0 || parts.Offset == next))
         {
-            return -1;
-        }
-
-        // Bytes that hold no such bit.
-        var skipped = (byte)(isSet ? 0 : 0xFF);
-        var at = (int)(First >> 3);
-        var wanted = (text[at] ^ skipped) & (0xFF >> (int)(First & 7));
-        if (wanted == 0)
-        {
-            var next = text[(at + 1)..((int)(Last >> 3) + 1)].IndexOfAnyExcept(skipped);
-            if (next < 0)
+            if (parts.Bytes.IndexOfAnyExcept(skipped) is >= 0 and var index)
             {
-                return -1;
+                return parts.Offset + index;
             }
 
-            at += 1 + next;
-            wanted = text[at] ^ skipped;
+            next = parts.Offset + parts.Bytes.Length;
         }
 
-        var found = ((long)at * 8) + BitOperations.LeadingZeroCount((uint)wanted) - 24;
-        return found <= Last ? found : -1;
+        return skipped != 0 && next < offset + count ? next : -1;
     }
 }

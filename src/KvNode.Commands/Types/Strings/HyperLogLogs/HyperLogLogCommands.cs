@@ -51,11 +51,12 @@ internal static class HyperLogLogCommands
 
     private static void Add(ref WriteContext cx)
     {
-        if (!StoredStrings.TryGet(ref cx, out var exists, out var value, out var expireAtMs))
+        if (!StoredStrings.TryGet(ref cx, out var exists, out var text, out var expireAtMs))
         {
             return;
         }
 
+        var value = BytesOf(cx.Db, text);
         if (exists && !HyperLogLog.IsOne(value))
         {
             cx.Reply.Error(NotOne);
@@ -90,7 +91,7 @@ internal static class HyperLogLogCommands
     /// <summary>It stores nothing. Redis keeps the number in the value, which makes a write of this read.</summary>
     private static void Count(ref ReadContext cx)
     {
-        if (cx.Args.Count == 2 && cx.Db.TryGet(cx.Args[1], out var value, out _) && HyperLogLog.IsOne(value)
+        if (cx.Args.Count == 2 && cx.Db.TryGet(cx.Args[1], out var text, out _) && BytesOf(cx.Db, text) is var value && HyperLogLog.IsOne(value)
             && HyperLogLog.TryGetCount(value, out var count))
         {
             cx.Hits++;
@@ -127,8 +128,9 @@ internal static class HyperLogLogCommands
 
     private static void Store(ref WriteContext cx, ReadOnlySpan<byte> registers, bool isDense)
     {
-        _ = StoredStrings.TryGet(ref cx, out var exists, out var value, out var expireAtMs);
-        _ = HyperLogLogEditor.TryOpen(exists ? value : HyperLogLog.Empty, out var editor);
+        _ = StoredStrings.TryGet(ref cx, out var exists, out var text, out var expireAtMs);
+        cx.Db.Meter.Compute(HyperLogLog.Registers);
+        _ = HyperLogLogEditor.TryOpen(exists ? text.Join() : HyperLogLog.Empty, out var editor);
         using (editor)
         {
             if (isDense)
@@ -154,11 +156,13 @@ internal static class HyperLogLogCommands
         found = default;
         for (var i = 1; i < args.Count; i++)
         {
-            if (!db.TryGet(args[i], out var value, out var kind))
+            if (!db.TryGet(args[i], out var text, out var kind))
             {
                 continue;
             }
 
+            db.Meter.Compute(HyperLogLog.Registers);
+            var value = BytesOf(db, text);
             if (kind != ValueKind.String || !HyperLogLog.IsOne(value))
             {
                 return reply.Refuse(kind != ValueKind.String ? RespError.WrongType : NotOne);
@@ -172,6 +176,20 @@ internal static class HyperLogLogCommands
         }
 
         return true;
+    }
+
+    /// <summary>Empty for a string that does not begin as a HyperLogLog does: it may be very long.</summary>
+    private static ReadOnlySpan<byte> BytesOf(KeyspaceView db, StringValue text)
+    {
+        Span<byte> header = stackalloc byte[HyperLogLog.HeaderBytes];
+        text.CopyTo(0, header);
+        if (text.Length != HyperLogLog.DenseBytes && !HyperLogLog.IsOne(header))
+        {
+            return default;
+        }
+
+        db.Meter.Read(text.Length);
+        return text.Join();
     }
 
     /// <summary>How many of a command's keys there are, and whether one of them has the dense form.</summary>

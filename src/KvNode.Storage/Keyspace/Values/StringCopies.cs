@@ -1,0 +1,46 @@
+namespace KvNode.Storage;
+
+/// <summary>Strings that get another key, another time of expiry, or a copy. The meter counts by their length, never by their form.</summary>
+internal static class StringCopies
+{
+    /// <summary>Stores a string whose old head is given up. A long one keeps its chunks, or gets them now.</summary>
+    public static void Move(WriteView view, ReadOnlySpan<byte> stored, int database, ReadOnlySpan<byte> key, long expireAtMs)
+    {
+        view.BeginPut(database, key);
+        var value = StringValue.Of(view.Layers, stored);
+        var isLong = IsLong(view, value);
+        view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
+        if (isLong || value.IsInChunks)
+        {
+            ChunkedString.Open(view, stored).Save(database, key, expireAtMs);
+        }
+        else
+        {
+            view.PutWhole(database, key, value.Join(), expireAtMs);
+        }
+
+        view.WrittenKeys?.Note(database, key);
+    }
+
+    /// <summary>A long copy has no chunks for its zeros.</summary>
+    public static void Copy(WriteView view, ReadOnlySpan<byte> stored, int database, ReadOnlySpan<byte> key)
+    {
+        view.BeginPut(database, key);
+        var value = StringValue.Of(view.Layers, stored);
+        var isLong = IsLong(view, value);
+        view.Meter.Read(value.Length);
+        view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
+        if (isLong)
+        {
+            ChunkedString.CopyOf(view, value).Save(database, key, ValueHead.ExpireAt(stored));
+        }
+        else
+        {
+            view.PutWhole(database, key, value.Join(), ValueHead.ExpireAt(stored));
+        }
+
+        view.WrittenKeys?.Note(database, key);
+    }
+
+    private static bool IsLong(WriteView view, StringValue value) => value.Length > StoreLimits.CopiedStringBytesMax && view.MayMakeChunks;
+}

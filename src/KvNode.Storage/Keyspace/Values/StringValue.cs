@@ -1,0 +1,152 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
+namespace KvNode.Storage;
+
+/// <summary>A stored string, whole or in chunks. The default is the empty string.</summary>
+/// <remarks>It lives as long as the spans of its view, and until the writer changes the string in place. It charges the meter nothing.</remarks>
+public readonly unsafe struct StringValue
+{
+    // A search copies so many bytes at a time.
+    private const int WindowBytes = 64 * StringChunks.Bytes;
+
+    // The bytes of a whole string. They are in the write buffer or in LMDB's map, and neither moves.
+    private readonly byte* _whole;
+
+    internal StringValue(LayerStack layers, ulong id, int length) => (Layers, Id, Length) = (layers, id, length);
+
+    private StringValue(ReadOnlySpan<byte> whole)
+    {
+        _whole = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(whole));
+        Length = whole.Length;
+    }
+
+    public int Length { get; }
+
+    /// <summary>Nodes differ in this. It may pace a command or choose its thread, and never decides a result.</summary>
+    public bool IsInChunks => Layers is not null;
+
+    internal LayerStack? Layers { get; }
+
+    internal ulong Id { get; }
+
+    /// <summary>The string of a stored value; empty for a collection.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    internal static StringValue Of(LayerStack layers, ReadOnlySpan<byte> stored) =>
+        ValueHead.IsWholeString(stored) ? new StringValue(ValueHead.Payload(stored))
+        : ValueHead.IsInChunks(stored) ? new StringValue(layers, ValueHead.CollectionId(stored), StringChunks.LengthOf(stored))
+        : default;
+
+    /// <summary>All bytes in one span. Chunks are copied into a new array, so the caller has looked at <see cref="Length"/>.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public ReadOnlySpan<byte> Join() => IsInChunks ? ToArray() : new ReadOnlySpan<byte>(_whole, Length);
+
+    public byte[] ToArray()
+    {
+        var bytes = GC.AllocateUninitializedArray<byte>(Length);
+        CopyTo(0, bytes);
+        return bytes;
+    }
+
+    /// <summary>Fills the target with the bytes from an offset on. Zeros follow the end of the string.</summary>
+    public void CopyTo(int offset, Span<byte> target)
+    {
+        var filled = 0;
+        using var parts = Walk(offset, target.Length);
+        while (parts.MoveNext())
+        {
+            var at = parts.Offset - offset;
+            target[filled..at].Clear();
+            parts.Bytes.CopyTo(target[at..]);
+            filled = at + parts.Bytes.Length;
+        }
+
+        target[filled..].Clear();
+    }
+
+    /// <summary>The byte at an offset; 0 behind the end.</summary>
+    public byte At(int offset)
+    {
+        using var parts = Walk(offset, 1);
+        return parts.MoveNext() ? parts.Bytes[0] : (byte)0;
+    }
+
+    /// <summary>Walks the stored parts of a range, which may reach behind the end.</summary>
+    public StringWalk Walk(int offset, int count) => new(this, offset, (int)Math.Min((long)offset + count, Length));
+
+    public bool SequenceEqual(ReadOnlySpan<byte> other)
+    {
+        if (other.Length != Length)
+        {
+            return false;
+        }
+
+        var compared = 0;
+        using var parts = Walk(0, Length);
+        while (parts.MoveNext())
+        {
+            if (other[compared..parts.Offset].ContainsAnyExcept((byte)0) || !other[parts.Offset..].StartsWith(parts.Bytes))
+            {
+                return false;
+            }
+
+            compared = parts.Offset + parts.Bytes.Length;
+        }
+
+        return !other[compared..].ContainsAnyExcept((byte)0);
+    }
+
+    /// <inheritdoc cref="ValueSearch.Contains"/>
+    public bool Contains(ReadOnlySpan<byte> needle)
+    {
+        if (!IsInChunks)
+        {
+            return ValueSearch.Contains(Join(), needle);
+        }
+
+        // Windows overlap by the length of the needle.
+        var step = Math.Max(WindowBytes, needle.Length);
+        var buffer = ArrayPool<byte>.Shared.Rent(step + needle.Length);
+        try
+        {
+            for (var offset = 0; offset < Length; offset += step)
+            {
+                var window = buffer.AsSpan(0, Math.Min(step + needle.Length, Length - offset));
+                CopyTo(offset, window);
+                if (ValueSearch.Contains(window, needle))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    /// <summary>Notes in <see cref="KeyspaceView.Cold"/> the next page that each chunk of a range lacks. Of a long range it warms the beginning.</summary>
+    public void Warm(int offset, int count)
+    {
+        if (Layers?.MayBeOnDisk(Id) != true)
+        {
+            return;
+        }
+
+        Span<byte> name = stackalloc byte[StringChunks.NameBytes];
+        var end = Math.Min((long)offset + Math.Min(count, StoreLimits.LongValueBytes), Length);
+        for (var index = offset / StringChunks.Bytes; (long)index * StringChunks.Bytes < end; index++)
+        {
+            _ = Layers.Disk.Find(Tables.Items, StringChunks.Name(name, Id, index), out _);
+        }
+    }
+
+    internal bool TryGetChunk(int index, out ReadOnlySpan<byte> chunk)
+    {
+        var name = StringChunks.Name(stackalloc byte[StringChunks.NameBytes], Id, index);
+        return Layers!.TryGetItem(Id, name, WriteBuffer.Hash(Tables.Items, name), out chunk);
+    }
+}
