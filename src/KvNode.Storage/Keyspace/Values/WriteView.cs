@@ -137,7 +137,7 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <summary>The same for a string that was made piece by piece. It never expires.</summary>
-    public void SetString(ReadOnlySpan<byte> key, in ChunkedString value)
+    public void SetChunked(ReadOnlySpan<byte> key, in ChunkedString value)
     {
         BeginPut(Database, key);
         Meter.Write(key.Length);
@@ -152,7 +152,7 @@ public sealed partial class WriteView : KeyspaceView
     public bool EditsInChunks(int length) => length > StringChunks.Bytes && MayMakeChunks;
 
     /// <summary>Writes over a part of a whole string if the present batch has stored it: many small changes then copy it once.</summary>
-    /// <returns>False when nothing was done. SetString with the whole string has the same effect, and the same charge.</returns>
+    /// <returns>False when nothing was done. <see cref="SetString"/> with the whole string has the same effect, and the same charge.</returns>
     public bool TrySetPart(ReadOnlySpan<byte> key, int offset, ReadOnlySpan<byte> part)
     {
         if (!Layers.Top.TryGetOwn(_published, Table, key, WriteBuffer.Hash(Table, key), out var stored)

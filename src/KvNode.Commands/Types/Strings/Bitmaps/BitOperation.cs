@@ -100,7 +100,7 @@ internal static class BitOperation
                 result.Add(offset, piece);
             }
 
-            db.SetString(key, result);
+            db.SetChunked(key, result);
         }
         finally
         {
