@@ -167,7 +167,7 @@ internal static class CommandLimits
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 
-    /// <summary>A script ends after it has allocated so much, over its whole run: a setting of the cluster.</summary>
+    /// <summary>A script ends when it has so much memory in use: a setting of the cluster.</summary>
     public static Bounds ScriptMemoryBytes { get; } = new(64 * KiB, 64 * MiB, 1024 * MiB);
 
     /// <summary><c>--max-value</c>: the longest value, and the longest argument of any command.</summary>

@@ -6,8 +6,11 @@ public readonly record struct ScriptSettings
     /// <summary>About 100 million take a second.</summary>
     public required long StepsMax { get; init; }
 
-    /// <summary>All that the script may ever allocate, whether it is still in use or not.</summary>
+    /// <summary>The memory of the script: all that it has allocated, without the garbage that was found.</summary>
     public required long BytesMax { get; init; }
+
+    /// <summary>False, as at cluster level 1: garbage counts until the run ends.</summary>
+    public bool FindsGarbage { get; init; }
 
     /// <summary>The seed of <c>math.random</c>, unless the script chooses one itself.</summary>
     public int RandomSeed { get; init; }

@@ -7,7 +7,7 @@ namespace KvNode.Scripts.Tests;
 /// <summary>No script ends, hangs or overflows the process, and the next one runs as if nothing had been.</summary>
 public sealed class HostileTests
 {
-    private static readonly ScriptSettings Small = new() { StepsMax = 1_000_000, BytesMax = 16 << 20, Protocol = 2 };
+    private static readonly ScriptSettings Small = new() { StepsMax = 1_000_000, BytesMax = 16 << 20, Protocol = 2, FindsGarbage = true };
 
     /// <summary>Each line of the file has a name, a tab and a script.</summary>
     public static TheoryData<string, string> Scripts()

@@ -58,7 +58,7 @@ public sealed class PriceTests
 
     [Theory]
     [MemberData(nameof(Scripts))]
-    public void ScriptEndsWithinItsBudget(string source) => _ = Run(source, Budgets.Default);
+    public void ScriptEndsWithinItsBudget(string source) => _ = Run(source, Budgets.Default with { FindsGarbage = false });
 
     /// <summary>The script asks for the libraries' functions itself, so none is forgotten.</summary>
     [Fact]
@@ -91,7 +91,7 @@ public sealed class PriceTests
     }
 
     private static void RunAgainAndAgain(string expression) =>
-        _ = Run($"{Values} while true do local x = {expression} end", Budgets.Default with { StepsMax = 2_000_000, BytesMax = 32 << 20 });
+        _ = Run($"{Values} while true do local x = {expression} end", Budgets.Default with { FindsGarbage = false, StepsMax = 2_000_000, BytesMax = 32 << 20 });
 
     private static ScriptOutcome Run(string source, ScriptSettings settings)
     {

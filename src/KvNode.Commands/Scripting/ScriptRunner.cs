@@ -111,7 +111,7 @@ internal sealed class ScriptRunner : IFeature
             return;
         }
 
-        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = level < ClusterLevel.Second };
+        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = level < ClusterLevel.Second, FindsGarbage = level >= ClusterLevel.Second };
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
         var host = TakeHost();

@@ -23,7 +23,7 @@ internal sealed record ClusterSettings
             "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
         ClusterSetting.Memory(
-            "script-memory", CommandLimits.ScriptMemoryBytes, "Bytes that one script may allocate over its whole run.",
+            "script-memory", CommandLimits.ScriptMemoryBytes, "Bytes that one script may have in use.",
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Memory(
             "maxmemory", 0, long.MaxValue, "Bytes that the keys and values may take on the disk of each node; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",

@@ -24,16 +24,22 @@ internal abstract class CallExpression(Expression[] arguments, int slot) : Expre
 
     protected int Slot { get; } = slot;
 
-    /// <summary>Evaluates the function and its arguments.</summary>
+    /// <summary>Evaluates the function and its arguments. The machine holds them until the caller releases them.</summary>
     public abstract LuaValue Prepare(Machine machine, Span<LuaValue> frame, out ReadOnlySpan<LuaValue> arguments);
 
-    public sealed override LuaValue Evaluate(Machine machine, Span<LuaValue> frame) =>
-        Invoke(machine, Prepare(machine, frame, out var arguments), arguments);
+    public sealed override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
+    {
+        var held = machine.Held;
+        var result = Invoke(machine, Prepare(machine, frame, out var arguments), arguments);
+        machine.Release(held);
+        return result;
+    }
 
     public sealed override LuaValue EvaluateAll(Machine machine, Span<LuaValue> frame) => Evaluate(machine, frame);
 
     public LuaValue Invoke(Machine machine, in LuaValue function, ReadOnlySpan<LuaValue> arguments)
     {
+        machine.CountIfDue();
         var callee = function.Reference as LuaFunction ?? machine.FunctionOf(function, Line, this, ref arguments);
         machine.CallerLine = Line;
         machine.Site = this;
@@ -49,6 +55,7 @@ internal sealed class FunctionCall(Expression function, Expression[] arguments, 
     public override LuaValue Prepare(Machine machine, Span<LuaValue> frame, out ReadOnlySpan<LuaValue> arguments)
     {
         var callee = function.Evaluate(machine, frame);
+        _ = machine.Hold(callee.Reference);
         arguments = ExpressionList.EvaluateAll(Arguments, machine, frame, Slot);
         return callee;
     }
@@ -65,6 +72,7 @@ internal sealed class MethodCall(Expression target, LuaString name, Expression[]
         var receiver = target.Evaluate(machine, frame);
         var method = machine.Index(receiver, name, target, Line);
         frame[Slot] = receiver;
+        _ = machine.Hold(method.Reference);
         arguments = ExpressionList.EvaluateAll(Arguments, machine, frame, Slot);
         return method;
     }
@@ -110,13 +118,15 @@ internal sealed class TableConstructor((Expression? Key, Expression Value)[] ent
             ? LuaTable.WithKeys(machine, entries.Length)
             : LuaTable.WithArray(machine, _elements);
         var keyed = _elements == 0 || _elements == entries.Length ? list : LuaTable.WithKeys(machine, entries.Length - _elements);
+        var held = machine.Hold(list);
+        _ = machine.Hold(keyed);
         var count = 0;
         foreach (var (key, value) in entries)
         {
             if (key is not null)
             {
                 var name = key.Evaluate(machine, frame);
-                machine.SetIndex(keyed, name, value.Evaluate(machine, frame), null, Line);
+                machine.SetIndex(keyed, name, value.EvaluateBeside(name, machine, frame), null, Line);
             }
             else if (++count < _elements || !value.HasManyValues || !ReferenceEquals(value, entries[^1].Value))
             {
@@ -128,6 +138,7 @@ internal sealed class TableConstructor((Expression? Key, Expression Value)[] ent
             }
         }
 
+        machine.Release(held);
         return ReferenceEquals(keyed, list) ? list : Merge(machine, list, keyed);
     }
 

@@ -34,6 +34,9 @@ internal sealed class Coroutine : IThread
     {
         machine.Allocate(Bytes);
         machine.Spend(BeginSteps);
+
+        // A count cannot see the values of a thread that waits.
+        machine.EndCounting();
         _function = function;
         _slots[0] = LuaValue.WithBits(function, 0);
     }
@@ -109,7 +112,7 @@ internal sealed class Coroutine : IThread
         }
 
         var fiber = new Fiber(machine, StackBytes).With(() => Run(machine));
-        _stack = new StackState(_slots, ShallowLevelsMax, fiber, new CallState(1, 0, 0, 0, null));
+        _stack = new StackState(_slots, ShallowLevelsMax, fiber, new CallState(1, 0, 0, 0, null, Uncountable: 1));
         machine.Coroutines.Add(this);
         return fiber;
     }

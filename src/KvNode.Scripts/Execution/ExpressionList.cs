@@ -62,6 +62,9 @@ internal static class ExpressionList
         var all = new LuaValue[first.Length + count];
         first.CopyTo(all);
         machine.Results.AsSpan(0, count).CopyTo(all.AsSpan(first.Length));
+
+        // The call that takes them, or returns them, releases them.
+        _ = machine.Hold(all);
         return all;
     }
 }

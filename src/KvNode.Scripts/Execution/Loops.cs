@@ -8,7 +8,7 @@ internal sealed class While(Expression condition, Statement[] body, int steps) :
     {
         while (condition.Test(machine, frame))
         {
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
             var signal = Run(body, machine, frame);
             if (signal != Signal.Next)
             {
@@ -27,7 +27,7 @@ internal sealed class Repeat(Statement[] body, Expression condition, int steps) 
     {
         do
         {
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
             var signal = Run(body, machine, frame);
             if (signal != Signal.Next)
             {
@@ -49,14 +49,21 @@ internal sealed class NumericFor(Variable variable, Expression first, Expression
     public override Signal Execute(Machine machine, Span<LuaValue> frame)
     {
         var start = first.Evaluate(machine, frame);
+        var held = machine.Hold(start.Reference);
         var limit = last.Evaluate(machine, frame);
+        _ = machine.Hold(limit.Reference);
         var stride = step is null ? 1 : step.Evaluate(machine, frame);
-        var value = NumberOf(machine, start, "initial value");
-        var end = NumberOf(machine, limit, "limit");
-        var by = NumberOf(machine, stride, "step");
+        _ = machine.Hold(stride.Reference);
+        var signal = Loop(machine, frame, NumberOf(machine, start, "initial value"), NumberOf(machine, limit, "limit"), NumberOf(machine, stride, "step"));
+        machine.Release(held);
+        return signal;
+    }
+
+    private Signal Loop(Machine machine, Span<LuaValue> frame, double value, double end, double by)
+    {
         for (; by > 0 ? value <= end : end <= value; value += by)
         {
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
             LocalDeclaration.Declare(machine, frame, variable.Slot, variable.IsCaptured, value);
             var signal = Run(body, machine, frame);
             if (signal != Signal.Next)
@@ -84,6 +91,9 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
     {
         ExpressionList.EvaluateExactly(iterator, 3, machine, frame, slot);
         var (function, state, control) = (frame[slot], frame[slot + 1], frame[slot + 2]);
+        var held = machine.Hold(function.Reference);
+        _ = machine.Hold(state.Reference);
+        _ = machine.Hold(control.Reference);
         Signal signal;
         if (state.Reference is LuaTable table && control.IsNil && ReferenceEquals(function.Reference, Iterators.Next))
         {
@@ -98,6 +108,7 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
             signal = Iterate(machine, frame, function, state, control);
         }
 
+        machine.Release(held);
         return signal == Signal.Break ? Signal.Next : signal;
     }
 
@@ -107,7 +118,7 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
         var position = 0;
         while (table.TryNext(machine, ref position, out var key, out var value))
         {
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
             Set(machine, frame, 0, key);
             Set(machine, frame, 1, value);
             for (var i = 2; i < variables.Length; i++)
@@ -115,7 +126,7 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
                 Set(machine, frame, i, default);
             }
 
-            var signal = Run(body, machine, frame);
+            var signal = RunBody(machine, frame, key, value);
             if (signal != Signal.Next)
             {
                 return signal;
@@ -131,7 +142,7 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
         while (true)
         {
             var value = table[++index];
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
             if (value.IsNil)
             {
                 return Signal.Next;
@@ -144,7 +155,7 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
                 Set(machine, frame, i, default);
             }
 
-            var signal = Run(body, machine, frame);
+            var signal = RunBody(machine, frame, key: default, value);
             if (signal != Signal.Next)
             {
                 return signal;
@@ -156,12 +167,14 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
     {
         while (true)
         {
-            machine.Spend(steps);
+            machine.BeginTurn(steps);
+            var held = machine.Hold(control.Reference);
             ReadOnlySpan<LuaValue> arguments = [state, control];
             var callee = machine.FunctionOf(function, Line, null, ref arguments);
             machine.CallerLine = Line;
             machine.Site = this;
             control = callee.Call(machine, arguments);
+            machine.Release(held);
             if (control.IsNil)
             {
                 return Signal.Next;
@@ -173,12 +186,22 @@ internal sealed class GenericFor(Variable[] variables, Expression[] iterator, in
                 Set(machine, frame, i, i < machine.ResultCount ? machine.Results[i] : default);
             }
 
-            var signal = Run(body, machine, frame);
+            var signal = RunBody(machine, frame, control, value: default);
             if (signal != Signal.Next)
             {
                 return signal;
             }
         }
+    }
+
+    /// <summary>The loop keeps its key and value, even if the body assigns to their variables.</summary>
+    private Signal RunBody(Machine machine, Span<LuaValue> frame, in LuaValue key, in LuaValue value)
+    {
+        var held = machine.Hold(key.Reference);
+        _ = machine.Hold(value.Reference);
+        var signal = Run(body, machine, frame);
+        machine.Release(held);
+        return signal;
     }
 
     private void Set(Machine machine, Span<LuaValue> frame, int index, in LuaValue value)

@@ -18,7 +18,13 @@ internal delegate LuaValue NativeCode(in Arguments arguments);
 /// <summary>A function of a library. All runs share it.</summary>
 internal sealed class NativeFunction(NativeCode code) : LuaFunction
 {
+    /// <summary>The most memory of one that a run makes for itself.</summary>
+    public const int Bytes = 600;
+
     private const int Steps = 4;
+
+    /// <summary>The values that its code has captured.</summary>
+    public LuaValue[]? Captured { get; init; }
 
     public override LuaValue Call(Machine machine, ReadOnlySpan<LuaValue> arguments)
     {
@@ -51,6 +57,7 @@ internal sealed class Closure(Prototype code, Cell[] upvalues) : LuaFunction
             }
 
             var frame = machine.Enter(closure, arguments, callerFrame);
+            machine.CountIfDue();
             var signal = Statement.Run(prototype.Body, machine, frame);
             if (signal == Signal.TailCall)
             {

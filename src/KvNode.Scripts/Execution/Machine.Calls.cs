@@ -23,12 +23,16 @@ internal sealed partial class Machine
     /// <param name="line">The line of the operator; 0 for a library function.</param>
     public LuaValue CallBack(in LuaValue function, ReadOnlySpan<LuaValue> arguments, int line = 0)
     {
+        var held = Held;
+        _uncountable++;
         var result = CallBackForAll(function, arguments, line);
+        Release(held);
+        _uncountable--;
         ResultCount = 1;
         return result;
     }
 
-    /// <summary>As <see cref="CallBack"/>; afterwards the machine has all results.</summary>
+    /// <summary>As <see cref="CallBack"/>; afterwards the machine has all results. The caller has no values of its own meanwhile.</summary>
     public LuaValue CallBackForAll(in LuaValue function, ReadOnlySpan<LuaValue> arguments, int line = 0)
     {
         if (_callBacks >= CallBacksMax)
@@ -55,13 +59,14 @@ internal sealed partial class Machine
     public bool CanYield => _callBacks == 0;
 
     /// <summary>Saves the state from which an error handler of the script goes on after an exception.</summary>
-    public CallState SaveCalls() => new(Top, Frame, Levels, _callBacks, Site);
+    public CallState SaveCalls() => new(Top, Frame, Levels, _callBacks, Site, _uncountable);
 
     public void RestoreCalls(in CallState state)
     {
         Leave(state.Top, state.Frame, state.Levels);
         _callBacks = state.CallBacks;
         Site = state.Site;
+        _uncountable = state.Uncountable;
     }
 }
 
@@ -72,4 +77,4 @@ internal sealed record OperatorSite(int Line) : ICallSite
 }
 
 /// <summary>The state of the calls in progress.</summary>
-internal readonly record struct CallState(int Top, int Frame, int Levels, int CallBacks, ICallSite? Site);
+internal readonly record struct CallState(int Top, int Frame, int Levels, int CallBacks, ICallSite? Site, int Uncountable);

@@ -46,7 +46,7 @@ internal sealed partial class Machine
 
         // Errors look for the caller in the frame before the call's own.
         _deepSlots[0] = LuaValue.WithBits(_stack[Frame].Reference!, 0);
-        var before = SwitchStack(new StackState(_deepSlots, DeepLevelsMax, fiber, new CallState(1, 0, Levels, _callBacks, null)));
+        var before = SwitchStack(new StackState(_deepSlots, DeepLevelsMax, fiber, new CallState(1, 0, Levels, _callBacks, null, Uncountable: 1)));
         try
         {
             fiber.Resume(before.Host);

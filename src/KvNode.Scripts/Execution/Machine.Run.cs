@@ -65,6 +65,7 @@ internal sealed partial class Machine
         if (!_addresses.TryGetValue(value, out var number))
         {
             Allocate(64);
+            KeepForGood(64);
             number = _addresses.Count + 1;
             _addresses.Add(value, number);
         }
@@ -83,6 +84,7 @@ internal sealed partial class Machine
         _hasUnguardedMath = settings.HasUnguardedMath;
         Random.Seed(settings.RandomSeed);
         Refill(settings.StepsMax, settings.BytesMax);
+        BeginCounting(settings.FindsGarbage);
     }
 
     /// <summary>Gives the script its <c>KEYS</c> and <c>ARGV</c>.</summary>
@@ -117,8 +119,10 @@ internal sealed partial class Machine
             Coroutines[^1].Abandon(this);
         }
 
-        Array.Clear(_stack);
+        _stack.AsSpan(0, Math.Min(_topMax, _stack.Length)).Clear();
+        _topMax = 0;
         EndDeepStack();
+        ForgetHeld();
         Leave(0, 0, 0);
         _callBacks = 0;
         _globals = null;
@@ -129,9 +133,21 @@ internal sealed partial class Machine
         Functions.Clear();
         IsReloading = false;
         Commands.Trim();
-        Results = new LuaValue[ResultSlots];
-        _tailArguments = new LuaValue[ResultSlots];
+        Results = Emptied(Results);
+        _tailArguments = Emptied(_tailArguments);
         (Returned, TailTarget, Site) = (default, null, null);
+    }
+
+    /// <summary>Each run begins with the same room, because it pays for more.</summary>
+    private static LuaValue[] Emptied(LuaValue[] values)
+    {
+        if (values.Length != ResultSlots)
+        {
+            return new LuaValue[ResultSlots];
+        }
+
+        Array.Clear(values);
+        return values;
     }
 
     private LuaTable MakeList(ReadOnlySpan<byte[]> items)

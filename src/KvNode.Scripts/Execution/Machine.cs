@@ -14,6 +14,9 @@ internal sealed partial class Machine(ScriptEnvironment environment) : Budget
     private ScriptEnvironment _environment = environment;
     private LuaValue[] _stack = new LuaValue[StackSlots];
 
+    // The run has written no slot from here on.
+    private int _topMax;
+
     /// <summary>The first free slot of the stack.</summary>
     public int Top { get; private set; }
 
@@ -54,6 +57,7 @@ internal sealed partial class Machine(ScriptEnvironment environment) : Budget
     {
         var prototype = closure.Prototype;
         var frame = _stack.AsSpan(Top, prototype.FrameSize);
+        _topMax = Math.Max(_topMax, Top + prototype.FrameSize);
         var extra = prototype.HasVarArgs ? TakeExtraArguments(arguments, prototype.ParameterCount) : null;
         var given = Math.Min(arguments.Length, prototype.ParameterCount);
         for (var i = 0; i < given; i++)

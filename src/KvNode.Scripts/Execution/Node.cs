@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Scripts.Values;
 
 namespace KvNode.Scripts.Execution;
@@ -37,6 +38,21 @@ internal abstract class Expression
 
     /// <summary>The value, or the first of many.</summary>
     public abstract LuaValue Evaluate(Machine machine, Span<LuaValue> frame);
+
+    /// <summary>Evaluates it while the caller has a value that may be in no variable.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public LuaValue EvaluateBeside(in LuaValue kept, Machine machine, Span<LuaValue> frame)
+    {
+        if (kept.IsNumber)
+        {
+            return Evaluate(machine, frame);
+        }
+
+        var held = machine.Hold(kept.Reference);
+        var value = Evaluate(machine, frame);
+        machine.Release(held);
+        return value;
+    }
 
     /// <summary>As <see cref="Evaluate"/>; afterwards the machine has all of the values, as after a call.</summary>
     public virtual LuaValue EvaluateAll(Machine machine, Span<LuaValue> frame)

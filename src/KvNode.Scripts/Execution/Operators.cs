@@ -69,7 +69,7 @@ internal sealed class Arithmetic<T>(Expression left, Expression right) : Arithme
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
         var x = Left.Evaluate(machine, frame);
-        var y = Right.Evaluate(machine, frame);
+        var y = Right.EvaluateBeside(x, machine, frame);
         return x.IsNumber && y.IsNumber
             ? T.Calculate(x.Number, y.Number)
             : machine.Calculate(this, x, y, new Operands(Left, Right, Line));
@@ -113,7 +113,7 @@ internal sealed class Power(Expression left, Expression right) : Arithmetic(left
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
         var x = Left.Evaluate(machine, frame);
-        var y = Right.Evaluate(machine, frame);
+        var y = Right.EvaluateBeside(x, machine, frame);
         return x.IsNumber && y.IsNumber
             ? Calculate(machine, x.Number, y.Number)
             : machine.Calculate(this, x, y, new Operands(Left, Right, Line));
@@ -162,7 +162,7 @@ internal sealed class Equality(Expression left, Expression right, bool wanted) :
     public override bool Test(Machine machine, Span<LuaValue> frame)
     {
         var x = left.Evaluate(machine, frame);
-        var y = right.Evaluate(machine, frame);
+        var y = right.EvaluateBeside(x, machine, frame);
         return (x.IsNumber ? y.IsNumber && x.Number == y.Number : machine.AreEqual(x, y, Line)) == wanted;
     }
 }
@@ -172,7 +172,7 @@ internal sealed class Less(Expression left, Expression right) : Condition
     public override bool Test(Machine machine, Span<LuaValue> frame)
     {
         var x = left.Evaluate(machine, frame);
-        var y = right.Evaluate(machine, frame);
+        var y = right.EvaluateBeside(x, machine, frame);
         return x.IsNumber && y.IsNumber ? x.Number < y.Number : machine.IsLess(x, y, Line);
     }
 }
@@ -182,7 +182,7 @@ internal sealed class LessOrEqual(Expression left, Expression right) : Condition
     public override bool Test(Machine machine, Span<LuaValue> frame)
     {
         var x = left.Evaluate(machine, frame);
-        var y = right.Evaluate(machine, frame);
+        var y = right.EvaluateBeside(x, machine, frame);
         return x.IsNumber && y.IsNumber ? x.Number <= y.Number : machine.IsLessOrEqual(x, y, Line);
     }
 }
@@ -193,7 +193,7 @@ internal sealed class Greater(Expression left, Expression right, bool orEqual) :
     public override bool Test(Machine machine, Span<LuaValue> frame)
     {
         var x = left.Evaluate(machine, frame);
-        var y = right.Evaluate(machine, frame);
+        var y = right.EvaluateBeside(x, machine, frame);
         return orEqual ? machine.IsLessOrEqual(y, x, Line) : machine.IsLess(y, x, Line);
     }
 }
@@ -205,7 +205,7 @@ internal sealed class And(Expression left, Expression right) : Expression
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
         var value = left.Evaluate(machine, frame);
-        return value.IsTruthy ? right.Evaluate(machine, frame) : value;
+        return value.IsTruthy ? right.EvaluateBeside(value, machine, frame) : value;
     }
 
     public override bool Test(Machine machine, Span<LuaValue> frame) => left.Test(machine, frame) && right.Test(machine, frame);

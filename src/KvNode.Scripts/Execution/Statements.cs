@@ -81,8 +81,10 @@ internal sealed class ElementAssignment(Element target, Expression value) : Stat
     public override Signal Execute(Machine machine, Span<LuaValue> frame)
     {
         var container = target.Container.Evaluate(machine, frame);
+        var held = machine.Hold(container.Reference);
         var key = target.Key.Evaluate(machine, frame);
-        target.Assign(machine, container, key, value.Evaluate(machine, frame));
+        target.Assign(machine, container, key, value.EvaluateBeside(key, machine, frame));
+        machine.Release(held);
         return Signal.Next;
     }
 }
@@ -93,7 +95,7 @@ internal sealed class FieldAssignment(Field target, Expression value) : Statemen
     public override Signal Execute(Machine machine, Span<LuaValue> frame)
     {
         var container = target.Container.Evaluate(machine, frame);
-        target.Assign(machine, container, value.Evaluate(machine, frame));
+        target.Assign(machine, container, value.EvaluateBeside(container, machine, frame));
         return Signal.Next;
     }
 }
@@ -209,14 +211,17 @@ internal sealed class ReturnCall(CallExpression call) : Statement
 {
     public override Signal Execute(Machine machine, Span<LuaValue> frame)
     {
+        var held = machine.Held;
         var function = call.Prepare(machine, frame, out var arguments);
         if (function.Reference is Closure closure)
         {
             machine.PrepareTailCall(closure, arguments);
+            machine.Release(held);
             return Signal.TailCall;
         }
 
         machine.Returned = call.Invoke(machine, function, arguments);
+        machine.Release(held);
         return Signal.Return;
     }
 }

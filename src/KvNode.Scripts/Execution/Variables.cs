@@ -120,7 +120,7 @@ internal sealed class Element(Expression target, Expression index) : Expression
     public override LuaValue Evaluate(Machine machine, Span<LuaValue> frame)
     {
         var container = Container.Evaluate(machine, frame);
-        var key = Key.Evaluate(machine, frame);
+        var key = Key is Local local ? frame[local.Slot] : Key.EvaluateBeside(container, machine, frame);
         if (container.Reference is LuaTable table)
         {
             var value = table[key];

@@ -254,6 +254,7 @@ internal static class BaseLibrary
         const int TreeSteps = 16;
         machine.Spend((long)source.Length * TreeSteps);
         machine.Allocate((long)source.Length * TreeBytes);
+        machine.KeepForGood(((long)source.Length * TreeBytes) + (2L * name.Length));
         try
         {
             return new LuaValue(new Closure(Parser.Parse(source, name, machine.Environment), []));

@@ -49,6 +49,7 @@ internal struct ByteBuilder(Budget budget)
             var size = Math.Max(InitialBytes, Math.Max((long)_buffer.Length * 2, (long)Length + bytes));
             budget.Allocate(size);
             budget.SpendOnScan(size);
+            budget.Free(_buffer.Length);
             Array.Resize(ref _buffer, checked((int)size));
         }
 
@@ -57,5 +58,11 @@ internal struct ByteBuilder(Budget budget)
 
     public void Advance(int bytes) => Length += bytes;
 
-    public readonly LuaString ToLuaString() => budget.NewString(Written);
+    /// <summary>Ends the builder.</summary>
+    public readonly LuaString ToLuaString()
+    {
+        var text = budget.NewString(Written);
+        budget.Free(_buffer.Length);
+        return text;
+    }
 }

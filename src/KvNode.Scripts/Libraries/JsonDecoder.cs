@@ -11,6 +11,9 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
     private int _at;
     private int _depth;
 
+    // Short strings that came before, by a hash. Objects of one kind repeat their keys.
+    private LuaString?[]? _known;
+
     private enum TokenKind
     {
         ObjectBegin,
@@ -214,6 +217,28 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
         return new Token(TokenKind.Number, start, number);
     }
 
+    private LuaString StringOf(ReadOnlySpan<byte> text)
+    {
+        const int JsonBytesMin = 4096;
+        const int TextBytesMax = 40;
+        const int Slots = 509;
+        if (!machine.FindsGarbage || _json.Length < JsonBytesMin || text.Length > TextBytesMax)
+        {
+            return machine.NewString(text);
+        }
+
+        // The hash is the same on every node, because it decides what is allocated.
+        machine.SpendOnBytes(text.Length);
+        var hash = 0u;
+        foreach (var next in text)
+        {
+            hash = (hash * 31) + next;
+        }
+
+        ref var known = ref (_known ??= new LuaString?[Slots])[hash % Slots];
+        return known is not null && text.SequenceEqual(known.Bytes) ? known : known = machine.NewString(text);
+    }
+
     private Token ReadText()
     {
         var start = _at++;
@@ -233,7 +258,7 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
                 _at += length + 1;
                 if (text.Length == 0)
                 {
-                    return new Token(TokenKind.String, start, machine.NewString(plain));
+                    return new Token(TokenKind.String, start, StringOf(plain));
                 }
 
                 text.Append(plain);

@@ -52,7 +52,9 @@ internal static class JsonLibrary
     private static LuaValue Decode(in Arguments arguments, JsonSettings settings)
     {
         CheckCount(arguments);
-        return new JsonDecoder(arguments.Machine, settings, arguments.String(1).Bytes).Decode();
+        var json = arguments.String(1);
+        arguments.Machine.CountBeforeDecoding(json.Length);
+        return new JsonDecoder(arguments.Machine, settings, json.Bytes).Decode();
     }
 
     private static void CheckCount(in Arguments arguments)

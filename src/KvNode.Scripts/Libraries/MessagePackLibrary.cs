@@ -49,6 +49,7 @@ internal static class MessagePackLibrary
         }
 
         var isWhole = limit == 0 && offset == 0;
+        machine.CountBeforeDecoding(isWhole ? data.Length : 0);
         var reader = new MessagePackReader(machine, data, offset);
         var count = isWhole ? 0 : 1;
         machine.ReserveResults(1);

@@ -39,14 +39,13 @@ internal static class PatternFunctions
     /// <summary><c>gmatch</c></summary>
     public static LuaValue Matches(in Arguments arguments)
     {
-        const int IteratorBytes = 600;
-        var (text, pattern) = (arguments.String(1).Bytes, arguments.String(2).Bytes);
+        var (text, pattern) = (arguments.String(1), arguments.String(2));
         var start = 0;
         var captures = Pattern.NewCaptures();
-        arguments.Machine.Allocate(IteratorBytes);
-        return LibraryTable.Function((in inner) =>
+        arguments.Machine.Allocate(NativeFunction.Bytes);
+        return new LuaValue(new NativeFunction((in inner) =>
         {
-            var matcher = new Pattern(inner.Machine, text, pattern, captures);
+            var matcher = new Pattern(inner.Machine, text.Bytes, pattern.Bytes, captures);
             for (; start <= text.Length; start++)
             {
                 var (from, end) = (start, matcher.MatchAt(start));
@@ -59,6 +58,9 @@ internal static class PatternFunctions
             }
 
             return default;
+        })
+        {
+            Captured = [text, pattern],
         });
     }
 

@@ -120,6 +120,7 @@ internal static class TableSort
         private bool IsLess(in LuaValue left, in LuaValue right)
         {
             machine.Spend(2);
+            machine.CountIfDue();
             return _order.IsNil ? machine.IsLess(left, right, 0) : machine.CallBack(_order, [left, right]).IsTruthy;
         }
     }

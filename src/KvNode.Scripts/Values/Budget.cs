@@ -5,7 +5,7 @@ namespace KvNode.Scripts.Values;
 
 /// <summary>The remaining limits of a run. Every node counts the same, so a script ends at the same place
 /// everywhere.</summary>
-/// <remarks>Bytes are those ever allocated, not those alive: nodes collect garbage at different moments.</remarks>
+/// <remarks>Bytes count when they are allocated. The runtime's collector has no say, because it runs at other moments on each node.</remarks>
 internal class Budget
 {
     private long _steps = long.MaxValue;
@@ -16,6 +16,11 @@ internal class Budget
     public long StepsUsed => _stepsGiven - _steps;
 
     public long BytesUsed => _bytesGiven - _bytes;
+
+    /// <inheritdoc cref="ScriptSettings.FindsGarbage"/>
+    public bool FindsGarbage { get; protected set; }
+
+    protected long BytesLeft => _bytes;
 
     /// <exception cref="BudgetException">The run has no steps left.</exception>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -37,6 +42,9 @@ internal class Budget
             ThrowOutOfMemory();
         }
     }
+
+    /// <summary>Nothing refers to these allocated bytes any more.</summary>
+    public void Free(long bytes) => _bytes += FindsGarbage ? bytes : 0;
 
     /// <summary>Pays for bytes that the processor goes through many at a time: a search, a comparison, a copy.</summary>
     public void SpendOnScan(long bytes) => Spend(bytes >> 4);

@@ -12,9 +12,9 @@ namespace KvNode.Scripts.Values;
 internal sealed class LuaTable
 {
     public const int OverheadBytes = 72;
+    public const int ValueBytes = 16;
 
     private const int EntryBytes = 44;
-    private const int ValueBytes = 16;
 
     /// <summary>Chosen anew in each process, so that nobody can choose numbers that collide.</summary>
     private static readonly ulong HashMultiplier = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1;
@@ -38,6 +38,12 @@ internal sealed class LuaTable
 
     /// <summary>The array part. Its last elements may be nil.</summary>
     public Span<LuaValue> Array => _array;
+
+    /// <summary>The memory of the table without its keys and values.</summary>
+    public long Bytes => OverheadBytes + ((long)_array.Length * ValueBytes) + ((long)_entries.Length * EntryBytes);
+
+    /// <summary>The pairs beside the array, also those whose value became nil.</summary>
+    public int EntryCount => _count;
 
     public LuaValue this[LuaString key]
     {
@@ -163,6 +169,8 @@ internal sealed class LuaTable
         return entry < _count;
     }
 
+    public (LuaValue Key, LuaValue Value) EntryAt(int position) => (_entries[position].Key, _entries[position].Value);
+
     /// <summary>The position after a key, for <see cref="TryNext"/>. Negative when the table does not know the key.</summary>
     public int PositionAfter(in LuaValue key)
     {
@@ -284,6 +292,8 @@ internal sealed class LuaTable
         {
             Reinsert(entries[i].Key, entries[i].Value);
         }
+
+        budget.Free(((long)entries.Length * EntryBytes) + (size != array.Length ? (long)array.Length * ValueBytes : 0));
     }
 
     /// <summary>Pairs whose keys do not belong into an array of this size.</summary>
