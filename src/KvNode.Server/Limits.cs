@@ -167,6 +167,9 @@ internal static class Limits
     /// <summary>The keys of such values share so many slots.</summary>
     public const int PendingValueSlots = 4096;
 
+    /// <summary>Behind so many outstanding operations, the gate looks at the sizes of a script's keys.</summary>
+    public const int UntriedScriptsMax = 16;
+
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 

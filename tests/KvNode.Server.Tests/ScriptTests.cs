@@ -94,6 +94,16 @@ public sealed class ScriptTests
         Assert.StartsWith("-ERR the commands of a script may go through", node.Run([.. new[] { "EVAL", source, "0" }.Select(Wire.Bytes)]), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(ClusterLevel.Second - 1, "-ERR script used more than its budget of memory")]
+    [InlineData(ClusterLevel.Second, ":44000")]
+    public void GarbageCountsAtTheFirstLevelOnly(int level, string reply)
+    {
+        using var node = new CommandRunner { Level = level };
+        var source = "local s = '' for i = 1, 4000 do s = s .. 'abcdefghij,' end return #s"u8.ToArray();
+        Assert.StartsWith(reply, node.Run("EVAL"u8.ToArray(), source, "0"u8.ToArray()), StringComparison.Ordinal);
+    }
+
     /// <summary>Every node would gather the whole reply, to end the script then.</summary>
     [Fact]
     public void NoReplyIsLongerThanTheMemoryOfTheScript()

@@ -39,6 +39,21 @@ internal static class CommandCost
     /// <summary>The size of the items that a command moves, which its estimate leaves out.</summary>
     public static long OfMoved(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? view.CountItems(args[1]) * ArgumentBytes : 0;
 
+    /// <summary>The size of the largest value among the command's keys.</summary>
+    public static long OfLargestKey(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var size = 0L;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            if (view.TryGet(args[at], out var value, out var kind))
+            {
+                size = Math.Max(size, kind == ValueKind.String ? value.Length : view.CountItems(args[at]) * ArgumentBytes);
+            }
+        }
+
+        return size;
+    }
+
     /// <summary>True when even the estimate would keep others waiting.</summary>
     public static bool IsLong(CommandArgs args) =>
         args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
 
@@ -24,6 +25,9 @@ internal static class ScriptCosts
     // The upper half of each slot is the script's hash, the lower half the cost.
     private static readonly long[] s_known = new long[Slots];
 
+    // For each slot: the logarithm of the largest key on which the script has been tried since its last long run.
+    private static readonly byte[] s_tried = new byte[Slots];
+
     /// <summary>For the rows of the commands that run scripts which may write.</summary>
     public static CommandWork Work { get; } = static (args, _) => Estimate(args);
 
@@ -40,6 +44,22 @@ internal static class ScriptCosts
         return known >> 32 == hash ? (uint)known : Long;
     }
 
+    /// <summary>A script that was short with small keys may copy or walk a large one. So its first call with such a key must run alone.</summary>
+    /// <returns>True once for each size of key.</returns>
+    public static bool TryBeginTrial(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var size = CommandCost.OfLargestKey(spec, args, view);
+        if (size < CommandLimits.LargeCommandBytes)
+        {
+            return false;
+        }
+
+        ref var tried = ref s_tried[HashOf(args) % Slots];
+        var before = tried;
+        tried = Math.Max(before, (byte)long.Log2(size));
+        return tried > before;
+    }
+
     /// <param name="args">The command that ran the script.</param>
     /// <param name="steps">Steps of the interpreter.</param>
     /// <param name="walked">Bytes of stored values that the script's commands went through, or the price of compiling it.</param>
@@ -51,6 +71,10 @@ internal static class ScriptCosts
         var before = known >> 32 == hash ? (uint)known : 0L;
         var cost = Math.Min(Long, Math.Max((steps * StepCost) + walked, before - (before / ForgottenShare)));
         Volatile.Write(ref slot, ((long)hash << 32) | cost);
+        if (cost >= CommandLimits.LargeCommandBytes)
+        {
+            s_tried[hash % Slots] = 0;
+        }
     }
 
     /// <summary>Of the command's name and the source, the SHA-1 or the function's name. Never negative.</summary>

@@ -390,6 +390,11 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             return Turn.Deferred;
         }
 
+        if (_replies.Outstanding + _owed >= Limits.UntriedScriptsMax && !CommandCost.IsLong(args) && ScriptCosts.TryBeginTrial(spec, args, Estimates()))
+        {
+            return Defer(spec, args);
+        }
+
         if (!CommandCost.IsPlain(spec, args, _services.Store.HoldsLongValues))
         {
             return WriteWithinCost(spec, args);

@@ -33,6 +33,22 @@ public sealed class PacingTests
     }
 
     [Fact]
+    public void AScriptThatWasShortIsTriedOnALargeKey()
+    {
+        const string Script = "EVAL redis.call('COPY',KEYS[1],'paced','REPLACE') 1";
+        using var node = new LoneNode();
+        using var client = node.Connect();
+        _ = client.Ask(Wire.Encode("SET"u8.ToArray(), "big"u8.ToArray(), Enumerable.Repeat((byte)'x', ValueBytes / 4).ToArray()).Raw);
+        for (var i = 0; i < 100; i++)
+        {
+            _ = client.Ask(Encode($"{Script} none"));
+        }
+
+        _ = client.Ask(Repeat($"{Script} big", 60));
+        Assert.InRange(node.MostWrites, 1, 30);
+    }
+
+    [Fact]
     public void CopiesPayForManySmallWritesBeforeThem()
     {
         const int Members = 3000;
