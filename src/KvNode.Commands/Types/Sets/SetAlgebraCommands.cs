@@ -116,6 +116,7 @@ internal static class SetAlgebraCommands
         using var members = new SetWalk(operation, sets, cx.Db.Meter);
         _ = cx.Db.Remove(cx.Args[1]);
         using var target = cx.Db.Set(cx.Args[1]);
+        using var fill = cx.Db.Fill();
         while (members.MoveNext())
         {
             _ = target.Add(members.Current);

@@ -118,6 +118,7 @@ internal static class SortedSetAlgebraCommands
         using var members = sources.Open(cx.Db.Meter);
         _ = cx.Db.Remove(cx.Args[1]);
         using var target = cx.Db.SortedSet(cx.Args[1]);
+        using var fill = cx.Db.Fill();
         while (members.MoveNext())
         {
             target.Add(members.Member, members.Score);

@@ -202,6 +202,7 @@ internal static class SortedSetRangeCommands
         using var members = new MemberWalk(source, range);
         _ = cx.Db.Remove(cx.Args[1]);
         using var target = cx.Db.SortedSet(cx.Args[1]);
+        using var fill = cx.Db.Fill();
         while (members.MoveNext())
         {
             target.Add(members.Member, members.Score);

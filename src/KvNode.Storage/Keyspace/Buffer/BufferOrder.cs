@@ -228,6 +228,19 @@ internal static unsafe class KeySorter
         }
     }
 
+    public static bool IsSorted(ReadOnlySpan<nint> keys)
+    {
+        for (var i = 1; i < keys.Length; i++)
+        {
+            if (Key(keys[i - 1]).SequenceCompareTo(Key(keys[i])) > 0)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     /// <summary>One sorted row of two. It is quick when few keys are added to many.</summary>
     public static nint[] Merge(ReadOnlySpan<nint> keys, ReadOnlySpan<nint> added)
     {

@@ -36,18 +36,25 @@ internal static unsafe class SkipList
             before[level] = (nint)at;
         }
 
-        for (var level = 0; level < key->Height; level++)
-        {
-            // A walk may still stand on a key that comes back.
-            Volatile.Write(ref *Link(key, level), *Link((BufferKey*)before[level], level));
-        }
+        LinkBehind(before, list, key);
+    }
 
-        for (var level = 0; level < key->Height; level++)
+    /// <summary>Adds keys that ascend. Each search begins at the key before, so a list that has few others takes them in linear time.</summary>
+    public static void InsertAll(BufferKey* list, ReadOnlySpan<nint> keys)
+    {
+        var before = stackalloc nint[HeightMax];
+        new Span<nint>(before, HeightMax).Fill((nint)list);
+        foreach (var address in keys)
         {
-            Volatile.Write(ref *Link((BufferKey*)before[level], level), (nint)key);
-        }
+            var key = (BufferKey*)address;
+            for (var level = 0; level < key->Height; level++)
+            {
+                before[level] = (nint)LastBefore((BufferKey*)before[level], level, BufferKey.Bytes(key));
+            }
 
-        CountsOf(list)->Keys++;
+            LinkBehind(before, list, key);
+            new Span<nint>(before, key->Height).Fill(address);
+        }
     }
 
     /// <summary>Counts the deletion of a fresh item.</summary>
@@ -142,6 +149,23 @@ internal static unsafe class SkipList
         }
 
         return at == list ? null : at;
+    }
+
+    /// <param name="before">For each of the key's levels, the key that stands before it.</param>
+    private static void LinkBehind(nint* before, BufferKey* list, BufferKey* key)
+    {
+        for (var level = 0; level < key->Height; level++)
+        {
+            // A walk may still stand on a key that comes back.
+            Volatile.Write(ref *Link(key, level), *Link((BufferKey*)before[level], level));
+        }
+
+        for (var level = 0; level < key->Height; level++)
+        {
+            Volatile.Write(ref *Link((BufferKey*)before[level], level), (nint)key);
+        }
+
+        CountsOf(list)->Keys++;
     }
 
     private static BufferKey* Find(BufferKey* list, ReadOnlySpan<byte> bytes)

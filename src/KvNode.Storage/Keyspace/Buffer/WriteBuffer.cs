@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvNode.Native;
 
@@ -78,6 +79,10 @@ internal sealed unsafe class WriteBuffer
 
     // Keys written since Mark, so that UndoTo finds them; null when there is no mark.
     private List<nint>? _marked;
+
+    // The new items since BeginFill, which are in no skip list yet.
+    private List<nint>? _filled;
+    private bool _isFilling;
     private List<nint> _spareMarked = [];
 
     // The sequence number of the newest mark; 0 without one.
@@ -220,6 +225,28 @@ internal sealed unsafe class WriteBuffer
         {
             _addedItems.Add(key);
         }
+    }
+
+    /// <inheritdoc cref="WriteView.Fill"/>
+    public void BeginFill() => _isFilling = true;
+
+    public void EndFill()
+    {
+        var keys = CollectionsMarshal.AsSpan(_filled);
+        (_filled, _isFilling) = (null, false);
+        if (keys.IsEmpty)
+        {
+            return;
+        }
+
+        if (!KeySorter.IsSorted(keys))
+        {
+            KeySorter.Sort(keys, new ulong[keys.Length]);
+        }
+
+        var list = ItemsOf(BufferKey.Bytes((BufferKey*)keys[0]));
+        Invariant.Check(list == ItemsOf(BufferKey.Bytes((BufferKey*)keys[^1])), "one collection is filled at a time");
+        SkipList.InsertAll(list, keys);
     }
 
     /// <summary>Notes that an item is gone. Writer only.</summary>
@@ -515,13 +542,17 @@ internal sealed unsafe class WriteBuffer
 
         var key = _pendingKey;
         Insert(_pendingSlot, _pendingHash, key);
-        if (key->Table == Tables.Items)
+        if (key->Table != Tables.Items)
         {
-            SkipList.Insert(ItemsOf(BufferKey.Bytes(key)), key);
+            _order.Add(key);
+        }
+        else if (_isFilling)
+        {
+            (_filled ??= []).Add((nint)key);
         }
         else
         {
-            _order.Add(key);
+            SkipList.Insert(ItemsOf(BufferKey.Bytes(key)), key);
         }
     }
 
@@ -559,10 +590,16 @@ internal sealed unsafe class WriteBuffer
 
     private void Grow()
     {
+        const int SlotsAhead = 32;
         var old = _table;
         var larger = new Table(old.Capacity * 2);
         for (var i = 0; i < old.Capacity; i++)
         {
+            if (i + SlotsAhead < old.Capacity && old.Slots[i + SlotsAhead] is var ahead and not 0)
+            {
+                CacheLine.Prefetch((void*)(ahead & AddressMask));
+            }
+
             var slot = old.Slots[i];
             if (slot != 0)
             {

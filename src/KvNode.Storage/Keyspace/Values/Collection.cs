@@ -134,6 +134,7 @@ public ref struct Collection
     {
         using var items = ScanId(writer, id);
         var copy = writer.TakeCollectionId();
+        using var fill = writer.Fill();
         while (items.MoveNext())
         {
             var name = writer.NameItem(copy, items.Key[sizeof(ulong)], items.Key[PrefixBytes..]);

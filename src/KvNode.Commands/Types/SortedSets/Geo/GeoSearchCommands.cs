@@ -127,6 +127,7 @@ internal static class GeoSearchCommands
 
         _ = cx.Db.Remove(cx.Args[request.TargetAt]);
         using var target = cx.Db.SortedSet(cx.Args[request.TargetAt]);
+        using var fill = cx.Db.Fill();
         for (var i = 0; i < found.Count; i++)
         {
             target.Add(found[i], request.StoresDistance ? found.DistanceOf(i) / request.Unit : found.ScoreOf(i));
