@@ -13,6 +13,9 @@ internal static class ListCost
     private const int ProbedMax = 1024;
     private const int ProbedBytesMax = 256 * 1024;
 
+    // A write in flight may take that element away, and the search then passes the whole list. So it costs this share of the list at least.
+    private const int BlindShare = 16;
+
     /// <summary>Reads the elements between the indexes at 2 and 3.</summary>
     public static long OfRange(CommandArgs args, KeyspaceView view)
     {
@@ -27,11 +30,8 @@ internal static class ListCost
         return count == 0 ? 0 : count * (ReadElement + list[first].Length);
     }
 
-    /// <summary>Reads elements from an end, until it has found so many equal ones.</summary>
-    /// <param name="matches">Negative: from the last element on. 0: all.</param>
-    /// <param name="most">It reads no more elements.</param>
-    public static long OfSearch(CommandArgs args, KeyspaceView view, long matches, long most) =>
-        Math.Min(Reach(view, args[1], args[2], matches), most) * ReadElement;
+    /// <summary>Reads all elements, but no more than so many.</summary>
+    public static long OfSearch(KeyspaceView view, ReadOnlySpan<byte> key, long most) => Math.Min(LengthOf(view, key), most) * ReadElement;
 
     /// <summary>Finds the pivot, and moves the elements of the shorter side.</summary>
     public static long OfInsert(CommandArgs args, KeyspaceView view) => OfMiddle(view, args[1], args[3], matches: 1);
@@ -64,6 +64,7 @@ internal static class ListCost
     }
 
     /// <summary>The elements that a search passes: all, unless the list is long and the search ends near its beginning.</summary>
+    /// <param name="matches">It ends at so many equal elements. Negative: it begins at the last element. 0: it does not end before.</param>
     private static long Reach(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> element, long matches)
     {
         using var list = view.List(key);
@@ -79,7 +80,7 @@ internal static class ListCost
             bytes += elements.Value.Length;
             if (elements.Value.SequenceEqual(element) && --left == 0)
             {
-                return passed;
+                return Math.Max(passed, list.Count / BlindShare);
             }
         }
 

@@ -42,14 +42,7 @@ internal static class ListSearch
     public static long Estimate(CommandArgs args, KeyspaceView view)
     {
         using var nobody = new RespWriter();
-        if (!TryReadOptions(args, nobody, out var options))
-        {
-            return 0;
-        }
-
-        var further = Math.Clamp(options.Count - 1, 0, int.MaxValue);
-        var matches = options.Count == 0 ? 0 : Math.Sign(options.Rank) * (Math.Min(Math.Abs(options.Rank), int.MaxValue) + further);
-        return ListCost.OfSearch(args, view, matches, options.LengthMax == 0 ? long.MaxValue : options.LengthMax);
+        return TryReadOptions(args, nobody, out var options) ? ListCost.OfSearch(view, args[1], options.LengthMax == 0 ? long.MaxValue : options.LengthMax) : 0;
     }
 
     private static void Write(RespWriter reply, List<long> found, bool isArray)

@@ -22,6 +22,9 @@ internal readonly record struct RangeForm(RangeKind Kind, int KeyAt = 1, bool? I
 {
     /// <summary>The members are stored or removed, not returned.</summary>
     public bool IsWrite { get; init; }
+
+    /// <summary>The order of the members does not matter, so a range by rank begins at the nearer end of the set.</summary>
+    public bool IsUnordered { get; init; }
 }
 
 /// <summary>A range of members as the commands of sorted sets ask for it: by rank, by score or by name.</summary>
@@ -151,6 +154,7 @@ internal ref struct MemberRange
             return 0;
         }
 
+        range.Orient(form, set.Count);
         var passed = range.EstimateStart(set);
         var members = range.Limit < 0 ? set.Count : Math.Min(set.Count, range.Limit);
         var isCounted = range.Kind == RangeKind.Rank || (range.Kind == RangeKind.Score && members > CountedMax && set.IsRankQuick);
@@ -242,6 +246,21 @@ internal ref struct MemberRange
         }
 
         return count;
+    }
+
+    /// <summary>Turns the range around if its form allows it, and the other end of a set of so many members is nearer.</summary>
+    public void Orient(RangeForm form, long count)
+    {
+        if (!form.IsUnordered || Kind != RangeKind.Rank)
+        {
+            return;
+        }
+
+        FindRanks(count, out var first, out var members);
+        if (count - first - members is var behind && behind < first)
+        {
+            (First, Last, IsReverse) = (behind, behind + members - 1, !IsReverse);
+        }
     }
 
     /// <summary>Finds the ranks in a set of so many members.</summary>

@@ -70,8 +70,10 @@ internal static class SortedSetRangeCommands
 
     private static WriteCommand Remove(string name, string syntax, string summary, string since, RangeKind kind)
     {
-        var form = new RangeForm(kind) { IsWrite = true };
-        return new(name, 4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Remove(ref cx, form))
+        // At level 1 replicas hear of the members in ascending order.
+        var ordered = new RangeForm(kind) { IsWrite = true };
+        var form = ordered with { IsUnordered = true };
+        return new(name, 4, KeySpec.At(1), CommandFlags.None, Group, summary, (ref cx) => Remove(ref cx, cx.Level < ClusterLevel.Second ? ordered : form))
         {
             Syntax = syntax,
             Complexity = Cost,
@@ -83,6 +85,7 @@ internal static class SortedSetRangeCommands
             PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
             PlainArgumentsMax = 0,
             Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            Level1Work = (args, db) => MemberRange.EstimateMembers(args, db, ordered),
             Event = KeyEvent.Emptying(name),
         };
     }
@@ -175,6 +178,7 @@ internal static class SortedSetRangeCommands
             return;
         }
 
+        range.Orient(form, set.Count);
         using var members = new MemberWalk(set, range);
         var removed = 0L;
         for (; members.MoveNext(); removed++)
