@@ -78,6 +78,9 @@ internal sealed class LayerStack
     /// <inheritdoc cref="KeyspaceView.DeletedItemsMax"/>
     public int DeletedItemsMax { get; set; }
 
+    /// <summary>Records that all walks have met, deleted ones included. It differs between nodes, so only tests of cost read it.</summary>
+    public long Steps { get; set; }
+
     /// <summary>Takes over pinned layers and a rented reader.</summary>
     public void Open(Layers layers, DiskReader reader, in PublishedState state, bool isWriter)
     {
@@ -175,12 +178,12 @@ internal sealed class LayerStack
     {
         var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
         var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
-        return new MergedCursor(Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
+        return new MergedCursor(this, Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
             MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending));
     }
 
     private MergedCursor ScanKeys(byte table, in KeyRange range, ulong sequence, in DeadRun dead) =>
-        new(Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
+        new(this, Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
         {
             Ranges = _hasRanges ? new MergedCursor.RangeView(RangesBetween(0, sequence), Top.FirstSequence) : null,
         };

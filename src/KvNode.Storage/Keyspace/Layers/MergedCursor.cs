@@ -5,7 +5,8 @@ namespace KvNode.Storage;
 /// layer's word on it, deleted and expired keys left out.
 /// </summary>
 /// <remarks>It shows the state at its sequence number, whatever is written meanwhile.</remarks>
-internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range, in DeadRun dead) : IDisposable
+internal sealed class MergedCursor(
+    LayerStack layers, BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range, in DeadRun dead) : IDisposable
 {
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
@@ -94,6 +95,7 @@ internal sealed class MergedCursor(BufferCursor? top, BufferCursor? flushing, Di
             JumpOverDead();
         }
 
+        layers.Steps++;
         var isFound = Advance();
         if (Ranges is not null && isFound && !IsTombstone)
         {
