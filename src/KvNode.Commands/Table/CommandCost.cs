@@ -36,8 +36,9 @@ internal static class CommandCost
 
     public static bool SwapsDatabases(CommandSpec spec) => spec.LeavesDatabase is not null && !spec.HasKeys;
 
-    /// <summary>The size of the items that a command moves, which its estimate leaves out.</summary>
-    public static long OfMoved(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? view.CountItems(args[1]) * ArgumentBytes : 0;
+    /// <summary>The size of a value that a command leaves in a key without going through it: it moves one, or extends a string by zeros.</summary>
+    public static long OfUntouched(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? OfKey(view, args[1])
+        : spec.LengthAfter?.Invoke(args) is > 0 and var length && length > OfKey(view, args[1]) ? length : 0;
 
     /// <summary>The size of the largest value among the command's keys.</summary>
     public static long OfLargestKey(CommandSpec spec, CommandArgs args, KeyspaceView view)
@@ -45,10 +46,7 @@ internal static class CommandCost
         var size = 0L;
         foreach (var at in new KeyPositions(spec, args))
         {
-            if (view.TryGet(args[at], out var value, out var kind))
-            {
-                size = Math.Max(size, kind == ValueKind.String ? value.Length : view.CountItems(args[at]) * ArgumentBytes);
-            }
+            size = Math.Max(size, OfKey(view, args[at]));
         }
 
         return size;
@@ -125,4 +123,7 @@ internal static class CommandCost
         var (sampled, bytes) = view.SampleItems(key, cost > CommandLimits.PromptCostMax ? SampledItems : count);
         return sampled == 0 ? cost : cost + (bytes * count / sampled);
     }
+
+    private static long OfKey(KeyspaceView view, ReadOnlySpan<byte> key) =>
+        !view.TryGet(key, out var value, out var kind) ? 0 : kind == ValueKind.String ? value.Length : view.CountItems(key) * ArgumentBytes;
 }

@@ -19,16 +19,20 @@ internal readonly record struct WriteCost(long Work, long Size, bool IsLong)
     /// <summary>For a write whose estimate is all that is known.</summary>
     public static WriteCost Of(long estimate, bool isLong = false) => new(estimate, estimate, isLong);
 
-    /// <param name="moved">See <see cref="CommandCost.OfMoved"/>.</param>
-    public static WriteCost Of(CommandSpec spec, long estimate, long moved) => new(
+    /// <param name="untouched">See <see cref="CommandCost.OfUntouched"/>.</param>
+    public static WriteCost Of(CommandSpec spec, long estimate, long untouched) => new(
         estimate,
-        CommandCost.SwapsDatabases(spec) ? CommandLimits.CostInFlightMax : estimate + moved,
+        CommandCost.SwapsDatabases(spec) ? CommandLimits.CostInFlightMax : estimate + untouched,
         spec.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow) || CommandCost.CopiesKeys(spec));
 
     /// <summary>The write may find a value of this size, which its estimate has not seen.</summary>
     public WriteCost Behind(long size, CommandSpec spec) => size == 0 ? this
         : CommandCost.CopiesKeys(spec) ? this with { Work = Math.Max(Work, size), Size = Math.Max(Size, size) }
-        : this with { Work = Math.Max(Work, Math.Min(size, UncopiedWorkMax)), Size = CommandCost.MovesKeys(spec) ? Math.Max(Size, size) : Size };
+        : this with
+        {
+            Work = spec.Parts is null ? Math.Max(Work, Math.Min(size, UncopiedWorkMax)) : Work,
+            Size = CommandCost.MovesKeys(spec) ? Math.Max(Size, size) : Size,
+        };
 
     /// <summary>The same for the commands of a transaction. Each copy counts.</summary>
     /// <param name="version">See <see cref="PendingValues.Version"/>.</param>

@@ -285,7 +285,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         {
             Route.TransactionStep => RunStep((TransactionCommand)spec, args),
             Route.Queue => Enqueue(spec, args),
-            Route.Write => Write(spec, args, WriteCost.Of(spec, estimate: 0, moved: 0)),
+            Route.Write => Write(spec, args, WriteCost.Of(spec, estimate: 0, untouched: 0)),
             Route.EstimatedWrite => WriteWithinCost(spec, args),
             Route.Script => RunScript(spec, args),
             Route.ReadForm => DispatchByRoute(ReadRowOf(spec), CommandReader.Parse(ReadForm.Rename(spec, args))),
@@ -415,7 +415,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         // The copied value may be one that the same pipeline has just written.
         var view = Estimates();
         var estimate = CommandCost.EstimateAtOnce(spec, args, view) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
-        var cost = BehindPending(WriteCost.Of(spec, estimate, CommandCost.OfMoved(spec, args, view)), spec, args)
+        var cost = BehindPending(WriteCost.Of(spec, estimate, CommandCost.OfUntouched(spec, args, view)), spec, args)
             .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, _session.Sink.AddedBytes);
         return HasRoomFor(cost) ? WriteLogForm(spec, args, cost)
             : Defer(spec, args, isSlow: cost.Work > CommandLimits.CostInFlightMax && !spec.AppliesSlowly);

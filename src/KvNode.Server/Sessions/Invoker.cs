@@ -52,13 +52,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     /// <summary>The cost of a write that the gate has estimated.</summary>
     public WriteCost CostOf(PendingCommand write)
     {
-        if (!CommandCost.MovesKeys(write.Spec))
-        {
-            return WriteCost.Of(write.Spec, write.Cost, moved: 0);
-        }
-
         using var view = reader.OpenView();
-        return WriteCost.Of(write.Spec, write.Cost, CommandCost.OfMoved(write.Spec, write.Args, view));
+        return WriteCost.Of(write.Spec, write.Cost, CommandCost.OfUntouched(write.Spec, write.Args, view));
     }
 
     /// <summary>Gives a write to the log. The client adds nothing more until it is answered.</summary>

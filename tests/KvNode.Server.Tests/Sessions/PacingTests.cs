@@ -19,6 +19,8 @@ public sealed class PacingTests
     [Theory]
     [InlineData("COPY big k", "COPY k c REPLACE")]
     [InlineData("BITOP OR k big", "BITOP NOT c k")]
+    [InlineData("SETRANGE k 12582912 x", "BITOP NOT c k")]
+    [InlineData("RENAME big k", "COPY k c REPLACE")]
     [InlineData("COPY big k", "MULTI;COPY k c REPLACE;EXEC")]
     [InlineData("MULTI;COPY big k;EXEC", "COPY k c REPLACE")]
     [InlineData("COPY big a;COPY a b;RENAME b k", "COPY k c REPLACE")]
@@ -62,16 +64,26 @@ public sealed class PacingTests
         Assert.InRange(node.MostWrites, 1, Members + 100);
     }
 
-    [Fact]
-    public void CopiesOfSmallValuesDoNotWaitForEachOther()
+    [Theory]
+    [InlineData("SADD s m;SUNIONSTORE c s c;SET k v;COPY k l REPLACE;RENAME l m")]
+    [InlineData("SETBIT b 99000000 1;SETBIT b 5 1;EXPIRE b 100;APPEND b x;SET k v")]
+    public void CheapWritesDoNotWaitForEachOther(string five)
     {
         using var node = new LoneNode();
         using var client = node.Connect();
         node.HoldBatches();
-        var asked = client.Begin(Repeat("SADD s m;SUNIONSTORE c s c;SET k v;COPY k l REPLACE;RENAME l m", 100));
+        var asked = client.Begin(Repeat(five, 100));
         WaitFor(() => node.Services.Stats.CommandsProcessed >= 500);
         node.ReleaseBatches();
         _ = asked.GetAwaiter().GetResult();
+    }
+
+    [Fact]
+    public void TheApplyThreadRunsEvenASmallCopy()
+    {
+        using var node = new LoneNode();
+        using var client = node.Connect();
+        _ = client.Ask(Encode("SUNIONSTORE c s"));
         Assert.True(node.IsLastEntryLong);
     }
 
