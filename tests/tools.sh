@@ -13,6 +13,23 @@ need_peers() {
     command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
 }
 
+# need_oracle variable package version: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
+need_oracle() {
+    local folder=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/$2-$3
+    [ -z "${!1:-}" ] || return 0
+    if [ ! -f "$folder.installed" ]; then
+        command -v micromamba >/dev/null && mkdir -p "$(dirname "$folder")" || return
+        (
+            flock 9
+            [ ! -f "$folder.installed" ] || exit 0
+            say "$2 $3 is missing: installing it in $folder"
+            rm -rf "$folder"
+            quietly micromamba create -y -p "$folder" --override-channels -c conda-forge "$2=$3" && touch "$folder.installed"
+        ) 9>"$folder.lock" || return
+    fi
+    export "$1=$folder/bin/$2"
+}
+
 # A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.
 need_headers() {
     local other=arm64 folder=/usr/aarch64-linux-gnu/include
@@ -30,5 +47,8 @@ need_test_tools() {
     need_library liblua5.1.so.0 liblua5.1-0
     need_headers
     need_peers || true
+    # Without these two their tests fail in continuous integration, and are skipped elsewhere.
+    need_oracle REDIS redis-server 8.8 || true
+    need_oracle VALKEY valkey-server 9.1 || true
     export_dotnet_root
 }

@@ -2,27 +2,25 @@ using KvNode.Testing;
 
 namespace KvNode.Conformance;
 
-/// <summary>One node for the tests of one class, and one redis-server to compare with.</summary>
+/// <summary>One node for the tests of one class, and one server of each kind to compare with.</summary>
 public sealed class NodeFixture : IDisposable
 {
     private readonly TempDirectory _directory = new("conformance");
-    private readonly Lazy<RedisProcess?> _redis = new(static () => RedisProcess.TryStart());
+    private readonly Dictionary<Oracle, RedisProcess> _servers = [];
 
     public NodeFixture() => Node = NodeProcess.Start(_directory.Sub("data"));
 
     public NodeProcess Node { get; }
 
-    /// <summary>Skips the test when redis-server is not installed.</summary>
-    public RedisProcess Redis
-    {
-        get
-        {
-            if (_redis.Value is null)
-            {
-                TestSkip.Because("redis-server missing: nothing to compare with");
-            }
+    /// <summary>Redis 7.0. Skips the test when it is not installed.</summary>
+    public RedisProcess Redis => Server(Oracle.Redis7);
 
-            return _redis.Value;
+    /// <summary>Starts the server at its first use. Skips the test when it is not installed.</summary>
+    public RedisProcess Server(Oracle oracle)
+    {
+        lock (_servers)
+        {
+            return _servers.TryGetValue(oracle, out var server) ? server : _servers[oracle] = RedisProcess.Start(oracle);
         }
     }
 
@@ -37,9 +35,9 @@ public sealed class NodeFixture : IDisposable
     public void Dispose()
     {
         Node.Dispose();
-        if (_redis.IsValueCreated)
+        foreach (var server in _servers.Values)
         {
-            _redis.Value?.Dispose();
+            server.Dispose();
         }
 
         _directory.Dispose();

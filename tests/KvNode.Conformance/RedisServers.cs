@@ -67,14 +67,11 @@ internal sealed class RedisServers : IDisposable
         _ = Do(replica, "CONFIG SET masterauth wrong", "CLIENT KILL TYPE master");
     }
 
-    public RedisProcess Start(params string[] arguments)
-    {
-        var redis = RedisProcess.TryStart(["--repl-diskless-sync", "no", .. arguments]);
-        if (redis is null)
-        {
-            TestSkip.Because("redis-server missing: nothing to copy");
-        }
+    public RedisProcess Start(params string[] arguments) => Start(Oracle.Redis7, arguments);
 
+    public RedisProcess Start(Oracle oracle, params string[] arguments)
+    {
+        var redis = RedisProcess.Start(oracle, ["--repl-diskless-sync", "no", .. arguments]);
         _started.Add(redis);
         return redis;
     }
@@ -94,9 +91,9 @@ internal sealed class RedisServers : IDisposable
     }
 
     /// <summary>Starts masters with equal shares of the slots, and then one replica of the last master if it is wanted.</summary>
-    public RedisProcess[] StartCluster(int masters, bool hasReplica = false)
+    public RedisProcess[] StartCluster(int masters, bool hasReplica = false, Oracle oracle = Oracle.Redis7)
     {
-        var nodes = Enumerable.Range(0, masters + (hasReplica ? 1 : 0)).Select(_ => Start("--cluster-enabled", "yes")).ToArray();
+        var nodes = Enumerable.Range(0, masters + (hasReplica ? 1 : 0)).Select(_ => Start(oracle, "--cluster-enabled", "yes")).ToArray();
         for (var i = 0; i < nodes.Length; i++)
         {
             _ = i < masters ? Do(nodes[i], $"CLUSTER ADDSLOTSRANGE {i * Slots / masters} {((i + 1) * Slots / masters) - 1}", $"CLUSTER SET-CONFIG-EPOCH {i + 1}") : "";

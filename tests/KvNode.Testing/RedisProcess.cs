@@ -2,18 +2,18 @@ using System.Diagnostics;
 
 namespace KvNode.Testing;
 
-/// <summary>A real redis-server on loopback, keeping nothing on disk: the reference replies are compared with.</summary>
+/// <summary>A real Redis or Valkey on loopback, keeping nothing on disk: the reference replies are compared with.</summary>
 public sealed class RedisProcess : IDisposable
 {
     private readonly TempDirectory _directory = new("redis");
     private readonly ChildProcess _process;
 
-    private RedisProcess(int port, string[] arguments)
+    private RedisProcess(string program, int port, string[] arguments)
     {
         Port = port;
         _process = new ChildProcess(new ChildStart
         {
-            Program = "redis-server",
+            Program = program,
             Arguments =
             [
                 "--port", $"{port}", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
@@ -24,18 +24,20 @@ public sealed class RedisProcess : IDisposable
 
     public int Port { get; }
 
-    /// <summary>Null where redis-server is not installed.</summary>
-    /// <param name="arguments">Further arguments, such as <c>--cluster-enabled yes</c>.</param>
-    public static RedisProcess? TryStart(params string[] arguments)
-    {
-        if (Tool.Find("redis-server") is null)
-        {
-            return null;
-        }
+    /// <summary>Where SAVE writes dump.rdb.</summary>
+    public string Directory => _directory.Path;
 
+    /// <summary>Starts Redis 7.0. Null where redis-server is not installed.</summary>
+    /// <param name="arguments">Further arguments, such as <c>--cluster-enabled yes</c>.</param>
+    public static RedisProcess? TryStart(params string[] arguments) => Tool.Find("redis-server") is null ? null : Start(Oracle.Redis7, arguments);
+
+    /// <summary>Skips the test where the server is not installed. With CI=true a missing Redis 8 or Valkey 9 fails it.</summary>
+    public static RedisProcess Start(Oracle oracle, params string[] arguments)
+    {
+        var program = ProgramOf(oracle);
         for (var attempt = 0; ; attempt++)
         {
-            var redis = new RedisProcess(Ports.Free(), arguments);
+            var redis = new RedisProcess(program, Ports.Free(), arguments);
             if (redis.WaitUntilReady() || attempt == 5)
             {
                 return redis;
@@ -43,6 +45,29 @@ public sealed class RedisProcess : IDisposable
 
             redis.Dispose();
         }
+    }
+
+    /// <summary>The path of the server. Its tools, such as redis-cli, are in the same directory for Redis 8 and Valkey 9.</summary>
+    public static string ProgramOf(Oracle oracle)
+    {
+        if (oracle == Oracle.Redis7)
+        {
+            return Tool.Require("redis-server");
+        }
+
+        var (variable, name) = oracle == Oracle.Redis8 ? ("REDIS", "Redis 8.8") : ("VALKEY", "Valkey 9.1");
+        if (Environment.GetEnvironmentVariable(variable) is { Length: > 0 } program)
+        {
+            return Tool.Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
+        }
+
+        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its server";
+        if (Environment.GetEnvironmentVariable("CI") != "true")
+        {
+            TestSkip.Because(reason);
+        }
+
+        throw new FileNotFoundException(reason);
     }
 
     public RespClient Connect(TimeSpan? timeout = null) => new(Port, timeout);

@@ -1,6 +1,8 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
-/// <summary>Commands of one subject, which must answer as those of redis-server 7.0.15 do, to the byte.</summary>
+/// <summary>Commands of one subject, which must answer as those of its <see cref="Oracles"/> do, to the byte.</summary>
 /// <remarks>
 /// To add a family, write a file like <see cref="StringFamily"/> and add its name to <see cref="All"/>. To add a command, add it to
 /// a script, and to <see cref="Random"/> in a line that shows its form. <see cref="Script"/> explains the form of both.
@@ -34,6 +36,9 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
         OperationsFamily.Family,
         UserFamily.Family,
     ];
+
+    /// <summary>The servers to compare with: the scripts and the random commands run beside each, in RESP2 and RESP3.</summary>
+    public Oracle[] Oracles { get; init; } = [Oracle.Redis7];
 
     public override string ToString() => Name;
 }

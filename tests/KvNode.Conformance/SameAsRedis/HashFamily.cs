@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 internal static class HashFamily
@@ -20,5 +22,6 @@ internal static class HashFamily
             "HMGET {key} {field} {field}", "HSETNX {key} {field} {int}", "HINCRBY {key} {field} {long}", "HINCRBYFLOAT {key} {field} {float}",
             "HKEYS {key}", "HVALS {key}", "HLEN {key}", "HSTRLEN {key} {field}", "HEXISTS {key} {field}",
             "HDEL {key} {field} {field} {field}", "DEL {key}", "SET {key} {text}", "TYPE {key}",
-        ]);
+        ])
+    { Oracles = [Oracle.Redis7, Oracle.Redis8, Oracle.Valkey9] };
 }

@@ -15,27 +15,27 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     // Redis has no order for what these answer.
     private static readonly string[] Unordered = ["KEYS", "HGETALL", "HKEYS", "HVALS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "SPOP"];
 
-    public static TheoryData<string, int> Families { get; } =
-        [.. Family.All.SelectMany(static family => ((string, int)[])[(family.Name, 2), (family.Name, 3)])];
+    public static TheoryData<string, int, Oracle> Families { get; } =
+        [.. from family in Family.All where IsWanted(family) from oracle in family.Oracles from protocol in (int[])[2, 3] select (family.Name, protocol, oracle)];
 
     public static TheoryData<string> Differences { get; } = [.. Difference.All.Select(static difference => difference.Script)];
 
     [Theory]
     [MemberData(nameof(Families))]
-    public void ScriptsAnswerAsRedisDoes(string family, int protocol)
+    public void ScriptsAnswerAsRedisDoes(string family, int protocol, Oracle oracle)
     {
         var report = new StringBuilder();
         foreach (var script in FamilyOf(family).Scripts)
         {
             // A script may close the connections of all others.
             using (var node = fixture.Node.Connect())
-            using (var redis = fixture.Redis.Connect())
+            using (var redis = fixture.Server(oracle).Connect())
             {
                 Empty(node, redis);
             }
 
-            var expected = Script.Run(fixture.Redis.Port, script, protocol);
-            var found = Script.Run(fixture.Node.Port, script, protocol);
+            var expected = Comparable(oracle, Script.Run(fixture.Server(oracle).Port, script, protocol));
+            var found = Comparable(oracle, Script.Run(fixture.Node.Port, script, protocol));
             _ = IsSame(script, expected, found) ? report : report.Append($"\n{script}\n redis {Print(expected)}\n node  {Print(found)}");
         }
 
@@ -44,11 +44,11 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
 
     [Theory]
     [MemberData(nameof(Families))]
-    public void RandomCommandsAnswerAsRedisDoes(string family, int protocol) =>
+    public void RandomCommandsAnswerAsRedisDoes(string family, int protocol, Oracle oracle) =>
         Seeds.Run($"{nameof(RandomCommandsAnswerAsRedisDoes)}({family}, {protocol})", random =>
         {
             using var node = fixture.Node.Connect();
-            using var redis = fixture.Redis.Connect();
+            using var redis = fixture.Server(oracle).Connect();
             Empty(node, redis);
             Assert.Equal(node.Call("HELLO", $"{protocol}").Type, redis.Call("HELLO", $"{protocol}").Type);
             var forms = FamilyOf(family).Random;
@@ -57,7 +57,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
             {
                 var commands = Enumerable.Range(0, random.Next(1, PipelineMax))
                     .Select(_ => Script.Fill(forms[random.Next(forms.Length)], random)).ToArray();
-                Compare(node, redis, commands);
+                Compare(node, redis, commands, oracle);
             }
 
             CompareState(node, redis);
@@ -96,6 +96,15 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
         return reply.StartsWith(':') && long.TryParse(reply.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture, out time);
     }
 
+    /// <summary>KVNODE_FAMILY names the only families to run, with commas between them.</summary>
+    private static bool IsWanted(Family family) => Environment.GetEnvironmentVariable("KVNODE_FAMILY")?.Split(',').Contains(family.Name) ?? true;
+
+    /// <summary>The node's errors have Redis's texts, so beside Valkey only their first word counts.</summary>
+    private static string Comparable(Oracle oracle, string replies) => oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "$1") : replies;
+
+    [GeneratedRegex("^(-[A-Z]+) [^\r]*", RegexOptions.Multiline)]
+    private static partial Regex ErrorText();
+
     private static Family FamilyOf(string name) => Family.All.Single(family => family.Name == name);
 
     private static void Empty(RespClient node, RespClient redis)
@@ -104,7 +113,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
         Assert.Equal("+OK", node.Text("FLUSHALL"));
     }
 
-    private static void Compare(RespClient node, RespClient redis, string[] commands)
+    private static void Compare(RespClient node, RespClient redis, string[] commands, Oracle oracle = Oracle.Redis7)
     {
         foreach (var client in (RespClient[])[node, redis])
         {
@@ -118,8 +127,8 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
 
         foreach (var command in commands)
         {
-            var expected = Text(command, redis.Read());
-            var found = Text(command, node.Read());
+            var expected = Comparable(oracle, Text(command, redis.Read()));
+            var found = Comparable(oracle, Text(command, node.Read()));
             Assert.True(expected == found, $"{command}\n redis {expected}\n node  {found}\n after {string.Join("; ", commands)}");
         }
     }
