@@ -95,8 +95,8 @@ internal static class CommandLimits
     /// <summary>The answer to a wrong password takes so long at least.</summary>
     public const int FailedLoginMilliseconds = 100;
 
-    /// <summary>Most arguments of one write: each may be a key to find, which takes a few microseconds at worst.</summary>
-    public const int WriteArgumentsMax = 256 * KiB;
+    /// <summary>The memory that each millisecond of <see cref="WorkBudgetMs"/> allows. The default has room for two of the longest strings.</summary>
+    public const int BudgetBytesPerMillisecond = 224 * KiB;
 
     /// <summary>The longest script. Each node compiles it.</summary>
     public const int ScriptBytesMax = 1 * MiB;
@@ -125,7 +125,7 @@ internal static class CommandLimits
     /// <summary>Keys whose reads a follower reports to the leader in one second, in 8 bytes each.</summary>
     public const int ReportedReadsMax = 1 << 14;
 
-    /// <summary>Most bytes of stored values that one write may go through; one value of any length always.</summary>
+    /// <summary>Most bytes of stored values that one write of cluster level 1 may go through; one value of any length always.</summary>
     public const long WriteCostMax = 128L * MiB;
 
     /// <summary>The same over all writes in flight: beyond, a write that reads values waits. With <see cref="WriteCostMax"/> it
@@ -163,6 +163,9 @@ internal static class CommandLimits
 
     /// <summary>How long a stopping node waits for its clients' last replies, in milliseconds.</summary>
     public const int StopGraceMilliseconds = 3_000;
+
+    /// <summary>The work of one write, script or transaction, in about the time that Redis takes for it: a setting of the cluster.</summary>
+    public static Bounds WorkBudgetMs { get; } = new(1, 5_000, 600_000);
 
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);

@@ -43,9 +43,8 @@ internal static class Limits
     /// <summary>The longest of these names.</summary>
     public const int MasterNameBytesMax = 128;
 
-    /// <summary>Most arguments of all commands of one transaction. Commands that cost more than their own bytes count
-    /// towards <see cref="CommandLimits.WriteCostMax"/>, whatever their number.</summary>
-    public const int TransactionArgumentsMax = 1024 * KiB;
+    /// <summary>Most arguments of all commands of one transaction.</summary>
+    public const int TransactionArgumentsMax = 16 * MiB;
 
     /// <summary>The memory of a key for which a blocked client waits, beside its own bytes.</summary>
     public const int WaitedKeyBytes = 512;

@@ -220,7 +220,7 @@ public sealed class AclFileTests : IDisposable
 
     private LoneNode NodeAt(int level)
     {
-        var node = new LoneNode();
+        var node = new LoneNode { Level = level };
         var control = (FakeNode)node.Services.Node;
         control.SettingList.Add(new("aclfile", FilePath));
         control.Status = control.Status with { Level = level };

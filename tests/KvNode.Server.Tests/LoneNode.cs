@@ -446,7 +446,7 @@ internal sealed class LoneNode : IDisposable
 
             MostWrites = Math.Max(MostWrites, EntryHeader.Read(payload.Span).Count);
             IsLastLong = _machine.IsLong(payload.Span);
-            _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(1, StampMs))], []);
+            _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs))], []);
             var took = Posix.ThreadTime() - began;
             _worked += took;
             Longest = took > Longest ? took : Longest;

@@ -72,9 +72,9 @@ public sealed class ScriptTests
     }
 
     [Fact]
-    public void AScriptCannotGoThroughMoreThanAWriteMay()
+    public void AScriptOfLevel1CannotGoThroughMoreThanAWriteMay()
     {
-        using var node = new LoneNode();
+        using var node = new LoneNode { Level = 1 };
         using var client = node.Connect();
         Assert.Equal("+OK\r\n", client.Ask(Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[8 << 20]).Raw));
         Assert.StartsWith(
@@ -90,8 +90,9 @@ public sealed class ScriptTests
     public void AScriptPaysForTheItemsThatItsCommandsLookAt(string command)
     {
         using var node = new CommandRunner();
+        Assert.Equal("+OK\r\n", node.Run("CONFIG SET work-budget 20"));
         var source = $"for i = 1, 500 do redis.call('HSET', 'h', i, i) end while true do redis.call({command}) end";
-        Assert.StartsWith("-ERR the commands of a script may go through", node.Run([.. new[] { "EVAL", source, "0" }.Select(Wire.Bytes)]), StringComparison.Ordinal);
+        Assert.StartsWith("-ERR 'eval' needs more work", node.Run([.. new[] { "EVAL", source, "0" }.Select(Wire.Bytes)]), StringComparison.Ordinal);
     }
 
     [Theory]

@@ -56,6 +56,7 @@ internal static class KeyCommands
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
             Event = KeyEvent.Deleted,
+            IsNeverRefused = true,
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -72,6 +73,7 @@ internal static class KeyCommands
         new(name, -1, KeySpec.None, CommandFlags.AnyKey, "server", summary, run)
         {
             Syntax = "[ASYNC | SYNC]",
+            IsNeverRefused = true,
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,

@@ -108,6 +108,7 @@ internal static class FunctionCommands
     {
         if (cx.Level >= ClusterLevel.Second)
         {
+            using var paused = cx.Db.Meter.Pause();
             cx.State.Sink?.WatchFunctions(cx.Db);
         }
 
@@ -166,6 +167,8 @@ internal static class FunctionCommands
             return null;
         }
 
+        // Only a node that has forgotten the library reads its source.
+        using var paused = view.Meter.Pause();
         var library = scripts.FindLibrary(sha1) ?? scripts.Reload(FunctionStore.SourceOf(view, name));
         return library.Find(Encoding.Latin1.GetString(args[1]))!;
     }

@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub;
+using KvNode.Commands.Scripting.Level1;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Common;
@@ -13,7 +14,8 @@ namespace KvNode.Commands.Scripting;
 /// <remarks>Every node must come to the same replies: nothing here may depend on a clock, a setting of the node or its client.</remarks>
 internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScriptHost, IDisposable
 {
-    private const int DeletedKeysPrice = 16 * 1024;
+    /// <summary>A walk pays one price for the deleted keys on its way, because each node has others.</summary>
+    private const int DeletedKeysVisits = 64;
 
     /// <summary>Like <see cref="CommandGroup.WriteSteps"/>, for finding one item.</summary>
     private const int ReadSteps = 20;
@@ -23,6 +25,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private KeyspaceView _view = null!;
     private WriteView? _writes;
     private int _level;
+    private long _walked;
     private Channels? _channels;
     private UserRights? _restricted;
 
@@ -59,7 +62,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _view = view;
         _writes = writes;
         _level = level;
-        Walked = walked;
+        _walked = walked;
+        OverBudget = null;
         _cursors = cursors;
     }
 
@@ -72,30 +76,33 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         }
     }
 
-    /// <summary>Bytes of stored values that the commands have gone through.</summary>
-    public long Walked { get; private set; }
+    /// <summary>Bytes of stored values that the commands have gone through, at cluster level 1.</summary>
+    public long Walked => _walked;
+
+    /// <summary>The view's meter has ended the script.</summary>
+    public OverBudgetException? OverBudget { get; private set; }
 
     public long LastCallSteps { get; private set; }
-
-    private long ItemBytesWritten => _writes?.ItemBytesWritten ?? 0;
 
     public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
     {
         _reply.Reset();
         _reply.Protocol = protocol;
         var args = ArgumentsOf(command);
-        var (walked, written) = (Walked, ItemBytesWritten);
         if (Refusal(args, out var spec) is { IsEmpty: false } refusal)
         {
             _reply.Error(refusal);
         }
-        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default) && ShortNames.Fit(spec!, args, _level, _reply)
-            && WholeStrings.Fit(spec!, args, _level, _reply, (int)CommandLimits.ValueBytes.Default) && IsWithinCost(spec!, args))
+        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default))
         {
-            Run(spec!, args);
-
-            // An estimate takes the first items of a collection for all, and may miss a long one.
-            Walked = _level < ClusterLevel.Second ? Walked : Math.Max(Walked, walked + ItemBytesWritten - written);
+            if (_level < ClusterLevel.Second)
+            {
+                RunByEstimate(spec!, args);
+            }
+            else
+            {
+                RunMetered(spec!, args);
+            }
         }
 
         return _reply.Written;
@@ -172,26 +179,45 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         return spec is WriteCommand && _writes is null ? "ERR Write commands are not allowed from read-only scripts."u8 : default;
     }
 
-    /// <summary>The interpreter counts a command's bytes. Here counts what the command goes through beside them.</summary>
-    private bool IsWithinCost(CommandSpec spec, CommandArgs args)
+    private void RunByEstimate(CommandSpec spec, CommandArgs args)
     {
-        // The entry's writes stay in memory until it is applied.
-        Walked += spec is WriteCommand ? args.Raw.Length : 0;
-
-        // The estimate may take long itself, so a script beyond its limit gets no more of them.
-        if (Walked <= CommandLimits.WriteCostMax && !CommandCost.IsPlain(spec, args, storeHoldsLongValues: true))
+        if (EstimateLimits.ArgumentsFit(spec, args, _level, _reply) && ShortNames.Fit(spec, args, _level, _reply)
+            && WholeStrings.Fit(spec, args, _level, _reply, (int)CommandLimits.ValueBytes.Default)
+            && ScriptPrice.TryPay(ref _walked, spec, args, _view, _level, _reply))
         {
-            Walked += CommandCost.OfValues(spec, args, _view, _level);
+            var keys = _view.KeysWalked;
+            Run(spec, args);
+            _walked += ScriptPrice.OfWalk(spec, _view.KeysWalked - keys);
         }
+    }
 
-        return Walked <= CommandLimits.WriteCostMax
-            || _reply.Refuse(RespError.Compose("ERR the commands of a script may go through "u8, CommandLimits.WriteCostMax, " bytes of values"u8));
+    private void RunMetered(CommandSpec spec, CommandArgs args)
+    {
+        var meter = _view.Meter;
+        try
+        {
+            if (spec.Flags.HasFlag(CommandFlags.PubSub))
+            {
+                // A node with subscribers keeps the message until the entry is applied.
+                meter.Write(args.Raw.Length);
+            }
+
+            meter.Visit(0, spec.Flags.HasFlag(CommandFlags.Slow) || spec is ReadCommand { CursorAt: > 0 } ? DeletedKeysVisits : 0);
+            Run(spec, args);
+            meter.EndCommand();
+        }
+        catch (OverBudgetException e)
+        {
+            // Without a reply the script ends, whatever pcall says.
+            OverBudget = e;
+            _ = _reply.TryEndWrite();
+            _reply.Reset();
+        }
     }
 
     private void Run(CommandSpec spec, CommandArgs args)
     {
         LastCallSteps += (args.Count - 1L) * (spec is WriteCommand ? spec.Group.WriteSteps : ReadSteps);
-        var walked = _view.KeysWalked;
         try
         {
             switch (spec)
@@ -232,10 +258,5 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         {
             _reply.Reset();
         }
-
-        Walked += CommandCost.OfArguments((int)Math.Min(_view.KeysWalked - walked, int.MaxValue));
-
-        // Deleted keys on its way do not count, because each node has others.
-        Walked += spec.Flags.HasFlag(CommandFlags.Slow) || spec is ReadCommand { CursorAt: > 0 } ? DeletedKeysPrice : 0;
     }
 }

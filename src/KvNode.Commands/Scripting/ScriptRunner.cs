@@ -95,7 +95,33 @@ internal sealed class ScriptRunner : IFeature
         Run(script, cx.Args, cx.Db, cx.Db, cx.Reply, cx.Level, cx.Channels, cursors: null, (User?)cx.User, cx.ScriptBudget?.Writes, cx.HasNoSpace);
 
     /// <summary>The same for one that only reads.</summary>
-    public void Run(IRunnable script, in ReadContext cx) =>
+    public void Run(IRunnable script, in ReadContext cx)
+    {
+        if (cx.ScriptBudget is not null)
+        {
+            // The transaction has started the meter.
+            RunRead(script, cx);
+            return;
+        }
+
+        var budget = WorkBudget.In(cx.Db);
+        cx.Db.Meter.Start(budget.WorkMax, budget.BytesMax);
+        try
+        {
+            RunRead(script, cx);
+        }
+        catch (OverBudgetException e)
+        {
+            _ = _state.Table.TryFindRow(cx.Args, out var command);
+            cx.Reply.Error(budget.Refusal(command!, e, BudgetStep.Read));
+        }
+        finally
+        {
+            cx.Db.Meter.Stop();
+        }
+    }
+
+    private void RunRead(IRunnable script, in ReadContext cx) =>
         Run(script, cx.Args, cx.Db, writes: null, cx.Reply, cx.Level, channels: null, cx.Cursors, (User?)cx.User, cx.ScriptBudget?.Reads, hasNoSpace: false);
 
     /// <param name="writes">The same view, if the script may write.</param>
@@ -119,7 +145,7 @@ internal sealed class ScriptRunner : IFeature
 
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
-        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? _state.Users.Default).Rights, walked, seeds.Next());
+        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? _state.Users.DefaultIn(view)).Rights, walked, seeds.Next());
         host.ReplyBytesMax = settings.BytesMax;
         host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
@@ -128,10 +154,12 @@ internal sealed class ScriptRunner : IFeature
         var (keys, arguments) = ScriptCommands.ArgumentsOf(args);
         var caching = TrackedReads.CallerOf(reply);
         caching?.BeginScript(view, keys);
+        var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes);
         var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next() });
         if (writes is not null)
         {
-            ScriptCosts.Note(args, outcome.Steps, host.Walked - walked);
+            var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes - written);
+            ScriptCosts.Note(args, outcome.Steps, level < ClusterLevel.Second ? host.Walked - walked : counted);
         }
 
         used?.Steps += outcome.Steps;
@@ -143,6 +171,7 @@ internal sealed class ScriptRunner : IFeature
         }
         else if (writes is not null)
         {
+            using var paused = view.Meter.Pause();
             host.KeepCursors(writes);
         }
 
@@ -153,7 +182,13 @@ internal sealed class ScriptRunner : IFeature
 
         caching?.EndScript(host.HasRead);
         view.Database = database;
+        var overBudget = host.OverBudget;
         GiveBack(host);
+        Answer(overBudget is null ? outcome : throw overBudget, reply);
+    }
+
+    private static void Answer(in ScriptOutcome outcome, RespWriter reply)
+    {
         if (outcome.Reply is [(byte)'-', ..])
         {
             reply.Error(outcome.Reply.AsSpan(1, outcome.Reply.Length - 3));

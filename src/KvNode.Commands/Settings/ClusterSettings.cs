@@ -20,6 +20,10 @@ internal sealed record ClusterSettings
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
         ClusterSetting.Number(
+            "work-budget", CommandLimits.WorkBudgetMs,
+            "Work that one write, script or transaction may do, in about the milliseconds that Redis takes for it. Each also allows 224 KiB of memory.",
+            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }),
+        ClusterSetting.Number(
             "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
         ClusterSetting.Memory(
@@ -90,6 +94,8 @@ internal sealed record ClusterSettings
     ], ClusterSetting.Fixed);
 
     private static Parsed s_last = new([], Default);
+
+    public long WorkBudgetMs { get; private init; } = CommandLimits.WorkBudgetMs.Default;
 
     public long ScriptSteps { get; private init; } = CommandLimits.ScriptSteps.Default;
 

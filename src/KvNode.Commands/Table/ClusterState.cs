@@ -1,4 +1,7 @@
 using System.Runtime.CompilerServices;
+using KvNode.Commands.PubSub;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
@@ -68,6 +71,9 @@ internal sealed class ClusterState
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
 
+    /// <summary>The setting as it was read last; null: it may have changed since. The apply thread's.</summary>
+    public WorkBudget? Budget { get; set; }
+
     /// <summary>The feature of exactly this class, at the cost of an array index. The program's list must have it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public T Feature<T>()
@@ -76,10 +82,20 @@ internal sealed class ClusterState
     /// <inheritdoc cref="IFeature.Load"/>
     public void Load(KeyspaceView view)
     {
+        Budget = null;
         foreach (var feature in _features)
         {
             feature.Load(view);
         }
+    }
+
+    /// <summary>The view has other settings now. The apply thread's.</summary>
+    public void TakeSettings(ClusterSettings settings, WriteView view, Channels channels, ServerStats? stats)
+    {
+        Budget = null;
+        stats?.Apply(settings);
+        channels.Events.Kinds = settings.KeyEvents;
+        Indexes.Watch(view, channels.Events);
     }
 
     /// <summary>The data is the primary's, and the command would change it for a client. The apply thread's.</summary>

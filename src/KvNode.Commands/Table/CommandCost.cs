@@ -89,11 +89,11 @@ internal static class CommandCost
 
     /// <summary>The same for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
     /// more than any write may.</summary>
-    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
     {
         try
         {
-            return Estimate(spec, args, view) + ((spec as ReadCommand)?.ReplyWork?.Invoke(args, view) ?? 0);
+            return Estimate(spec, args, view, level) + ((spec as ReadCommand)?.ReplyWork?.Invoke(args, view) ?? 0);
         }
         catch (LongWalkException)
         {

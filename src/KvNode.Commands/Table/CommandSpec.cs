@@ -259,6 +259,9 @@ internal abstract class CommandSpec(
     /// <summary>The cluster level at which a write command came. While a member's program is older, the gate refuses it.</summary>
     public int Level { get; init; } = 1;
 
+    /// <summary>Only nodes write it to the log. The row's table finds it out.</summary>
+    public bool IsOfNodes { get; set; }
+
     /// <summary>It reads or writes the keys that it names, and only long arguments or values can make that take long. The row's table
     /// finds it out.</summary>
     public bool IsPlain { get; private set; }
@@ -396,12 +399,49 @@ internal sealed class WriteCommand(
     /// clients can send.</summary>
     public KeyEventRule? Event { get; init; }
 
-    /// <summary>Runs it, and publishes its events if somebody wants to hear of keys.</summary>
+    /// <summary>No budget ends it, because users need it to get rid of data, or to change the budget. Commands that walk keys or administer the
+    /// cluster have it without saying so.</summary>
+    public bool IsNeverRefused
+    {
+        get => field || Flags.HasFlag(CommandFlags.Slow) || (Flags.HasFlag(CommandFlags.Admin) && InnerCommandAt == 0);
+        init;
+    }
+
+    /// <summary>Whether it runs within the <see cref="WorkBudget"/> outside of a script or a transaction. It does not if its arguments, or the length
+    /// of one value, bound its work. The answer is a part of the log's meaning.</summary>
+    public bool NeedsBudget(CommandArgs args)
+    {
+        if (Work is null && (Flags.HasFlag(CommandFlags.Fast) || (Group.Values == GroupValues.Strings && FurtherAccess == KeyAccess.None)))
+        {
+            return OptionWork?.IsGiven(args) == true;
+        }
+
+        // A fast command with nothing but its key is a pop of one item.
+        return !IsNeverRefused && !(IsOfNodes && Work is null) && !(Flags.HasFlag(CommandFlags.Fast) && args.Count == 2);
+    }
+
+    /// <summary>Runs it within the meter's budget, or beyond it if it <see cref="IsNeverRefused"/>.</summary>
+    public void RunMetered(ref WriteContext cx)
+    {
+        var meter = cx.Db.Meter;
+        if (meter.IsOn && IsNeverRefused)
+        {
+            var lifted = meter.Lift();
+            Run(ref cx);
+            meter.Lower(lifted);
+        }
+        else
+        {
+            Run(ref cx);
+        }
+    }
+
+    /// <summary>The same, and publishes its events if somebody wants to hear of keys.</summary>
     public void RunAndNotify(ref WriteContext cx)
     {
         if (cx.Db.KeyWatcher is null)
         {
-            Run(ref cx);
+            RunMetered(ref cx);
             return;
         }
 
@@ -409,7 +449,8 @@ internal sealed class WriteCommand(
         events.BeginCommand(cx.Db);
         cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
-        Run(ref cx);
+        RunMetered(ref cx);
+        using var paused = cx.Db.Meter.Pause();
         if (events.IsHeard && errors == cx.Reply.Errors)
         {
             Event?.Invoke(new CommandEvents(events, cx.Args, cx.Db, Group.Events));

@@ -27,7 +27,9 @@ internal sealed class CommandTable
             row.Subcommands = [.. row.Subcommands.Union(byContainer[row.Name])];
         }
 
-        _ofNodes = new CommandNames([.. features.SelectMany(static feature => feature.NodeCommands)]);
+        CommandSpec[] ofNodes = [.. features.SelectMany(static feature => feature.NodeCommands)];
+        Array.ForEach(ofNodes, static row => row.IsOfNodes = true);
+        _ofNodes = new CommandNames(ofNodes);
         All = [.. _rows.SelectMany(static row => row.Subcommands.Prepend(row))];
         _names = new CommandNames(_rows);
         foreach (var row in _rows)
@@ -185,11 +187,6 @@ internal sealed class CommandTable
         if (!spec.Flags.HasFlag(CommandFlags.Write))
         {
             return true;
-        }
-
-        if (args.Count > CommandLimits.WriteArgumentsMax)
-        {
-            return reply.Refuse(RespError.Compose("ERR a write has at most "u8, CommandLimits.WriteArgumentsMax, " arguments"u8));
         }
 
         for (var i = 1; i < args.Count; i++)

@@ -14,6 +14,12 @@ internal interface IChangeSink
     /// <summary>False while it holds so many expired keys that the store must keep the further ones.</summary>
     bool TakesExpired { get; }
 
+    /// <summary>The present entry has done what the stream cannot say, or too much. The stream begins anew after it.</summary>
+    bool IsBroken { get; }
+
+    /// <summary>The changes that broke the stream are about to be taken back.</summary>
+    void Mend();
+
     void AddExpired(IReadOnlyList<ExpiredKey> keys);
 
     void Publish(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message);

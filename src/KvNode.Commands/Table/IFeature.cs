@@ -31,6 +31,12 @@ internal interface IFeature
     {
     }
 
+    /// <summary>A write or a transaction was beyond its budget, and the view is as it was before. A feature whose memory a client's write can change
+    /// takes that back.</summary>
+    void Undo(WriteView view)
+    {
+    }
+
     /// <summary>The apply thread has reached the first entry of a new leader.</summary>
     void BeginTerm(WriteView view)
     {

@@ -23,12 +23,13 @@ internal interface IKeyIndex : IKeyWatcher
 internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 {
     private KeyEvents _events = null!;
+    private WriteView _view = null!;
 
     /// <summary>Sets the view's key watcher: at the beginning of a batch, and when an index or the events have been switched on. It has none
     /// while nobody wants to know.</summary>
     public void Watch(WriteView view, KeyEvents events)
     {
-        _events = events;
+        (_events, _view) = (events, view);
         view.KeyWatcher = Array.Exists(all, static index => index.IsOn) ? this : events.IsWanted ? events : null;
     }
 
@@ -61,6 +62,7 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
+        using var paused = _view.Meter.Pause();
         if (_events.IsWanted)
         {
             _events.Changing(database, key);
@@ -77,6 +79,7 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     public void Clearing(int database)
     {
+        using var paused = _view.Meter.Pause();
         _events.Clearing(database);
         foreach (var index in all)
         {
@@ -89,6 +92,7 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     public void Replacing(int database)
     {
+        using var paused = _view.Meter.Pause();
         _events.Replacing(database);
         foreach (var index in all)
         {
@@ -101,6 +105,7 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     public void Swapping(int first, int second)
     {
+        using var paused = _view.Meter.Pause();
         _events.Swapping(first, second);
         foreach (var index in all)
         {

@@ -13,7 +13,7 @@ internal struct TransactionCost
     private const int ItemCost = 128;
     private const int ReadShare = 4;
 
-    // Beyond, nothing is admitted anyway.
+    // Beyond, all estimates have the same effect.
     public const long EstimateMax = 1L << 40;
 
     private int _readers;
@@ -39,12 +39,13 @@ internal struct TransactionCost
     /// <param name="commands">As the log has them, without the transaction's header.</param>
     /// <param name="view">With the database of the first command selected.</param>
     /// <param name="most">The estimate ends when it is beyond.</param>
-    public static long Estimate(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax)
+    public static long Estimate(
+        CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most = EstimateMax, int level = ClusterLevel.OfThisProgram)
     {
         view.IsEstimatingStep = true;
         try
         {
-            return Sum(table, commands, view, most);
+            return Sum(table, commands, view, most, level);
         }
         finally
         {
@@ -52,7 +53,7 @@ internal struct TransactionCost
         }
     }
 
-    private static long Sum(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most)
+    private static long Sum(CommandTable table, ReadOnlySpan<byte> commands, KeyspaceView view, long most, int level)
     {
         var grown = new Dictionary<int, Grown>();
         var ranges = new ArgRange[16];
@@ -75,7 +76,7 @@ internal struct TransactionCost
             }
             else
             {
-                var ofStored = CommandCost.EstimateAtOnce(spec!, args, view);
+                var ofStored = CommandCost.EstimateAtOnce(spec!, args, view, level);
                 cost += ofStored + OfGrown(spec!, args, view, grown, ofStored);
             }
         }

@@ -97,11 +97,12 @@ internal static class AclCommands
     ];
 
     private static void List(ref ReadContext cx, bool isNames) =>
-        cx.Reply.Bulks(cx.State.Users.All.Select(user => isNames ? user.Name : $"user {user.Name} {user.Rights.Description}"), Encoding.Latin1);
+        cx.Reply.Bulks(
+            cx.State.Users.In(cx.Db).Values.Select(user => isNames ? user.Name : $"user {user.Name} {user.Rights.Description}"), Encoding.Latin1);
 
     private static void GetUser(ref ReadContext cx)
     {
-        if (cx.State.Users.Find(cx.Args[2]) is not { Rights: var rights })
+        if (cx.State.Users.Find(cx.Db, cx.Args[2]) is not { Rights: var rights })
         {
             cx.Reply.Null();
             return;
@@ -134,7 +135,7 @@ internal static class AclCommands
     private static void DryRun(ref ReadContext cx)
     {
         var command = cx.Args.From(3);
-        if (cx.State.Users.Find(cx.Args[2]) is not { } user)
+        if (cx.State.Users.Find(cx.Db, cx.Args[2]) is not { } user)
         {
             RespError.Because(cx.Reply, $"User '{Text(cx.Args[2])}' not found");
         }

@@ -148,7 +148,7 @@ internal static class AclFileCommands
 
     private static void Replace(ref WriteContext cx)
     {
-        if (!MayLoad(cx.State.Users.Find(cx.Args[1]) ?? User.Nobody, cx.Reply))
+        if (!MayLoad(cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody, cx.Reply))
         {
             return;
         }

@@ -70,7 +70,7 @@ internal static class RunAsCommands
     {
         var args = cx.Args.From(CommandAt);
         var command = Find(args);
-        var user = cx.State.Users.Find(cx.Args[1]) ?? User.Nobody;
+        var user = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody;
         if (user.Rights.Check(command, args, out _) is var denial and not Denial.None)
         {
             Refusals.Write(cx.Reply, denial, command);
@@ -103,7 +103,7 @@ internal static class RunAsCommands
     {
         command.Stats.Calls++;
         var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace };
-        command.Run(ref inner);
+        command.RunMetered(ref inner);
     }
 
     private static void Run(ref ReadContext cx)
@@ -116,7 +116,7 @@ internal static class RunAsCommands
             ClusterMs = cx.ClusterMs,
             State = cx.State,
             ScriptBudget = cx.ScriptBudget,
-            User = cx.State.Users.Find(cx.Args[1]) ?? User.Nobody,
+            User = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody,
         };
         command.Run(ref inner);
     }

@@ -18,6 +18,11 @@ internal sealed class UserDirectory : IFeature
 
     private volatile ImmutableSortedDictionary<string, User> _users = ImmutableSortedDictionary.Create<string, User>(StringComparer.Ordinal);
     private long _bytes;
+
+    // The changes of a transaction that may still be undone, and the users as it sees them. Null rights: the user is deleted.
+    private readonly List<(string Name, UserRights? Rights)> _staged = [];
+    private ImmutableSortedDictionary<string, User>? _stagedUsers;
+    private long _bytesBefore;
     private volatile bool _isPending;
 
     public static CommandSpec[] Commands => [.. LoginCommands.Table, .. AclCommands.Table];
@@ -66,6 +71,43 @@ internal sealed class UserDirectory : IFeature
 
     public User? Find(ReadOnlySpan<byte> name) => _users.GetValueOrDefault(Encoding.Latin1.GetString(name));
 
+    /// <summary>The users for a command on this view. A transaction sees its own changes before any connection does.</summary>
+    public ImmutableSortedDictionary<string, User> In(KeyspaceView view) => view is WriteView ? _stagedUsers ?? _users : _users;
+
+    /// <inheritdoc cref="In"/>
+    public User? Find(KeyspaceView view, ReadOnlySpan<byte> name) => In(view).GetValueOrDefault(Encoding.Latin1.GetString(name));
+
+    /// <inheritdoc cref="In"/>
+    public User DefaultIn(KeyspaceView view) => _staged.Count > 0 && view is WriteView ? In(view)[User.DefaultName] : Default;
+
+    /// <summary>Changes reach connections only at <see cref="EndTransaction"/>, because nobody can open a closed connection again.</summary>
+    public void BeginTransaction() => (_stagedUsers, _bytesBefore) = (_users, _bytes);
+
+    public void EndTransaction()
+    {
+        _stagedUsers = null;
+        foreach (var (name, rights) in _staged)
+        {
+            if (rights is null)
+            {
+                Delete(name);
+            }
+            else
+            {
+                Set(name, rights);
+            }
+        }
+
+        _staged.Clear();
+    }
+
+    public void Undo(WriteView view)
+    {
+        _bytes = _stagedUsers is null ? _bytes : _bytesBefore;
+        _stagedUsers = null;
+        _staged.Clear();
+    }
+
     public void Warn(string text) => Warned?.Invoke(text);
 
     /// <summary>Takes the users of a store: at the start, and when a snapshot has replaced the state.</summary>
@@ -102,7 +144,7 @@ internal sealed class UserDirectory : IFeature
     /// <returns>The problem; null when it is done.</returns>
     public string? TryChange(WriteView view, ReadOnlySpan<byte> name, IEnumerable<string> rules, int level = ClusterLevel.First)
     {
-        var user = Find(name);
+        var user = Find(view, name);
         var rights = UserRights.From(user?.Rights.Rules ?? [], level);
         foreach (var rule in rules)
         {
@@ -134,7 +176,7 @@ internal sealed class UserDirectory : IFeature
     public void Replace(WriteView view, IReadOnlyList<(string Name, byte[] Record)> records)
     {
         var kept = records.Select(static user => user.Name).Append(User.DefaultName).ToHashSet(StringComparer.Ordinal);
-        foreach (var name in _users.Keys.Where(name => !kept.Contains(name)))
+        foreach (var name in In(view).Keys.Where(name => !kept.Contains(name)))
         {
             _ = TryDelete(view, Encoding.Latin1.GetBytes(name));
         }
@@ -172,7 +214,12 @@ internal sealed class UserDirectory : IFeature
 
     private void Set(string name, UserRights rights)
     {
-        if (_users.TryGetValue(name, out var user))
+        if (_stagedUsers is not null)
+        {
+            _stagedUsers = _stagedUsers.SetItem(name, new User(name, rights));
+            _staged.Add((name, rights));
+        }
+        else if (_users.TryGetValue(name, out var user))
         {
             user.Change(rights);
             Changed?.Invoke(user);
@@ -185,6 +232,13 @@ internal sealed class UserDirectory : IFeature
 
     private void Delete(string name)
     {
+        if (_stagedUsers is not null)
+        {
+            _stagedUsers = _stagedUsers.Remove(name);
+            _staged.Add((name, null));
+            return;
+        }
+
         var user = _users[name];
         _users = _users.Remove(name);
         user.Delete();

@@ -39,7 +39,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     private int _readsDatabase;
 
     /// <summary>Replies put aside, by run.</summary>
-    private readonly Queue<(int Run, byte[] Bytes, int Length)> _held = new();
+    private readonly List<(int Run, byte[] Bytes, int Length)> _held = [];
 
     /// <summary>For each connection whose reads have found an expired key: that run, and its later ones.</summary>
     private readonly Dictionary<IReplySink, List<OldReads>> _old = new(ReferenceEqualityComparer.Instance);
@@ -191,7 +191,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             {
                 var piece = BufferPool.Rent<byte>(end - start);
                 Replies.Written[start..end].CopyTo(piece);
-                _held.Enqueue((i, piece, end - start));
+                _held.Add((i, piece, end - start));
             }
 
             // A run's end moves with the start of the buffer: those before this one have nothing left in it.
@@ -203,6 +203,31 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         return open;
     }
 
+    /// <summary>The end of all replies so far, for <see cref="TakeBack"/>.</summary>
+    /// <param name="index">The run that is being answered.</param>
+    public ReplyMark MarkReplies(int index) => new(_held.Count, Replies.Length, index > 0 ? _runs[index - 1].ReplyEnd : 0);
+
+    /// <summary>Drops the replies that the run has got since the mark, also those that are put aside.</summary>
+    public void TakeBack(int index, in ReplyMark mark)
+    {
+        var kept = mark.Length - mark.RunStart;
+        var first = _held.FindIndex(mark.Pieces, held => held.Run == index);
+        if (first < 0)
+        {
+            // Nothing was put aside, unless the connection is over.
+            Replies.Truncate((index > 0 ? _runs[index - 1].ReplyEnd : 0) + kept);
+            return;
+        }
+
+        for (var i = first; i < _held.Count; i++, kept = 0)
+        {
+            _runs[index].Sink.Drop(_held[i].Length - kept);
+            _held[i] = (index, _held[i].Bytes, kept);
+        }
+
+        Replies.Reset();
+    }
+
     public override void Complete(ProposalOutcome outcome)
     {
         owner.End(this, outcome);
@@ -212,7 +237,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             owner.Failures.Answer(this, outcome);
         }
 
-        var start = 0;
+        var (start, next) = (0, 0);
         for (var i = 0; i < _runCount; i++)
         {
             ref var run = ref _runs[i];
@@ -222,11 +247,11 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
                 continue;
             }
 
-            while (_held.TryPeek(out var held) && held.Run == i)
+            while (next < _held.Count && _held[next].Run == i)
             {
+                var held = _held[next++];
                 run.Sink.Release(held.Bytes.AsSpan(0, held.Length));
                 BufferPool.Return(held.Bytes);
-                _ = _held.Dequeue();
             }
 
             var isPart = i + 1 < _runCount && ReferenceEquals(_runs[i + 1].Sink, run.Sink);
@@ -234,6 +259,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             start = run.ReplyEnd;
         }
 
+        _held.Clear();
         owner.Return(this);
     }
 
@@ -383,6 +409,12 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         public int ReplyEnd;
     }
 }
+
+/// <summary>A place in the replies of a batch.</summary>
+/// <param name="Pieces">So many were put aside.</param>
+/// <param name="Length">Of the buffer.</param>
+/// <param name="RunStart">Where the present run's replies begin in it.</param>
+internal readonly record struct ReplyMark(int Pieces, int Length, int RunStart);
 
 /// <summary>Consecutive reads of one connection that must run again.</summary>
 /// <param name="Run">Their index in <see cref="CommandBatch.Runs"/>.</param>

@@ -29,6 +29,9 @@ internal sealed class CommandsAhead(CommandTable table)
     /// <summary>For the scripts of the transaction that runs.</summary>
     public SharedScriptBudget ScriptBudget { get; } = new();
 
+    /// <summary>For the reads of that transaction. Only one node runs them, so they must not use the budget of its writes.</summary>
+    public WorkMeter ReadMeter { get; } = new();
+
     /// <summary>Another batch: forgets what was parsed of the one before.</summary>
     public void Begin()
     {

@@ -1,4 +1,6 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -23,7 +25,7 @@ internal sealed partial class Executor
         _spare = commands;
     }
 
-    /// <summary>Runs all commands, or none when a watched key has changed.</summary>
+    /// <summary>Runs all commands, or none: when a watched key has changed, or the writes are beyond the budget.</summary>
     private void RunTransaction(
         CommandsAhead commands, scoped CommandArgs header, ref ReadOnlySpan<byte> rest, KeyspaceView view, in Replies replies, int level)
     {
@@ -35,14 +37,55 @@ internal sealed partial class Executor
             return;
         }
 
+        var database = commands.Database;
+        var hasRefused = level >= ClusterLevel.Second
+            ? RunWithinBudget(commands, count, ref rest, (WriteView)view, replies, level)
+            : RunCommands(commands, ref count, ref rest, view, replies, level, budget: default, out _);
+        commands.Database = database;
+        if (view is WriteView writes)
+        {
+            State.EndTransaction(writes, hasRefused);
+        }
+    }
+
+    /// <inheritdoc cref="RunCommands"/>
+    private bool RunWithinBudget(CommandsAhead commands, uint count, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
+    {
+        var replyAt = replies.Batch?.MarkReplies(replies.Run) ?? default;
+        var before = new UndoPoint(view, State, Channels);
+        State.Users.BeginTransaction();
+        var hasRefused = RunCommands(commands, ref count, ref rest, view, replies, level, before.Budget, out var refusal);
+        if (refusal is null)
+        {
+            before.Keep();
+            State.Users.EndTransaction();
+            return hasRefused;
+        }
+
+        before.Undo(Stats);
+        SkipCommands(commands, count, ref rest, view);
+        replies.Batch?.TakeBack(replies.Run, replyAt);
+        replies.Writer.Error(refusal);
+        return true;
+    }
+
+    /// <param name="count">Gets the number of commands that have not begun.</param>
+    /// <param name="budget">That of the view's meter, if it has one.</param>
+    /// <param name="refusal">The error if the meter has ended the writes; else null.</param>
+    /// <returns>True when a write has answered with an error.</returns>
+    private bool RunCommands(
+        CommandsAhead commands, ref uint count, ref ReadOnlySpan<byte> rest, KeyspaceView view, in Replies replies, int level, WorkBudget budget,
+        out byte[]? refusal)
+    {
         // A node whose clients have nothing to do with it has no use for the replies, and need not run the reads.
         var isElsewhere = view is WriteView && replies.Batch is null;
         var hasReader = !isElsewhere;
-        var database = commands.Database;
         var hasRefused = false;
+        WorkBudget? ofReads = null;
+        refusal = null;
         commands.ScriptBudget.Reset();
         replies.Writer.ArrayHeader(count);
-        for (; count > 0; count--)
+        for (; count > 0 && refusal is null; count--)
         {
             if (isElsewhere)
             {
@@ -57,20 +100,70 @@ internal sealed partial class Executor
             if (spec is WriteCommand)
             {
                 var errors = replies.Writer.Errors;
-                Write(WriteOf(spec, args), args, (WriteView)view, replies, level, commands.ScriptBudget);
+                refusal = TryWrite(WriteOf(spec, args), args, (WriteView)view, replies, level, commands.ScriptBudget, budget);
                 hasRefused |= replies.Writer.Errors != errors;
             }
             else
             {
                 CheckRead(spec, args);
-                hasReader = hasReader && TryRead(spec!, args, view, replies, commands.ScriptBudget);
+                hasReader = hasReader && TryReadWithinBudget(commands, spec!, args, view, replies, ref ofReads);
             }
         }
 
-        commands.Database = database;
-        if (view is WriteView writes)
+        return hasRefused;
+    }
+
+    /// <returns>The error if the meter has ended it; else null.</returns>
+    private byte[]? TryWrite(
+        WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget scriptBudget, WorkBudget budget)
+    {
+        if (command is { IsOfNodes: true, Work: null })
         {
-            State.EndTransaction(writes, hasRefused);
+            // The transaction is the node's own. It may hold writes that a source has done already, and nobody could send them again.
+            view.Meter.Stop();
+        }
+
+        try
+        {
+            Write(command, args, view, replies, level, scriptBudget);
+            return null;
+        }
+        catch (OverBudgetException e)
+        {
+            _ = replies.Writer.TryEndWrite();
+            return RefusalOf(command, args, budget, e, BudgetStep.Transaction);
+        }
+    }
+
+    /// <summary>A read beyond the budget of the reads answers with an error. The writes stay, because the other nodes know nothing of it.</summary>
+    /// <param name="budget">Null before the first read.</param>
+    /// <returns>False when the client is cut off.</returns>
+    private bool TryReadWithinBudget(
+        CommandsAhead commands, CommandSpec spec, CommandArgs args, KeyspaceView view, in Replies replies, ref WorkBudget? budget)
+    {
+        var (ofWrites, replyAt) = (view.Meter, replies.Writer.Length);
+        view.Meter = commands.ReadMeter;
+        try
+        {
+            if (budget is null)
+            {
+                view.Meter.Stop();
+                budget = WorkBudget.In(view);
+                view.Meter.Start(budget.Value.WorkMax, budget.Value.BytesMax);
+            }
+
+            view.Meter.EndCommand();
+            return TryRead(spec, args, view, replies, commands.ScriptBudget);
+        }
+        catch (OverBudgetException e)
+        {
+            replies.Writer.Truncate(replyAt);
+            replies.Writer.Error(RefusalOf(spec, args, budget.GetValueOrDefault(), e, BudgetStep.Read));
+            return true;
+        }
+        finally
+        {
+            view.Meter = ofWrites;
         }
     }
 

@@ -137,6 +137,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         }
 
         Invariant.Check(rest.IsEmpty, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
+        using var paused = view.Meter.Pause();
         State.Sink?.EndEntry(view);
     }
 
@@ -307,10 +308,40 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
+        else if (WriteOf(spec, args) is var command && level >= ClusterLevel.Second && command.NeedsBudget(args))
+        {
+            WriteWithinBudget(command, args, view, replies, level);
+        }
         else
         {
-            Write(WriteOf(spec, args), args, view, replies, level);
+            Write(command, args, view, replies, level);
         }
+    }
+
+    private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)
+    {
+        var replyAt = replies.Writer.Length;
+        var before = new UndoPoint(view, State, Channels);
+        try
+        {
+            Write(command, args, view, replies, level);
+            before.Keep();
+        }
+        catch (OverBudgetException e)
+        {
+            before.Undo(Stats);
+            _ = replies.Writer.TryEndWrite();
+            replies.Writer.Truncate(replyAt);
+            replies.Writer.Error(RefusalOf(command, args, before.Budget, e, BudgetStep.Write));
+        }
+    }
+
+    /// <summary>Counts the command as failed.</summary>
+    private static byte[] RefusalOf(CommandSpec command, CommandArgs args, WorkBudget budget, OverBudgetException cause, BudgetStep step)
+    {
+        var sent = RunAsCommands.SentBy(command, ref args);
+        _ = Interlocked.Increment(ref sent.Stats.Failed);
+        return budget.Refusal(sent, cause, step);
     }
 
     private void Write(
@@ -340,12 +371,16 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             Channels.Tracking.Writer = (reply.Client as ClientInfo)?.Tracking;
         }
 
+        // The bytes that a client has sent are in memory anyway, and a sorted set stores each member twice.
+        view.Meter.Allow(2L * args.Raw.Length);
         reply.BeginWrite();
         view.IsWriting = true;
         command.RunAndNotify(ref cx);
         view.IsWriting = false;
+        view.Meter.EndCommand();
         if (Stats.KeyUses is { } uses)
         {
+            using var paused = view.Meter.Pause();
             var sentArgs = args;
             var sent = RunAsCommands.SentBy(command, ref sentArgs);
             uses.NoteWrite(sent, sentArgs, view);

@@ -36,6 +36,11 @@ internal interface IReplySink
     /// <returns>False when the connection is over, because it has gone or has more kept than it may: they need not be.</returns>
     bool Hold(int bytes);
 
+    /// <summary>So many of the bytes that <see cref="Hold"/> has counted will not come.</summary>
+    void Drop(int bytes)
+    {
+    }
+
     /// <summary>Replies that were kept, before the next <see cref="Deliver"/>. Apply thread; must not block.</summary>
     /// <param name="replies">Valid during the call.</param>
     void Release(ReadOnlySpan<byte> replies);

@@ -414,7 +414,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
         // The copied value may be one that the same pipeline has just written.
         var view = Estimates();
-        var estimate = CommandCost.EstimateAtOnce(spec, args, view) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
+        var estimate = CommandCost.EstimateAtOnce(spec, args, view, _session.Gate.Level) + (spec.CopiesValue ? _session.Sink.LongestWriteBytes : 0);
         var cost = BehindPending(WriteCost.Of(spec, estimate, CommandCost.OfUntouched(spec, args, view)), spec, args)
             .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, _session.Sink.AddedBytes);
         return HasRoomFor(cost) ? WriteLogForm(spec, args, cost)
@@ -583,7 +583,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         var cost = isPlain ? transaction.CostOfArguments
-            : TransactionCost.Estimate(_services.Table, transaction.Commands, Estimates(), CommandLimits.CostInFlightMax);
+            : TransactionCost.Estimate(_services.Table, transaction.Commands, Estimates(), CommandLimits.CostInFlightMax, _session.Gate.Level);
         return transaction.HasWrites ? TryWrite(transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(transaction);
     }
 

@@ -19,8 +19,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>False: neither <see cref="IsPaused"/> nor <see cref="AdmitsInNodeState"/> need be asked.</summary>
     public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || services.Node.IsSizeUnsettled || IsNodeReadOnly;
 
-    /// <summary>A write may cost so much, beside its arguments.</summary>
-    public long CostMax => Math.Max(CommandLimits.WriteCostMax, services.RespLimits.ValueBytesMax);
+    /// <summary>The cluster's level, as far as this node knows it.</summary>
+    public int Level => services.Engine.ClusterLevel;
+
+    /// <summary>An estimate that is so high, beside the arguments, need not go on.</summary>
+    public long CostMax => EstimateLimits.CostMax(services.RespLimits.ValueBytesMax);
 
     private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
 
@@ -93,7 +96,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         services.Table.AdmitInner(CommandReader.Parse(raw), reply, services.RespLimits.ValueBytesMax) is { } spec
         && new PendingCommand(spec, raw) is var command && IsKnownToAll(spec, command.Args, reply) && AdmitsCost(command, reply) ? command : null;
 
-    /// <summary>Estimates a write. Once it is in the log every node must apply it: this is the last place that can refuse it.</summary>
+    /// <summary>Estimates a write, to pace it. Cluster level 1 has no meter, so there the estimate also refuses.</summary>
     public bool AdmitsCost(PendingCommand command, RespWriter reply)
     {
         if (command.Spec is not WriteCommand)
@@ -102,7 +105,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         }
 
         using var view = reader.OpenView();
-        command.Cost = CommandCost.Estimate(command.Spec, command.Args, view);
+        command.Cost = CommandCost.Estimate(command.Spec, command.Args, view, Level);
         if (AdmitsCost(command.Cost, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
         {
             return true;
@@ -114,8 +117,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     /// <param name="errorCode">The beginning of the error.</param>
     public bool AdmitsCost(long cost, long costOfArguments, ReadOnlySpan<byte> errorCode, RespWriter reply) =>
-        cost <= CostMax + costOfArguments || reply.Refuse(RespError.Compose(
-            [.. errorCode, .. "the values of these keys are too long together: one write may go through "u8], CostMax, " bytes"u8));
+        Level >= ClusterLevel.Second || EstimateLimits.CostFits(cost - costOfArguments, services.RespLimits.ValueBytesMax, errorCode, reply);
 
     /// <summary>For a command that is held with <see cref="HoldReason.CatchUp"/>.</summary>
     public async ValueTask CatchUpAsync()
@@ -204,8 +206,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        var level = services.Engine.ClusterLevel;
-        if (spec is not WriteCommand || (ShortNames.Fit(spec, args, level, reply) && WholeStrings.Fit(spec, args, level, reply, services.RespLimits.ValueBytesMax)))
+        var level = Level;
+        if (spec is not WriteCommand || (EstimateLimits.ArgumentsFit(spec, args, level, reply) && ShortNames.Fit(spec, args, level, reply)
+            && WholeStrings.Fit(spec, args, level, reply, services.RespLimits.ValueBytesMax)))
         {
             return true;
         }

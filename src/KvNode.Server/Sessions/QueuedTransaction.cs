@@ -135,10 +135,10 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <summary>Adds a command.</summary>
     /// <param name="logForm">The command as it stands in the log, or among the reads; null: as the client sent it.</param>
     /// <returns>False when the transaction is too long for it.</returns>
-    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, bool isClusterMode)
+    public bool TryAdd(CommandSpec spec, CommandArgs args, byte[]? logForm, bool isClusterMode, int argumentsMax)
     {
         _arguments += args.Count;
-        if (_arguments > Limits.TransactionArgumentsMax || _length + _localBytes + args.Raw.Length > bytesMax - SelectBytesMax)
+        if (_arguments > argumentsMax || _length + _localBytes + args.Raw.Length > bytesMax - SelectBytesMax)
         {
             return false;
         }

@@ -30,6 +30,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
 
     public bool Hold(int bytes) => connection.Output.Hold(bytes);
 
+    public void Drop(int bytes) => connection.Output.Release(bytes);
+
     public void Release(ReadOnlySpan<byte> replies)
     {
         connection.Output.Release(replies.Length);

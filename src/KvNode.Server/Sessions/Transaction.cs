@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -18,6 +19,8 @@ internal sealed class Transaction(
 
     // As it was before the estimate.
     private long _pendingVersion;
+
+    private int ArgumentsMax => gate.Level < ClusterLevel.Second ? EstimateLimits.TransactionArgumentsMax : Limits.TransactionArgumentsMax;
 
     /// <summary>Takes a step that needs no store.</summary>
     /// <returns>False: it is a WATCH or an EXEC that has to run.</returns>
@@ -57,7 +60,7 @@ internal sealed class Transaction(
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
         if (gate.AdmitsAfterMulti(spec, args, reply)
-            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode)
+            && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode, ArgumentsMax)
                 || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
             reply.Raw("+QUEUED\r\n"u8);
@@ -195,7 +198,7 @@ internal sealed class Transaction(
     private long Estimate()
     {
         using var view = reader.OpenView();
-        return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments);
+        return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments, gate.Level);
     }
 
     private ValueTask<bool> TryWriteAsync(IReplySink target, long estimate) => connection.TryProposeInTurnAsync(

@@ -60,7 +60,8 @@ internal static class WrapperCommands
             // The proxy asks for the sake of a key. Commands about the node or its users do not belong here.
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
-        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default) && ShortNames.Fit(command, args, cx.Level, cx.Reply)
+        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default)
+            && EstimateLimits.ArgumentsFit(command, args, cx.Level, cx.Reply) && ShortNames.Fit(command, args, cx.Level, cx.Reply)
             && WholeStrings.Fit(command, args, cx.Level, cx.Reply, (int)CommandLimits.ValueBytes.Default))
         {
             cx.Db.BeginInnerCommand();

@@ -30,6 +30,8 @@ internal sealed class ReplicaOfFeature : IFeature
 
     public void Load(KeyspaceView view) => State.Load(view);
 
+    public void Undo(WriteView view) => State.Load(view);
+
     public void Open(string dataDirectory) => _directory = dataDirectory;
 
     public void Start(IFeatureHost host, TimeProvider time) => _links = new(

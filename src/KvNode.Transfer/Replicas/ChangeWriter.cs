@@ -108,6 +108,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         }
     }
 
+    /// <summary>Lets <see cref="UndoTo"/> go back to a mark from before the break.</summary>
+    public void Mend() => IsBroken = false;
+
     /// <summary>Keeps a connection alive.</summary>
     public void Ping()
     {
@@ -299,11 +302,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         return !IsBroken;
     }
 
-    private void Break()
-    {
-        Reset();
-        IsBroken = true;
-    }
+    private void Break() => (IsBroken, _openWords) = (true, 0);
 
     private void Select(int database)
     {

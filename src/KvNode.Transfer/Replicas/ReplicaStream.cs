@@ -28,6 +28,8 @@ internal sealed class ReplicaStream : IChangeSink
 
     public bool TakesExpired => !Expired.IsFull;
 
+    public bool IsBroken => _changes.IsBroken;
+
     /// <summary>The part of the stream that this node still has; null while there is no stream. Any thread.</summary>
     public ReplicaBacklog? Backlog => _backlog;
 
@@ -92,6 +94,8 @@ internal sealed class ReplicaStream : IChangeSink
             _changes.Remove(view.Database, key);
         }
     }
+
+    public void Mend() => _changes.Mend();
 
     public void AddExpired(IReadOnlyList<ExpiredKey> keys) => Expired.Add(keys);
 

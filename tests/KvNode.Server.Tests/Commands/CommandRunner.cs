@@ -188,7 +188,24 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
     {
         db.UsesSecondLevelForms = Level >= ClusterLevel.Second;
         var write = new WriteContext(args, db, reply) { Channels = new Channels(), State = _state, Level = Level };
-        command.Run(ref write);
+        if (Level < ClusterLevel.Second || !command.NeedsBudget(args))
+        {
+            command.Run(ref write);
+            return;
+        }
+
+        var before = new UndoPoint(db, _state, write.Channels);
+        try
+        {
+            command.Run(ref write);
+            before.Keep();
+        }
+        catch (OverBudgetException e)
+        {
+            before.Undo(stats: null);
+            reply.Reset();
+            reply.Error(before.Budget.Refusal(command, e, BudgetStep.Write));
+        }
     }
 
     private void RunRead(ReadCommand command, CommandArgs args, RespWriter reply)

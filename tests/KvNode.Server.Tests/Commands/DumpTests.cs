@@ -148,11 +148,11 @@ public sealed class DumpTests
         });
     });
 
-    /// <summary>Short payloads that stand for much are refused before they enter the log.</summary>
+    /// <summary>Short payloads that stand for much are refused: at level 1 before they enter the log.</summary>
     [Fact]
-    public void APayloadThatStandsForTooMuchIsRefusedByTheGate()
+    public void APayloadThatStandsForTooMuchIsRefused()
     {
-        using var node = new LoneNode();
+        using var node = new LoneNode { Level = 1 };
         using var client = node.Connect();
         byte[] run = [0xE0, 0xFF, 0x00];
         byte[] packed = [0x00, (byte)'a', .. Enumerable.Repeat(run, 600_000).SelectMany(static bytes => bytes)];
@@ -165,6 +165,12 @@ public sealed class DumpTests
             client.Ask(Wire.Encode(Wire.Bytes("RESTORE"), Wire.Bytes("k"), Wire.Bytes("0"), payload).Raw),
             StringComparison.Ordinal);
         Assert.Equal(index, node.Store.AppliedIndex);
+        node.Level = 2;
+        Assert.Equal("+OK\r\n", client.Ask("CONFIG", "SET", "work-budget", "100"));
+        Assert.StartsWith(
+            "-ERR 'restore' needs more",
+            client.Ask(Wire.Encode(Wire.Bytes("RESTORE"), Wire.Bytes("k"), Wire.Bytes("0"), payload).Raw),
+            StringComparison.Ordinal);
 
         static byte[] Length(int length) => [0x80, (byte)(length >> 24), (byte)(length >> 16), (byte)(length >> 8), (byte)length];
     }

@@ -183,7 +183,6 @@ public sealed partial class InlineFormTests
             view.BeginCommand();
             view.IsWriting = true;
             var estimate = CommandCost.Estimate(spec, args, view, level);
-            var written = view.ItemBytesWritten;
             var mark = isUndone ? view.Mark() : default;
             view.Meter.Start(long.MaxValue / 2, long.MaxValue / 2);
             if (spec is WriteCommand command)
@@ -197,7 +196,7 @@ public sealed partial class InlineFormTests
                 ((ReadCommand)spec).Run(ref read);
             }
 
-            var work = (estimate, view.Meter.Work, view.Meter.WrittenBytes, view.ItemBytesWritten - written);
+            var work = (estimate, view.Meter.Work, view.Meter.WrittenBytes);
             view.Meter.Stop();
             view.IsWriting = false;
             if (isUndone)

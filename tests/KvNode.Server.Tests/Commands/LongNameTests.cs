@@ -118,10 +118,10 @@ public sealed class LongNameTests
 
     /// <summary>The estimates take the first items for all, and miss a long one behind them. Each copy stays in memory until the script ends.</summary>
     [Theory]
-    [InlineData(ClusterLevel.Second, "ZUNIONSTORE copy 1 z", 32)]
-    [InlineData(ClusterLevel.Second, "COPY h copy REPLACE", 32)]
-    [InlineData(ClusterLevel.First, "COPY h copy REPLACE", 40)]
-    public void AScriptPaysForTheLongItemsThatItCopies(int level, string command, int copies)
+    [InlineData(ClusterLevel.Second, "ZUNIONSTORE copy 1 z", "-ERR 'eval' needs more than")]
+    [InlineData(ClusterLevel.Second, "COPY h copy REPLACE", "-ERR 'eval' needs more than")]
+    [InlineData(ClusterLevel.First, "COPY h copy REPLACE", ":40")]
+    public void AScriptPaysForTheLongItemsThatItCopies(int level, string command, string reply)
     {
         const string Loop = "for i = 0, 39 do if type(redis.pcall(unpack(ARGV))) == 'table' then return i end end return 40";
         using var runner = new CommandRunner { Level = level, ValueBytesMax = 4 << 20 };
@@ -131,9 +131,10 @@ public sealed class LongNameTests
         if (level == ClusterLevel.Second)
         {
             _ = Run(runner, "ZADD", "z", "1", new string('z', 2 << 20));
+            _ = Run(runner, "CONFIG", "SET", "work-budget", "500");
         }
 
-        Assert.Equal($":{copies}\r\n", Run(runner, ["EVAL", Loop, "0", .. command.Split(' ')]));
+        Assert.StartsWith(reply, Run(runner, ["EVAL", Loop, "0", .. command.Split(' ')]), StringComparison.Ordinal);
     }
 
     /// <summary>A cursor keeps only as much of a long name as tells it from the one before.</summary>

@@ -39,9 +39,9 @@ public sealed class SlowCommandTests
 
     /// <summary>What the estimate does not allow is refused by the gate; each of these took minutes on every node.</summary>
     [Fact]
-    public void WritesOutOfProportionAreRefusedBeforeTheyEnterTheLog()
+    public void AtLevel1WritesOutOfProportionAreRefusedBeforeTheyEnterTheLog()
     {
-        using var node = new LoneNode();
+        using var node = new LoneNode { Level = 1 };
         Fill(node);
         using var client = node.Connect();
         var long1 = CommandFuzz.LongValueKeys[0];

@@ -113,6 +113,7 @@ public sealed class TransactionTests : IDisposable
     [Fact]
     public void WhatAClientMayQueueIsBounded()
     {
+        _node.Level = 1;
         using var client = _node.Connect();
         var many = Wire.Encode([Wire.Bytes("EXISTS"), .. Enumerable.Repeat(Wire.Bytes("k"), 500_000)]).Raw;
         Assert.Equal(
@@ -140,8 +141,9 @@ public sealed class TransactionTests : IDisposable
     [InlineData("APPEND k x")]
     [InlineData("PEXPIREAT k 1000000000000")]
     [InlineData("SET k v GET;APPEND k x")]
-    public void ATransactionThatCostsTooMuchIsRefusedAsAWhole(string repeated)
+    public void AtLevel1ATransactionThatCostsTooMuchIsRefusedAsAWhole(string repeated)
     {
+        _node.Level = 1;
         using var client = _node.Connect();
         var long1 = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[1_000_000]).Raw;
         var commands = Enumerable.Repeat(repeated.Split(';'), 1000).SelectMany(static words => words).ToArray();
@@ -152,8 +154,9 @@ public sealed class TransactionTests : IDisposable
 
     /// <summary>The thread that applies the entries of all clients would write these replies.</summary>
     [Fact]
-    public void LongReadsBesideAWriteAreRefused()
+    public void AtLevel1LongReadsBesideAWriteAreRefused()
     {
+        _node.Level = 1;
         using var client = _node.Connect();
         Assert.Equal(":10000\r\n", client.Ask(["ZADD", "z", .. Enumerable.Range(0, 20_000).Select(static number => $"{number}")]));
         var reads = Enumerable.Repeat("ZRANGE z 0 -1", 100);
@@ -191,6 +194,7 @@ public sealed class TransactionTests : IDisposable
     {
         using var client = _node.Connect();
         var push = "RPUSH a " + string.Join(' ', Enumerable.Range(0, 10_000));
+        Assert.Equal("+OK\r\n", client.Ask("CONFIG", "SET", "work-budget", "100"));
         var inserts = Enumerable.Repeat($"LINSERT {list} BEFORE 5000 x", 1000);
         var answer = client.Ask(Lines(["MULTI", push, .. list == "b" ? ["RENAME a b"] : Array.Empty<string>(), .. inserts, "EXEC"]));
         Assert.Contains("-EXECABORT", answer, StringComparison.Ordinal);

@@ -110,7 +110,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
             _ => throw new FormatException($"no such form: {words[0]}"),
         });
         var used = WritesOf(_node.Executor).ScriptBudget.Writes;
-        var price = words[0] is "multi" or "script" ? $" | steps {used.Steps} walked {used.Walked}" : "";
+        var price = words[0] is "multi" or "script" ? $" | steps {used.Steps}{(_level == 1 ? $" walked {used.Walked}" : "")}" : "";
         return $"{Show(_replies.ToArray())}{price} | replicas {Show(TakeStream())}";
     }
 

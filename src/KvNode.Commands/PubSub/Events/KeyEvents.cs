@@ -104,6 +104,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
             return;
         }
 
+        using var paused = view.Meter.Pause();
         var selected = view.Database;
         view.Database = database;
         var exists = view.TryGetInfo(key, out var info);

@@ -148,6 +148,18 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
         _changed.Add((key.Length, Writer));
     }
 
+    /// <summary>The changes so far, for <see cref="UndoTo"/>.</summary>
+    public TrackingMark Mark() => new(_changed.Count, _changedBytes.WrittenCount, _hasAllChanged, _writerOfAll);
+
+    /// <summary>Nothing has changed since the mark.</summary>
+    public void UndoTo(in TrackingMark mark)
+    {
+        _changed.RemoveRange(mark.Keys, _changed.Count - mark.Keys);
+        _changedBytes.ResetWrittenCount();
+        _changedBytes.Advance(mark.Bytes);
+        (_hasAllChanged, _writerOfAll) = (mark.HasAllChanged, mark.WriterOfAll);
+    }
+
     /// <summary>All keys may have changed.</summary>
     public void ChangeAll()
     {
@@ -245,3 +257,6 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
 
     private static byte[] MessageOf(ReadOnlySpan<byte> key) => CommandArgs.Encode(key.ToArray());
 }
+
+/// <summary>The changes that <see cref="KeyTracking"/> has noted up to a moment within a batch.</summary>
+internal readonly record struct TrackingMark(int Keys, int Bytes, bool HasAllChanged, TrackingClient? WriterOfAll);

@@ -94,10 +94,11 @@ internal ref struct ListValue : ICollectionValue
     /// <param name="pivot">From <see cref="IndexOf"/>: no element before it is equal.</param>
     public void Insert(long pivot, bool isAfter, ReadOnlySpan<byte> element)
     {
-        if (_items.Changes?.Begin("LINSERT"u8, 4, (long)this[pivot].Length + element.Length) is { } command)
+        var beside = this[pivot];
+        if (_items.Changes?.Begin("LINSERT"u8, 4, (long)beside.Length + element.Length) is { } command)
         {
             command.Pair(_items.Key, isAfter ? "AFTER"u8 : "BEFORE"u8);
-            command.Pair(this[pivot], element);
+            command.Pair(beside, element);
         }
 
         var index = isAfter ? pivot + 1 : pivot;

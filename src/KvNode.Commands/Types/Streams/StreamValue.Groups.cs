@@ -63,10 +63,13 @@ internal ref partial struct StreamValue
         BinaryPrimitives.WriteUInt64BigEndian(name, group.Number);
         name[^1] = StateMark;
         FindFirst(PendingKind, name[..NumberBytes], ref group.Pending);
-        if (_items.Changes is { } changes
-            && (!_items.TryGet(GroupKind, name, out _) || GroupAt(group.Number) is var old && (old.LastId != group.LastId || old.EntriesRead != group.EntriesRead)))
+        if (_items.Changes is { } changes)
         {
-            changes.SetGroup(_items.Key, NameOfGroup(group), group.LastId, group.EntriesRead);
+            using var paused = _items.Meter.Pause();
+            if (!_items.TryGet(GroupKind, name, out _) || GroupAt(group.Number) is var old && (old.LastId != group.LastId || old.EntriesRead != group.EntriesRead))
+            {
+                changes.SetGroup(_items.Key, NameOfGroup(group), group.LastId, group.EntriesRead);
+            }
         }
 
         Span<byte> state = stackalloc byte[GroupStateBytes];
@@ -116,16 +119,20 @@ internal ref partial struct StreamValue
         };
     }
 
+    /// <summary>It is free: a command must not cost more while a replica follows.</summary>
     public readonly ReadOnlySpan<byte> NameOfGroup(in StreamGroup group)
     {
+        using var paused = _items.Meter.Pause();
         Span<byte> name = stackalloc byte[NumberBytes];
         BinaryPrimitives.WriteUInt64BigEndian(name, group.Number);
         _ = _items.TryGet(GroupKind, name, out var found);
         return found;
     }
 
+    /// <inheritdoc cref="NameOfGroup"/>
     public readonly ReadOnlySpan<byte> NameOfConsumer(in StreamGroup group, ulong number)
     {
+        using var paused = _items.Meter.Pause();
         Span<byte> name = stackalloc byte[2 * NumberBytes];
         WriteNumbers(name, group.Number, number);
         _ = _items.TryGet(GroupKind, name, out var found);

@@ -98,7 +98,12 @@ internal static class ConfigCommands
 
     private static void Set(ref WriteContext cx)
     {
-        if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
+        if (cx.Level < ClusterLevel.Second && NamesBudget(cx.Args))
+        {
+            // Older nodes do not know the setting, and change nothing either.
+            RespError.SettingRefused(cx.Reply, WorkBudget.SettingName, "it needs cluster level 2");
+        }
+        else if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
         {
             if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
             {
@@ -107,9 +112,7 @@ internal static class ConfigCommands
             }
 
             changed.Save(cx.Db);
-            cx.Stats?.Apply(changed);
-            cx.Channels.Events.Kinds = changed.KeyEvents;
-            cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
+            cx.State.TakeSettings(changed, cx.Db, cx.Channels, cx.Stats);
             if (cx.Level < ClusterLevel.Second)
             {
                 // Level 1 ignores a password for which the users have no room.
@@ -118,6 +121,19 @@ internal static class ConfigCommands
 
             cx.Reply.Ok();
         }
+    }
+
+    private static bool NamesBudget(CommandArgs args)
+    {
+        for (var i = 2; i < args.Count; i += 2)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], WorkBudget.SettingName))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <returns>The problem, or null.</returns>

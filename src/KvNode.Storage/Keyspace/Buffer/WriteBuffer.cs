@@ -49,7 +49,7 @@ internal sealed unsafe class WriteBuffer
     private const int SweptKeysMax = 64 * 1024;
 
     // A longer list of marked keys is not kept for the next mark.
-    private const int MarkedKeptMax = 4096;
+    private const int MarkedKeptMax = 128 * 1024;
 
     // Each lookup that finds its key asks all range tombstones, so a buffer with so many is flushed early.
     private const int RangesUntilFlush = 4;

@@ -75,6 +75,8 @@ public ref struct Collection
 
     public readonly int Database => _view.Database;
 
+    public readonly WorkMeter Meter => _view.Meter;
+
     /// <summary>The bytes that the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
     [UnscopedRef]
     public Span<byte> Metadata => _metadata[.._layout.MetadataBytes];
@@ -154,7 +156,6 @@ public ref struct Collection
             for (items.Open(inline, (byte)kind, default); items.MoveNext();)
             {
                 writer.Meter.Write(items.Name.Length + items.Value.Length);
-                writer.ItemBytesWritten += PrefixBytes + items.Name.Length + items.Value.Length;
             }
         }
     }
@@ -182,11 +183,7 @@ public ref struct Collection
         var writer = Writer();
         writer.Meter.Write((long)member.Length + value.Length);
         Create();
-        if (TryDraft(writer) && _inline.TryPut(kind, member, value, isNew))
-        {
-            writer.ItemBytesWritten += PrefixBytes + member.Length + value.Length;
-        }
-        else
+        if (!TryDraft(writer) || !_inline.TryPut(kind, member, value, isNew))
         {
             MoveToRecords(writer);
             var name = writer.NameItem(_id, kind, member);

@@ -48,9 +48,6 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
 
-    /// <summary>Bytes of the names and values of all items that the view has stored. A write command adds the same on all nodes.</summary>
-    public long ItemBytesWritten { get; internal set; }
-
     private protected override KeyCounter Counter => _notes.Counter;
 
     private protected override KeyDraw KeyDraw => _notes.KeyDraw;
@@ -442,11 +439,7 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <inheritdoc cref="WriteBuffer.PutItem"/>
-    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
-    {
-        ItemBytesWritten += (long)name.Length + value.Length;
-        Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
-    }
+    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew) => Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
 
     /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
     internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
