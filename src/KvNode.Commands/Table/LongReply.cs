@@ -39,24 +39,47 @@ internal static class LongReplies
     }
 
     /// <summary>Writes the names of items, their values, or both.</summary>
-    public static IEnumerator<Pause> Write(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
+    /// <returns>The rest, as <see cref="LongReply"/> does.</returns>
+    public static IEnumerator<Pause>? Write(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
+    {
+        if (!items.IsShort)
+        {
+            return WriteInSteps(reply, items, hasNames, hasValues);
+        }
+
+        using (items)
+        {
+            while (items.MoveNext())
+            {
+                WriteItem(reply, items, hasNames, hasValues);
+            }
+        }
+
+        return null;
+    }
+
+    private static IEnumerator<Pause> WriteInSteps(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
     {
         using (items)
         {
             while (items.MoveNext())
             {
-                if (hasNames)
-                {
-                    reply.Bulk(items.Name);
-                }
-
-                if (hasValues)
-                {
-                    reply.Bulk(items.Value);
-                }
-
+                WriteItem(reply, items, hasNames, hasValues);
                 yield return default;
             }
+        }
+    }
+
+    private static void WriteItem(RespWriter reply, ItemCursor items, bool hasNames, bool hasValues)
+    {
+        if (hasNames)
+        {
+            reply.Bulk(items.Name);
+        }
+
+        if (hasValues)
+        {
+            reply.Bulk(items.Value);
         }
     }
 }

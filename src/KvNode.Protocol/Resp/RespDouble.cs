@@ -53,6 +53,11 @@ internal static class RespDouble
     {
         const NumberStyles Decimal = NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
         isInRange = true;
+        if (TryParseWhole(text, out value))
+        {
+            return true;
+        }
+
         var digits = text.Length > 0 && text[0] is (byte)'+' or (byte)'-' ? text[1..] : text;
         if (Ascii.EqualsIgnoreCase(digits, "inf"u8) || Ascii.EqualsIgnoreCase(digits, "infinity"u8))
         {
@@ -69,5 +74,19 @@ internal static class RespDouble
         var end = digits.IndexOfAny((byte)'e', (byte)'E');
         isInRange = double.IsFinite(value) && (value != 0 || !digits[..(end < 0 ? digits.Length : end)].ContainsAnyInRange((byte)'1', (byte)'9'));
         return true;
+    }
+
+    /// <summary>Most scores are counts or times: a few digits, which a double holds exactly.</summary>
+    private static bool TryParseWhole(ReadOnlySpan<byte> text, out double value)
+    {
+        const int ExactDigitsMax = 15;
+        var (whole, at) = (0L, 0);
+        for (; at < Math.Min(text.Length, ExactDigitsMax) && char.IsAsciiDigit((char)text[at]); at++)
+        {
+            whole = (whole * 10) + (text[at] - '0');
+        }
+
+        value = whole;
+        return at > 0 && at == text.Length;
     }
 }

@@ -17,6 +17,8 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public const int KeepBytesMax = 256 * 1024;
 
     private const int InitialBytes = 4096;
+    private const int NumberBytesMax = 24;
+    private const int ShortBulkBytes = 100;
 
     private byte[] _buffer = [];
     private int _length;
@@ -108,6 +110,12 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary><c>$len\r\npayload\r\n</c></summary>
     public void Bulk(ReadOnlySpan<byte> payload)
     {
+        if (payload.Length < ShortBulkBytes && _buffer.Length - _length >= ShortBulkBytes + NumberBytesMax)
+        {
+            ShortBulk(payload);
+            return;
+        }
+
         BulkHeader(payload.Length);
         var span = Reserve(payload.Length + 2);
         payload.CopyTo(span);
@@ -297,9 +305,24 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
         _length += text.Length + 3;
     }
 
+    /// <summary>Most fields and members have a length of one or two digits. The buffer has room.</summary>
+    private void ShortBulk(ReadOnlySpan<byte> payload)
+    {
+        var span = _buffer.AsSpan(_length);
+        var (tens, ones) = Math.DivRem((uint)payload.Length, 10);
+        var at = tens == 0 ? 1 : 2;
+        span[0] = (byte)'$';
+        span[1] = (byte)('0' + tens);
+        span[at] = (byte)('0' + ones);
+        "\r\n"u8.CopyTo(span[(at + 1)..]);
+        payload.CopyTo(span[(at + 3)..]);
+        "\r\n"u8.CopyTo(span[(at + 3 + payload.Length)..]);
+        _length += at + payload.Length + 5;
+    }
+
     private void Number(byte type, long value)
     {
-        var span = Reserve(24);
+        var span = Reserve(NumberBytesMax);
         span[0] = type;
         if ((ulong)value < 10)
         {

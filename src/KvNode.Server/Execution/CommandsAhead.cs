@@ -13,11 +13,11 @@ internal sealed class CommandsAhead(CommandTable table)
 {
     private const int AheadMax = KeyspaceView.ExpectedKeysMax;
 
-    // A command with more arguments ends what is parsed ahead, and is parsed alone.
-    private const int ArgumentsMax = 8;
+    // Of all commands that are parsed ahead. A command with more is parsed alone.
+    private const int ArgumentsMax = 1024;
 
     private readonly Parsed[] _ahead = new Parsed[AheadMax];
-    private readonly ArgRange[] _ranges = new ArgRange[AheadMax * ArgumentsMax];
+    private readonly ArgRange[] _ranges = new ArgRange[ArgumentsMax];
     private ArgRange[] _longRanges = new ArgRange[16];
     private readonly CommandSpec? _select = table.TryFind("SELECT"u8, out var select) ? select : null;
     private int _next;
@@ -89,7 +89,7 @@ internal sealed class CommandsAhead(CommandTable table)
         }
 
         ref readonly var parsed = ref _ahead[_next];
-        args = new CommandArgs(rest[..parsed.Bytes], RangesOf(_next)[..parsed.Arguments]);
+        args = new CommandArgs(rest[..parsed.Bytes], _ranges.AsSpan(parsed.FirstRange, parsed.Arguments));
         rest = rest[parsed.Bytes..];
         _next++;
         return parsed.Command;
@@ -106,15 +106,15 @@ internal sealed class CommandsAhead(CommandTable table)
         return table.TryFindRow(args, out var command) ? command : null;
     }
 
-    private Span<ArgRange> RangesOf(int ahead) => _ranges.AsSpan(ahead * ArgumentsMax, ArgumentsMax);
-
     private void ParseAhead(ReadOnlySpan<byte> rest, KeyspaceView view)
     {
         _next = _count = 0;
-        while (_count < AheadMax && CommandReader.TryParse(rest, RangesOf(_count), out var args, out var consumed) &&
+        var ranges = 0;
+        while (_count < AheadMax && CommandReader.TryParse(rest, _ranges.AsSpan(ranges), out var args, out var consumed) &&
             table.TryFindRow(args, out var command))
         {
-            _ahead[_count++] = new Parsed(command, args.Count, consumed);
+            _ahead[_count++] = new Parsed(command, ranges, args.Count, consumed);
+            ranges += args.Count;
             rest = rest[consumed..];
             if (command.Keys.First is > 0 and var first && first < args.Count)
             {
@@ -125,5 +125,5 @@ internal sealed class CommandsAhead(CommandTable table)
         view.FetchExpected();
     }
 
-    private readonly record struct Parsed(CommandSpec Command, int Arguments, int Bytes);
+    private readonly record struct Parsed(CommandSpec Command, int FirstRange, int Arguments, int Bytes);
 }

@@ -74,6 +74,9 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private long _beganMs;
     private int _commands;
 
+    // The keys of the commands up to this number have been fetched.
+    private int _fetchedUntil;
+
     // Replies that the apply thread will make, before those in _reply, and that the queue does not know of yet.
     private int _owed;
 
@@ -471,6 +474,11 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         var view = View();
+        if (_commands > _fetchedUntil)
+        {
+            _fetchedUntil = _commands + ReadAhead.Fetch(args, _received.FirstSpan, view);
+        }
+
         var mark = _reply.Length;
         try
         {

@@ -59,7 +59,7 @@ internal struct MemberAdder(AddRules rules)
     public static AddRules ReadRules(CommandArgs args, AddRules known, out int at)
     {
         var rules = AddRules.None;
-        for (at = 2; at < args.Count; at++)
+        for (at = 2; at < args.Count && args[at] is not [>= (byte)'0' and <= (byte)'9', ..]; at++)
         {
             var found = AddRules.None;
             foreach (var (word, rule) in Words)

@@ -116,7 +116,7 @@ internal ref struct MemberRange
     /// <summary>The work of a read that passes members before it returns the first one.</summary>
     public static long EstimatePassed(CommandArgs args, KeyspaceView db, RangeForm form)
     {
-        if (!Read(args, form, out var range).IsEmpty)
+        if (!Read(args, form, out var range).IsEmpty || range is { Kind: RangeKind.Rank, First: >= 0 and <= ItemOrder.FewItems })
         {
             return 0;
         }

@@ -111,6 +111,18 @@ internal static class SortedSetRangeCommands
         }
 
         using var members = new MemberWalk(set, range);
+        if (range.Kind == RangeKind.Rank)
+        {
+            range.FindRanks(set.Count, out _, out var count);
+            MemberReply.WriteHeader(cx.Reply, count <= cx.Reply.ItemsMax ? count : throw new ReplyTooLargeException(cx.Reply.BytesMax), range.HasScores);
+            while (members.MoveNext())
+            {
+                MemberReply.Write(cx.Reply, members.Member, range.HasScores ? members.Score : 0, range.HasScores);
+            }
+
+            return;
+        }
+
         using var found = new MemberReply(cx.Reply, range.HasScores);
         while (members.MoveNext())
         {

@@ -319,7 +319,7 @@ internal sealed unsafe class WriteBuffer
         var key = Volatile.Read(ref _table).FirstKey(hash);
         if (key != null)
         {
-            CacheLine.Prefetch((void*)key->Newest);
+            CacheLine.PrefetchValue((byte*)key->Newest);
         }
     }
 

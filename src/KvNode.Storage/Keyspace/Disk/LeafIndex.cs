@@ -31,7 +31,6 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     private const int BytesMax = 1024;
 
     private const int NodeHeadBytes = 8;
-    private const int CacheLineBytes = 64;
 
     // A slot: 9 bits of the hash, 7 of the table's number + 1, 48 of the address. 0: free.
     private const int AddressBits = 48;
@@ -43,6 +42,9 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     private int _missed;
 
     public nuint Transaction { get; } = transaction;
+
+    /// <summary>It has slots, for a file of more than 1 MiB.</summary>
+    public bool IsLarge => _mask > (1 << 20) / FileBytesOfSlot && Volatile.Read(ref _slots) is not null;
 
     /// <summary>Finds a record as <see cref="Add"/> has met it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -120,8 +122,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
                 var slot = Volatile.Read(ref Unsafe.Add(ref first, i));
                 if ((slot & ~AddressMask) == tag)
                 {
-                    CacheLine.Prefetch((byte*)(slot & AddressMask));
-                    CacheLine.Prefetch((byte*)(slot & AddressMask) + CacheLineBytes);
+                    CacheLine.PrefetchValue((byte*)(slot & AddressMask));
                 }
             }
         }

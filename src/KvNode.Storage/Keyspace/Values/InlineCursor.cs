@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using InlineEntry = KvNode.Storage.InlineItems.InlineEntry;
 
 namespace KvNode.Storage;
@@ -62,8 +63,9 @@ internal sealed class InlineCursor
         var bytes = items.Bytes;
         for (int i = 0, at = 0; i < entries.Length; i++)
         {
-            entries[i] = InlineEntry.Read(bytes, i == items.Count ? 0 : at);
-            at = entries[i].End;
+            // Derived items take a second round.
+            var entry = entries[i] = InlineEntry.Read(bytes, at == bytes.Length ? 0 : at);
+            at = entry.End;
         }
 
         if (items.Layout.Packing == ItemPacking.ByValue)
@@ -100,13 +102,15 @@ internal sealed class InlineCursor
         return low;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ReadOnlySpan<byte> NameAt(int index)
     {
-        if (_items.Layout.Packing != ItemPacking.Numbered)
-        {
-            return index < _derivedFrom ? _entries[index].Name(_items.Bytes) : _entries[index].DerivedName(_items.Bytes);
-        }
+        ref readonly var entry = ref _entries[index];
+        return _items.Layout.Packing == ItemPacking.Numbered ? NumberAt(index) : _items.Bytes[(index < _derivedFrom ? entry.NameAt : entry.ValueAt)..entry.End];
+    }
 
+    private ReadOnlySpan<byte> NumberAt(int index)
+    {
         var name = RoomForName(sizeof(long));
         BinaryPrimitives.WriteInt64BigEndian(name, _items.First + index);
         return name;

@@ -49,7 +49,11 @@ internal struct InlineItems
     /// <summary>For <see cref="ItemPacking.Numbered"/>: the name of the first item.</summary>
     public long First { get; private set; }
 
-    public readonly unsafe ReadOnlySpan<byte> Bytes => Draft is null ? new ReadOnlySpan<byte>((byte*)_stored, _length) : Draft.AsSpan(0, _length);
+    public readonly unsafe ReadOnlySpan<byte> Bytes
+    {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        get => Draft is null ? new ReadOnlySpan<byte>((byte*)_stored, _length) : new ReadOnlySpan<byte>(Draft, 0, _length);
+    }
 
     /// <summary>A new collection may begin with inline items. Those of the system are few, and features keep them open while others use them.</summary>
     public static bool AreAllowed(ValueLayout layout, int database) => layout.Packing != ItemPacking.None && database != KeyspaceView.SystemDatabase;
@@ -94,6 +98,12 @@ internal struct InlineItems
         var isNumbered = Layout.Packing == ItemPacking.Numbered;
         var storedName = isNumbered ? default : name;
         var old = isNew ? default : Find(name);
+        if (old.Exists && old.NameAt - old.ValueAt == value.Length && Layout.Packing != ItemPacking.ByValue)
+        {
+            value.CopyTo(Draft.AsSpan(old.ValueAt));
+            return true;
+        }
+
         var bytes = SizeOf(storedName.Length, value.Length);
         if (Math.Max(name.Length, value.Length) > LengthMax || _length - old.Length + bytes > StoreLimits.InlineBytesMax
             || (!old.Exists && (Count == StoreLimits.InlineEntriesMax || (isNumbered && !IsNeighbour(name)))))
@@ -154,7 +164,7 @@ internal struct InlineItems
             var entry = InlineEntry.Read(bytes, at);
             if (entry.End > bytes.Length || !(Layout.Packing == ItemPacking.Numbered
                 ? entry.Name(bytes).IsEmpty
-                : i == 0 || Compare(before, entry.Name(bytes), entry.Value(bytes)) < 0))
+                : i == 0 || Compare(bytes, before, entry.Name(bytes), entry.Value(bytes)) < 0))
             {
                 return false;
             }
@@ -246,7 +256,7 @@ internal struct InlineItems
     {
         var bytes = Bytes;
         var at = 0;
-        while (at < bytes.Length && InlineEntry.Read(bytes, at) is var entry && Compare(entry, name, value) < 0)
+        while (at < bytes.Length && InlineEntry.Read(bytes, at) is var entry && Compare(bytes, entry, name, value) < 0)
         {
             at = entry.End;
         }
@@ -254,10 +264,15 @@ internal struct InlineItems
         return at;
     }
 
-    private readonly int Compare(InlineEntry entry, scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value) =>
-        Layout.Packing == ItemPacking.ByValue && entry.Value(Bytes).SequenceCompareTo(value) is not 0 and var order
-            ? order
-            : entry.Name(Bytes).SequenceCompareTo(name);
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private readonly int Compare(ReadOnlySpan<byte> bytes, InlineEntry entry, scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value)
+    {
+        var order = Layout.Packing != ItemPacking.ByValue ? 0
+            : value.Length == sizeof(ulong) && entry.NameAt - entry.ValueAt == sizeof(ulong)
+                ? BinaryPrimitives.ReadUInt64BigEndian(entry.Value(bytes)).CompareTo(BinaryPrimitives.ReadUInt64BigEndian(value))
+            : entry.Value(bytes).SequenceCompareTo(value);
+        return order != 0 ? order : entry.Name(bytes).SequenceCompareTo(name);
+    }
 
     /// <summary>A new item of this number leaves no gap.</summary>
     private readonly bool IsNeighbour(scoped ReadOnlySpan<byte> name) =>

@@ -33,6 +33,9 @@ public sealed class ItemCursor : IDisposable
     /// <summary>Valid until the next call on this cursor.</summary>
     public ReadOnlySpan<byte> Value => _inline is null ? _records!.Stored : _inline.Value;
 
+    /// <summary>The whole walk is known to be short, so it needs no pause. Nodes differ in this.</summary>
+    public bool IsShort => _records is null;
+
     /// <summary>Opens a walk over inline items of a kind.</summary>
     internal static ItemCursor Over(KeyspaceView view, in InlineItems items, byte kind, scoped in KeyRange names)
     {
@@ -55,7 +58,7 @@ public sealed class ItemCursor : IDisposable
         if (_inline is not null)
         {
             var isThere = _inline.MoveNext();
-            if (isThere)
+            if (isThere && _meter!.IsOn)
             {
                 Charge();
             }

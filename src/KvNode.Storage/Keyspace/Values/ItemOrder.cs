@@ -4,8 +4,8 @@ namespace KvNode.Storage;
 /// take a short walk.</summary>
 public readonly struct ItemOrder
 {
-    // So many items from either end are passed one by one.
-    private const int FewItems = 256;
+    /// <summary>So many items from either end are passed one by one.</summary>
+    public const int FewItems = 256;
 
     // A draw walks so many items without counts.
     private const int DrawnByWalkMax = 1024;

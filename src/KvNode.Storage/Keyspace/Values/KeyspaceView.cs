@@ -79,6 +79,8 @@ public abstract class KeyspaceView
     /// <see cref="WriteView.TakeAside"/>.</summary>
     public static int AsideOf(int database) => database + StoreLimits.Databases;
 
+    private const int CachedKeysMax = 4096;
+
     private readonly ulong[] _expected = new ulong[ExpectedKeysMax];
     private int _expectedCount;
     private int _database;
@@ -174,6 +176,9 @@ public abstract class KeyspaceView
     internal byte Table { get; private set; }
 
     internal DatabaseTables DatabaseTables { get; private set; }
+
+    /// <summary>The store has so many keys that lookups miss the processor's caches: <see cref="Expect"/> is worth some work.</summary>
+    public bool IsBeyondCaches => Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0) > CachedKeysMax || LeavesToFetch is { IsLarge: true };
 
     // Most writes do not look at the disk.
     private LeafIndex? LeavesToFetch => Layers.IsPublished ? Layers.Disk.Leaves : null;
