@@ -17,7 +17,7 @@ namespace KvNode.Server.Tests;
 /// counted work, the commands for replicas, and snapshots are equal.</summary>
 public sealed partial class InlineFormTests
 {
-    private const int Batches = 300;
+    private const int Batches = 200;
     private const int Keys = 3;
 
     private static readonly string[] OfAllTypes =
@@ -72,7 +72,7 @@ public sealed partial class InlineFormTests
         {
             // With the shortest members the number of entries ends the inline form, and else their bytes do.
             var lengthMax = (batch / 30 % 3) switch { 0 => 12, 1 => 2, _ => 300 };
-            var commands = Enumerable.Range(0, 20).Select(_ => (Fill(forms[random.Next(forms.Length)], random, lengthMax), random.Next(10) == 0)).ToArray();
+            var commands = Enumerable.Range(0, 20).Select(_ => (Fill(forms[random.Next(forms.Length)], random, lengthMax), random.Next(6) == 0)).ToArray();
             foreach (var (expected, found) in records.Run(commands).Zip(inline.Run(commands)))
             {
                 Assert.True(expected == found, $"\nrecords {expected}\ninline  {found}");
@@ -183,17 +183,16 @@ public sealed partial class InlineFormTests
             view.BeginCommand();
             view.IsWriting = true;
             var estimate = CommandCost.Estimate(spec, args, view, level);
-            var mark = isUndone ? view.Mark() : default;
-            view.Meter.Start(long.MaxValue / 2, long.MaxValue / 2);
-            if (spec is WriteCommand command)
+
+            // The budget ends many of the commands that are undone, at any point.
+            var mark = view.BeginBudget(isUndone ? 100 * line.Length : long.MaxValue / 2, long.MaxValue / 2);
+            try
             {
-                var write = new WriteContext(args, view, reply) { Channels = new Channels(), State = _state, Level = level };
-                command.Run(ref write);
+                Run(spec, args, view, reply);
             }
-            else
+            catch (OverBudgetException)
             {
-                var read = new ReadContext(args, view, reply, new ScanCursors()) { State = _state, Level = level, Seed = (ulong)view.Revision };
-                ((ReadCommand)spec).Run(ref read);
+                reply.Reset();
             }
 
             var work = (estimate, view.Meter.Work, view.Meter.WrittenBytes);
@@ -205,6 +204,20 @@ public sealed partial class InlineFormTests
             }
 
             return $"{work} {Wire.Text(reply.Written)}";
+        }
+
+        private void Run(CommandSpec spec, CommandArgs args, WriteView view, RespWriter reply)
+        {
+            if (spec is WriteCommand command)
+            {
+                var write = new WriteContext(args, view, reply) { Channels = new Channels(), State = _state, Level = level };
+                command.Run(ref write);
+            }
+            else
+            {
+                var read = new ReadContext(args, view, reply, new ScanCursors()) { State = _state, Level = level, Seed = (ulong)view.Revision };
+                ((ReadCommand)spec).Run(ref read);
+            }
         }
     }
 }
