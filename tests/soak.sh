@@ -7,6 +7,8 @@
 #   SlowCommandTests  random commands of the table: none keeps others waiting
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
 #   LargeDeletionTests collections of 10 million members: deleted within a millisecond; takes its own time
+#   CollectionSizeTests
+#                     writes for all members of large collections: none is refused; takes its own time
 #   SameAsRedis.SameAsRedisTests
 #                     random commands of each family: the same replies as from redis-server
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
@@ -27,7 +29,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -76,7 +78,7 @@ for class in $classes; do
             export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0
             ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
-        SlowCommandTests | LargeDeletionTests | SecrecyTests) project=KvNode.Server.Tests ;;
+        SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests) project=KvNode.Server.Tests ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;
         StockLuaTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;

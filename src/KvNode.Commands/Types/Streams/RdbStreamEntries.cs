@@ -18,6 +18,9 @@ internal ref struct RdbStreamEntries : IDisposable
     // A shorter entry has no room for its numbers.
     private const int EntryBytesMin = 10;
 
+    // For the meter: so many bytes of a node are unpacked and read in one step.
+    private const int BytesPerStep = 2;
+
     private readonly RdbScratch _scratch = new();
     private readonly RdbScratch _packed = new();
     private readonly RespWriter _entry = new();
@@ -148,6 +151,7 @@ internal ref struct RdbStreamEntries : IDisposable
 
         // Only by what was really unpacked: a payload can announce any length.
         _bytesLeft += (long)blob.Length * _namesRepeatedMax;
+        _meter?.Compute(blob.Length / BytesPerStep);
         if (!TryReadNumber(out var entries) || !TryReadNumber(out var deleted) || !TryReadNumber(out _sharedCount)
             || entries < 0 || deleted < 0 || _sharedCount < 0)
         {

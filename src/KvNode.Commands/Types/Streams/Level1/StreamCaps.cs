@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams.Level1;
 

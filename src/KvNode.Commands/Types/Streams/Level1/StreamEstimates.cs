@@ -1,4 +1,3 @@
-using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
