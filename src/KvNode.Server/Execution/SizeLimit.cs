@@ -25,6 +25,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     // Writes may pass the limit by one in so many bytes. Without this, each write close to the limit would cost a flush.
     private const int SlackShare = 100;
 
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan EvictionWaitMax = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan EvictionPoll = TimeSpan.FromMilliseconds(20);
 
@@ -72,7 +73,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     private async Task AwaitRoomAsync()
     {
         var began = Stopwatch.GetTimestamp();
-        while (Measure().Count > 0)
+        while (Measure(wantsVictims: false) is not null && _last is { HasVictims: true })
         {
             Check();
             if (!IsFull)
@@ -94,9 +95,13 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     {
         try
         {
-            while (Measure() is { Count: > 0 } victims && engine.Status.Role == RaftRole.Leader && await DeleteAsync(victims))
+            while (await EvictExcessAsync())
             {
-                // The next measurement tells whether they were enough.
+                // Writers at followers cannot ask for the next round, and would wait for the timer.
+                for (var began = Stopwatch.GetTimestamp(); !IsUnsettled && Stopwatch.GetElapsedTime(began) < CheckInterval;)
+                {
+                    await Task.Delay(EvictionPoll);
+                }
             }
         }
         finally
@@ -105,8 +110,21 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
         }
     }
 
-    /// <returns>The keys to evict next.</returns>
-    private IReadOnlyList<ExpiringKey> Measure()
+    /// <returns>False when nothing was evicted.</returns>
+    private async Task<bool> EvictExcessAsync()
+    {
+        var hasEvicted = false;
+        while (Measure(wantsVictims: true) is { Count: > 0 } victims && engine.Status.Role == RaftRole.Leader && await DeleteAsync(victims))
+        {
+            hasEvicted = true;
+        }
+
+        return hasEvicted;
+    }
+
+    /// <param name="wantsVictims">False: it need not draw a new sample if the last one had keys to evict.</param>
+    /// <returns>The keys to evict next; null when there is no measurement.</returns>
+    private IReadOnlyList<ExpiringKey>? Measure(bool wantsVictims)
     {
         lock (_measuring)
         {
@@ -114,17 +132,20 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
             {
                 var (written, settings) = (store.WrittenBytes, ClusterSettings.Of(store));
                 var (bytesMax, bytes) = (settings.MaxMemoryBytes, settings.MaxMemoryBytes == 0 ? 0 : FindSize(settings.MaxMemoryBytes));
-                var victims = bytes > bytesMax && settings.Evicts ? FindKeys(settings) : [];
-                var room = bytesMax - bytes + (settings.Evicts && (bytes <= bytesMax || victims.Count > 0) ? bytesMax * 0.1 : 0);
+                var evicts = bytes > bytesMax && settings.Evicts;
+                var isKnown = evicts && !wantsVictims && _last is { HasVictims: true } last && last.IsOf(settings);
+                var victims = evicts && !isKnown ? FindKeys(settings) : [];
+                var hasVictims = isKnown || victims.Count > 0;
+                var room = bytesMax - bytes + (settings.Evicts && (bytes <= bytesMax || hasVictims) ? bytesMax * 0.1 : 0);
                 var allowed = room < 0 ? 0 : (long)(Math.Max(room, (double)bytesMax / SlackShare) / Growth);
-                _last = new Measurement(bytesMax, settings.EvictionPolicy, IsFull: room < 0, HasVictims: victims.Count > 0, written + allowed);
+                _last = new Measurement(bytesMax, settings.EvictionPolicy, IsFull: room < 0, hasVictims, written + allowed);
                 _hasGivenUp = _hasGivenUp && room < 0;
                 return victims;
             }
             catch (Exception e) when (e is IOException or ObjectDisposedException)
             {
                 // The node stops, or the disk is full. The node says so itself, and refuses all writes.
-                return [];
+                return null;
             }
         }
     }
