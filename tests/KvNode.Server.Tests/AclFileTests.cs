@@ -75,7 +75,7 @@ public sealed class AclFileTests : IDisposable
 
     /// <summary>Lines that ACL SAVE wrote in Redis 7.0, Redis 8.8 and Valkey 9.1.</summary>
     [Theory]
-    [InlineData("off resetchannels +@all -@admin -flushall -restore-asking", "off resetchannels +@all -@admin -flushall -restore-asking")]
+    [InlineData("off resetchannels +@all -@admin -flushall -pfdebug", "off resetchannels +@all -@admin -flushall -pfdebug")]
     [InlineData("off sanitize-payload ~* resetchannels -@all +@array +hexpire +hotkeys|get", "off ~* resetchannels -@all +@array +hexpire +hotkeys|get")]
     [InlineData($"on sanitize-payload #{Hash} ~* resetchannels alldbs +@all -client|capa", $"on #{Hash} ~* resetchannels +@all -client|capa")]
     [InlineData("off sanitize-payload resetchannels alldbs -@all (~y resetchannels alldbs -@all +set)", "off resetchannels -@all (~y resetchannels -@all +set)")]

@@ -21,19 +21,23 @@ internal static class DumpCommands
             Since = "2.6.0",
             Tips = ["nondeterministic_output"],
         },
-        new WriteCommand("RESTORE", -4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "generic",
-            "Makes a key from what DUMP returned, here or at a Redis.", Restore)
+        RestoreRow("RESTORE", CommandFlags.None, "generic", "Makes a key from what DUMP returned, here or at a Redis.", "2.6.0", ClusterLevel.First),
+        RestoreRow("RESTORE-ASKING", CommandFlags.Asking, "server", "The RESTORE that MIGRATE sends from a node of a Redis Cluster.", "3.0.0", ClusterLevel.Second),
+    ];
+
+    private static WriteCommand RestoreRow(string name, CommandFlags flags, string group, string summary, string since, int level) =>
+        new(name, -4, KeySpec.At(1), CommandFlags.DenyOutOfSpace | flags, group, summary, Restore)
         {
             Syntax = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
             Complexity = "O(N) where N is the number of bytes of the value.",
-            Since = "2.6.0",
+            Since = since,
+            Level = level,
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             CopiesValue = true,
             Work = static (args, _) => EstimateWork(args[3]),
             Event = KeyEvent.Anew("restore"),
-        },
-    ];
+        };
 
     private static void Dump(ref ReadContext cx)
     {
@@ -97,7 +101,8 @@ internal static class DumpCommands
         }
 
         cx.Db.UndoTo(mark);
-        cx.Reply.Error("ERR Bad data format"u8);
+        var isForeign = cx.Level >= ClusterLevel.Second && value is [RdbTypes.Module or RdbTypes.Array, ..];
+        cx.Reply.Error(isForeign ? Encoding.ASCII.GetBytes($"ERR Bad data format: KvNode has no {RdbNames.OfValue(value)}") : "ERR Bad data format"u8);
     }
 
     /// <summary>A short payload can stand for a long text, or for many fields.</summary>

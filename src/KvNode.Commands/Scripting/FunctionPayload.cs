@@ -50,7 +50,7 @@ internal static class FunctionPayload
         {
             cx.Reply.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."u8);
         }
-        else if (!RdbPayload.TryOpen(cx.Args[2], out var bytes))
+        else if (!RdbPayload.TryOpen(cx.Args[2], out var bytes, takesNewest: cx.Level >= ClusterLevel.Second))
         {
             cx.Reply.Error("ERR DUMP payload version or checksum are wrong"u8);
         }

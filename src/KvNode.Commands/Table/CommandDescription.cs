@@ -20,6 +20,7 @@ internal static class CommandDescription
         (CommandFlags.Stale, "stale"),
         (CommandFlags.SkipMonitor, "skip_monitor"),
         (CommandFlags.SkipSlowLog, "skip_slowlog"),
+        (CommandFlags.Asking, "asking"),
         (CommandFlags.Fast, "fast"),
         (CommandFlags.NoAuth, "no_auth"),
         (CommandFlags.NoAsyncLoading, "no_async_loading"),

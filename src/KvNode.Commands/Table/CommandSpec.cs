@@ -47,6 +47,9 @@ internal enum CommandFlags
 
     /// <summary>It may wait until another client has written.</summary>
     Blocking = 524288,
+
+    /// <summary>A node of a Redis Cluster runs it as if ASKING had come before.</summary>
+    Asking = 1 << 24,
 }
 
 /// <summary>Redis's ACL categories.</summary>

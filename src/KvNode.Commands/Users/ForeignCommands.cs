@@ -7,7 +7,7 @@ namespace KvNode.Commands.Users;
 internal static class ForeignCommands
 {
     private static readonly FrozenSet<string> Commands = Names("""
-        failover pfdebug pfselftest restore-asking clusterscan trimslots delifeq digest increx msetex
+        failover pfdebug pfselftest clusterscan trimslots delifeq digest increx msetex
         hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
         xackdel xcfgset xdelex xidmprecord xnack
         vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim

@@ -39,6 +39,12 @@ internal static class RdbTypes
     /// <summary>Every Redis reads the types up to this one: plain strings, lists, sets, sorted sets and hashes.</summary>
     public const byte OldestMax = 4;
 
+    /// <summary>A value of a module, such as a vector set.</summary>
+    public const byte Module = 7;
+
+    /// <summary>An array of Redis 8.8.</summary>
+    public const byte Array = 28;
+
     /// <summary>The form of Redis 5 and 6. It does not count added entries, and knows no deleted ones.</summary>
     public const byte FirstStream = 15;
 

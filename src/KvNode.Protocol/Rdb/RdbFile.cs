@@ -8,7 +8,7 @@ namespace KvNode.Protocol.Rdb;
 /// Redis's file of all keys, one after the other, in bounded memory: a long collection comes in pieces. The bytes may come from anybody.
 /// <code>
 /// REDIS and 4 digits, or VALKEY and 3: the version | part ... | FF | CRC-64 8, from version 5 on; 0: not computed
-/// part  = FA name value | FE database | FB keys expiring | F4 slot keys expiring | F5 library
+/// part  = FA name value | FE database | FB keys expiring | F4 slot keys expiring | F5 library | F7 data of a module
 ///       | FC milliseconds 8 | FD seconds 4 | F8 idle | F9 frequency 1      of the next key
 ///       | type 1 | key | value
 /// </code>
@@ -23,19 +23,21 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     private readonly RespWriter _body = new();
     private readonly RespWriter _raw = new();
     private readonly RdbScratch _scratch = new();
+    private readonly List<string> _moduleNotes = [];
     private int _version;
+    private bool _isValkey;
     private byte _type;
     private RdbEncoding? _encoding;
     private long _unitsLeft;
 
-    /// <summary>Values that this program does not have come as they are. Otherwise they are an error.</summary>
+    /// <summary>Values that this program does not have come as they are. Otherwise only their keys come, in bounded memory.</summary>
     public bool CopiesUnknown { get; init; }
 
     /// <summary>Decides about the key or library in hand; null: all are wanted.</summary>
     public Func<RdbFile, bool>? Wants { get; init; }
 
-    /// <summary>Data of modules, beside their values, that was passed over.</summary>
-    public int ModuleNotes { get; private set; }
+    /// <summary>The first modules whose own data, which belongs to no key, was passed over.</summary>
+    public IReadOnlyList<string> ModuleNotes => _moduleNotes;
 
     /// <summary>The database of the key in hand.</summary>
     public int Database { get; private set; }
@@ -48,8 +50,11 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 
     public bool IsLibrary { get; private set; }
 
-    /// <summary>The value came as it is, because this program does not have its type.</summary>
-    public bool IsUnknown => !IsLibrary && _encoding is null;
+    /// <summary>The name of the value's type if this program does not have it; else null.</summary>
+    public string? UnknownType { get; private set; }
+
+    /// <summary>A file that its server wrote during the atomic import of slots is an error: it has a part of their keys.</summary>
+    public bool RefusesImport { get; init; }
 
     /// <summary>These are further elements of the key before.</summary>
     public bool IsFurtherPiece { get; private set; }
@@ -87,9 +92,10 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             throw new RdbFormatException("these are not the keys of a Redis");
         }
 
+        _isValkey = head.StartsWith("VALKEY"u8);
         if (_version < 1 || !RdbPayload.Knows(_version, takesNewest: true))
         {
-            throw new RdbFormatException($"the keys are in version {_version} of Redis's format, which is not known");
+            throw new RdbFormatException($"the keys are in version {_version} of {(_isValkey ? "Valkey" : "Redis")}'s format, which is not known");
         }
     }
 
@@ -117,7 +123,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             return true;
         }
 
-        (ExpireAtMs, IsLibrary) = (0, false);
+        (ExpireAtMs, IsLibrary, UnknownType) = (0, false, null);
         while (true)
         {
             var part = input.ReadByte();
@@ -155,13 +161,13 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                     _key.Reset();
                     ReadText(_value);
                     return true;
-                case 0xF7 when CopiesUnknown:
-                    _value.Reset();
-                    CopyModule(_value);
-                    ModuleNotes++;
+                case 0xF7:
+                    SkipModuleNote();
                     break;
-                case 0xF6 or 0xF7:
-                    throw new RdbFormatException("they hold data of a module");
+                case 0xF6:
+                    throw new RdbFormatException("they hold a function in the form of a release candidate of Redis 7.0");
+                case 0xF3:
+                    throw _isValkey ? RdbFormatException.OfImport() : new RdbFormatException("they hold data that a module has attached to a key (opcode 243)");
                 default:
                     _type = part;
                     ReadText(_key);
@@ -196,10 +202,32 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         {
             StreamDatabase = database;
         }
+        else if (RefusesImport && _key.Written.SequenceEqual("cluster-asm-task"u8) && _value.Written.IndexOf(":import:"u8) >= 0)
+        {
+            throw RdbFormatException.OfImport();
+        }
+    }
+
+    private void SkipModuleNote()
+    {
+        const int NotesMax = 20;
+        _value.Reset();
+        _ = CopyLength(_value);
+        if (RdbNames.OfModule(_value.Written) is var name && _moduleNotes.Count < NotesMax && !_moduleNotes.Contains(name))
+        {
+            _moduleNotes.Add(name);
+        }
+
+        CopyModuleParts(keeps: false);
     }
 
     private void ReadValue()
     {
+        if (_type == 23 || (_type == 22 && !_isValkey))
+        {
+            throw new RdbFormatException($"they hold a hash in the form of a release candidate of Redis 7.4 (type {_type})");
+        }
+
         // A stream in a newer form comes in that of Redis 7.0.
         var type = RdbTypes.IsStream(_type) ? Math.Min(_type, RdbTypes.Stream) : _type;
         _encoding = encodingOf(type);
@@ -217,11 +245,11 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             case RdbForm.Stream:
                 CopyStream();
                 break;
-            case null when CopiesUnknown && _type is 7 or 24 or 25:
+            case null when _type is RdbTypes.Module or RdbTypes.Array or 24 or 25:
                 CopyUnknown();
                 break;
             default:
-                throw new RdbFormatException(_type is 6 or 7 ? "they hold values of a module" : $"they hold values of type {_type}, which is not known");
+                throw new RdbFormatException(_type == 6 ? "they hold values of a module in the form of a release candidate of Redis 4.0" : $"they hold values of type {_type}, which is not known");
         }
     }
 
@@ -322,15 +350,27 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         Skip(numbers: 2);
     }
 
-    /// <summary>Copies a value of a module, or a hash whose fields expire.</summary>
+    /// <summary>Copies a value of a module, an array, or a hash whose fields expire.</summary>
     private void CopyUnknown()
     {
-        if (_type == 7)
+        if (_type is RdbTypes.Module or RdbTypes.Array)
         {
-            CopyModule(_value);
+            // The id of the module, or the number of elements.
+            var count = CopyLength(_value);
+            UnknownType = RdbNames.OfValue(_value.Written);
+            if (_type == RdbTypes.Module)
+            {
+                CopyModuleParts(CopiesUnknown);
+            }
+            else
+            {
+                CopyArray(count);
+            }
+
             return;
         }
 
+        UnknownType = RdbNames.OfValue(_value.Written);
         input.CopyTo(_value, sizeof(long));
         if (_type == 25)
         {
@@ -346,11 +386,32 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         }
     }
 
-    /// <summary>Copies the module's id, and parts until the one that ends them. Each says of which kind it is.</summary>
-    private void CopyModule(RespWriter target)
+    /// <summary><code>0, or 1 and the index of the last insert | (index, tag, value)...</code></summary>
+    private void CopyArray(long elements)
     {
-        _ = CopyLength(target);
-        while (CopyLength(target) is not 0 and var kind)
+        CopyLengths(CopyLength(_value) is <= 1 and var inserts ? (int)inserts : throw new RdbFormatException("an array is damaged"));
+        for (; elements > 0; elements--)
+        {
+            var target = TargetOfUnknown(CopiesUnknown);
+            _ = CopyLength(target);
+            switch (CopyLength(target))
+            {
+                case 0 or 3:
+                    CopyString(target);
+                    break;
+                case 1 or 2:
+                    input.CopyTo(target, sizeof(long));
+                    break;
+                default:
+                    throw new RdbFormatException("an array is damaged");
+            }
+        }
+    }
+
+    /// <summary>Copies parts until the one that ends them. Each says of which kind it is.</summary>
+    private void CopyModuleParts(bool keeps)
+    {
+        while (TargetOfUnknown(keeps) is var target && CopyLength(target) is not 0 and var kind)
         {
             switch (kind)
             {
@@ -367,6 +428,13 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                     throw new RdbFormatException("data of a module is damaged");
             }
         }
+    }
+
+    /// <param name="keeps">Otherwise the next part replaces the one before.</param>
+    private RespWriter TargetOfUnknown(bool keeps)
+    {
+        _body.Reset();
+        return keeps ? _value : _body;
     }
 
     private void CopyLengths(int count)
@@ -443,4 +511,10 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
 }
 
 /// <summary>The bytes are not what a Redis writes, or hold what this program does not have.</summary>
-internal sealed class RdbFormatException(string message) : Exception(message);
+internal sealed class RdbFormatException(string message) : Exception(message)
+{
+    /// <summary>The server was importing slots. Its next file may be right.</summary>
+    public bool IsOfImport { get; private init; }
+
+    public static RdbFormatException OfImport() => new("the server wrote its keys while it imported slots; copy them after that migration") { IsOfImport = true };
+}

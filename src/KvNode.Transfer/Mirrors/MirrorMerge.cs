@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
@@ -210,7 +211,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
         var mark = view.Mark();
         _ = view.Remove(key);
-        if (RdbPayload.TryOpen(value, out var content) && ValueDump.TryStore(view, key, content, expireAtMs, new RdbRules(level)))
+        if (RdbPayload.TryOpen(value, out var content, takesNewest: level >= ClusterLevel.Second) && ValueDump.TryStore(view, key, content, expireAtMs, new RdbRules(level)))
         {
             return true;
         }

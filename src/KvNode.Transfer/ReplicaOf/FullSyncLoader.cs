@@ -16,6 +16,9 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
 
     public long Keys { get; private set; }
 
+    /// <inheritdoc cref="RdbFile.ModuleNotes"/>
+    public IReadOnlyList<string> ModuleNotes { get; private set; } = [];
+
     public long BytesInAll => _input.BytesInAll;
 
     public long Bytes => _input.Bytes;
@@ -27,7 +30,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = skipped is not null };
+        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf);
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
         log.Commit(position);
@@ -43,7 +46,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
             }
             else if (!file.IsFurtherPiece)
             {
-                skipped.Add(problem);
+                skipped.Add(problem, kind: file.UnknownType);
             }
 
             if (log.Bytes >= TransferLimits.SourceEntryBytes)
@@ -53,6 +56,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         }
 
         _input.Close();
+        ModuleNotes = file.ModuleNotes;
         log.Send();
         log.Add(0, CommandArgs.Encode("FUNCTION"u8.ToArray(), "FLUSH"u8.ToArray()));
         foreach (var library in _libraries)
@@ -65,7 +69,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
 
     private static string? Problem(RdbFile file) =>
         file.IsLibrary ? null
-        : file.IsUnknown ? "it has values of types that KvNode has not"
+        : file.UnknownType is { } type ? $"its key '{SourceCommands.NameOf(file.Key)}' has a type that KvNode lacks: {type}"
         : file.Database >= StoreLimits.Databases ? $"it has keys in database {file.Database}, and here are {StoreLimits.Databases}"
         : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
         : null;

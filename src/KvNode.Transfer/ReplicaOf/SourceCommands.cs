@@ -54,6 +54,9 @@ internal static class SourceCommands
         },
     ];
 
+    /// <summary>A key as a message shows it.</summary>
+    public static string NameOf(ReadOnlySpan<byte> key) => MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
+
     private static void Follow(ref WriteContext cx)
     {
         var host = cx.Args[2];
@@ -165,7 +168,7 @@ internal static class SourceCommands
     /// <summary>Says why a value cannot be stored. People read it, and it decides nothing.</summary>
     private static string ProblemOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, RdbRules rules)
     {
-        var name = MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
+        var name = NameOf(key);
         var longest = (DataType.CodecOf(value) as PlainType)?.LongestName(value);
         return longest > rules.NameBytesMax
             ? $"its key '{name}' has a member or a field of {longest} bytes, and here they have at most {rules.NameBytesMax}"

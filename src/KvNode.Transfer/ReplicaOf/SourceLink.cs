@@ -182,6 +182,11 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);
+        foreach (var module in copy.ModuleNotes)
+        {
+            TransferLog.SourceSkips(_log, log.Position.Address, $"the module {module} has data that belongs to no key");
+        }
+
         TransferLog.SourceCopied(_log, copy.Keys, copy.Bytes, log.Position.Address);
     }
 }

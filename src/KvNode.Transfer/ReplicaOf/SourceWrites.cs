@@ -75,10 +75,11 @@ internal sealed class SkippedData(SourceState state, ILogger log)
     private readonly HashSet<string> _named = [];
 
     /// <param name="problem">Why it cannot be stored.</param>
-    public void Add(string problem)
+    /// <param name="kind">Problems of one kind are named once; null: its text is its kind.</param>
+    public void Add(string problem, string? kind = null)
     {
         state.Progress = state.Progress with { Skipped = state.Progress.Skipped + 1 };
-        if (_named.Count < KindsNamedMax && _named.Add(problem))
+        if (_named.Count < KindsNamedMax && _named.Add(kind ?? problem))
         {
             TransferLog.SourceSkips(log, state.Current?.Address ?? "", problem);
         }

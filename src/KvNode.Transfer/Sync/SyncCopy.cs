@@ -12,8 +12,8 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     private readonly RespWriter _payload = new() { BytesMax = int.MaxValue };
     private readonly SyncItems _items = new(target, refusals);
 
-    // By the first byte of the payload: whether the target takes it.
-    private readonly Dictionary<byte, bool> _types = [];
+    // By the first byte of the payload and the name of a module's type: whether the target takes it.
+    private readonly Dictionary<(byte, string), bool> _types = [];
     private SyncCheckpoint _checkpoint = start;
     private bool _holds;
 
@@ -46,9 +46,9 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
             CommitIfFull();
         }
 
-        for (var notes = file.ModuleNotes; notes > 0; notes--)
+        foreach (var module in file.ModuleNotes)
         {
-            refusals.Add("data of a module", "it belongs to no key, so no command brings it");
+            progress.Say($"the module {module} has data that belongs to no key, and no command brings it to the target");
         }
 
         Commit();
@@ -116,13 +116,14 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         _payload.Reset();
         _payload.Raw(value);
         RdbPayload.Close(_payload);
-        if (!_types.TryGetValue(value[0], out var isTaken))
+        var type = (value[0], value[0] == RdbTypes.Module ? RdbNames.OfModule(value[1..]) : "");
+        if (!_types.TryGetValue(type, out var isTaken))
         {
             // Only the target knows what it takes, so the first value of each type goes alone.
             Commit();
             target.Wait();
             var name = key.ToArray();
-            _types[value[0]] = isTaken = refusals.Try(() =>
+            _types[type] = isTaken = refusals.Try(() =>
             {
                 Restore(database, name);
                 Commit();

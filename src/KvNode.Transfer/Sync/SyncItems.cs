@@ -41,7 +41,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     {
         if (!TryAdd(database, key, payload))
         {
-            refusals.Add(NameOf(payload[0]), "the target does not take it");
+            refusals.Add(RdbNames.OfValue(payload), "the target does not take it");
         }
     }
 
@@ -115,13 +115,6 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         _words += words;
         return _open!;
     }
-
-    private static string NameOf(byte type) => type switch
-    {
-        7 => "value of a module",
-        24 or 25 => "hash whose fields expire",
-        _ => $"value of type {type}",
-    };
 
     /// <returns>False: there are no commands for this type.</returns>
     private bool TryAdd(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Action? added = null)

@@ -52,7 +52,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "PEXPIRETIME stream; SCAN 0; KEYS hash*; KEYS !*; PDEL {name}*; PDEL ~*; RENAME zset set; RENAME string new; RENAMENX list new; MOVE hash 1",
         "SWAPDB 0 1; COPY hash3 hash REPLACE; DUMP zset3; RESTORE zset 0 {dump:zset3} REPLACE; OBJECT ENCODING zset; OBJECT ENCODING string",
         "OBJECT IDLETIME set; OBJECT REFCOUNT list; MEMORY USAGE hash; MEMORY USAGE string; SLOTSRESTORE set 0 {dump:set3}",
-        "SLOTSRESTORE-ASYNC object set 0 {dump:set3}; SLOTSRESTORE-ASYNC delete zset");
+        "RESTORE-ASKING zset 0 {dump:zset3} REPLACE; SLOTSRESTORE-ASYNC object set 0 {dump:set3}; SLOTSRESTORE-ASYNC delete zset");
 
     /// <summary>O(N) or O(N log N) in Redis.</summary>
     private static readonly string[] Linear = Lines(

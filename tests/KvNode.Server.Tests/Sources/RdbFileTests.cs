@@ -71,19 +71,6 @@ public sealed class RdbFileTests
         Assert.True(further > 10, $"{further} further pieces of {keys} keys");
     }
 
-    [Fact]
-    public void FieldsThatExpireAreRefusedByName()
-    {
-        using var file = Open("redis-7.4.1", int.MaxValue);
-        var refused = Assert.Throws<RdbFormatException>(() =>
-        {
-            while (file.MoveNext())
-            {
-            }
-        });
-        Assert.Contains("values of type 2", refused.Message, StringComparison.Ordinal);
-    }
-
     /// <summary>A source may send anything. Nothing but these exceptions may come of it, and no endless work.</summary>
     [Fact]
     [Trait("Soak", "Parsers")]

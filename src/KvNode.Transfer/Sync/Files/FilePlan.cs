@@ -43,11 +43,8 @@ internal sealed class FilePlan
     /// <summary>Some keys of the dump expire.</summary>
     public bool HasDumpTimes { get; private set; }
 
-    /// <summary>The dump has values that KvNode does not have.</summary>
-    public bool HasUnknownValues { get; private set; }
-
-    /// <inheritdoc cref="RdbFile.ModuleNotes"/>
-    public int ModuleNotes { get; private set; }
+    /// <summary>The first type in the dump that KvNode does not have; null: there is none.</summary>
+    public string? UnknownType { get; private set; }
 
     /// <summary>Earlier commands may have carried keys out of a database that is flushed later. So they count, and the target gets the FLUSHDB.</summary>
     public bool SendsFlushDb { get; private set; }
@@ -110,7 +107,7 @@ internal sealed class FilePlan
     private void ReadDump(FilePart part, SyncKeys keys)
     {
         var input = part.From(0);
-        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf);
         try
         {
             file.Open();
@@ -121,7 +118,7 @@ internal sealed class FilePlan
                 {
                     _ = _dumpDatabases.Add(file.Database);
                     HasDumpTimes |= file.ExpireAtMs != 0;
-                    HasUnknownValues |= file.IsUnknown;
+                    UnknownType ??= file.UnknownType;
                 }
             }
         }
@@ -135,7 +132,7 @@ internal sealed class FilePlan
         }
 
         var hasEndMark = part.Length - input.Taken == EndMarkBytes && !part.Read(input.Taken, EndMarkBytes).AsSpan().ContainsAnyExcept(HexDigits);
-        (CommandsAt, ModuleNotes) = (hasEndMark ? part.Length : input.Taken, file.ModuleNotes);
+        CommandsAt = hasEndMark ? part.Length : input.Taken;
     }
 
     private void Note(AofCommands commands, CommandSpec? spec, CommandArgs args)

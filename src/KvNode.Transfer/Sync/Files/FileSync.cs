@@ -68,14 +68,9 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         dry.Names.UnionWith(plan.HasLibraries ? ["FUNCTION"] : []);
         using var server = RespClient.Open(options.Target);
         var about = server.Ask("INFO").ToString();
-        if (plan.ModuleNotes > 0)
+        if (plan.UnknownType is { } type && about.Contains("\nkvnode_version:", StringComparison.Ordinal))
         {
-            refused.Add("data of a module", "it belongs to no key, so no command brings it");
-        }
-
-        if (plan.HasUnknownValues && about.Contains("\nkvnode_version:", StringComparison.Ordinal))
-        {
-            refused.Add("value of a module, or hash whose fields expire", "the target does not take it");
+            refused.Add(type, "the target does not take it");
         }
 
         foreach (var name in dry.Names.Where(server.Lacks))
