@@ -1,7 +1,10 @@
+using System.IO.Hashing;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
@@ -20,6 +23,8 @@ internal static class DumpCommands
             Complexity = "O(N) where N is the number of bytes of the value.",
             Since = "2.6.0",
             Tips = ["nondeterministic_output"],
+            Long = BeginDump,
+            ReplyBytes = StoredStrings.LengthOf,
         },
         RestoreRow("RESTORE", CommandFlags.None, "generic", "Makes a key from what DUMP returned, here or at a Redis.", "2.6.0", ClusterLevel.First),
         RestoreRow("RESTORE-ASKING", CommandFlags.Asking, "server", "The RESTORE that MIGRATE sends from a node of a Redis Cluster.", "3.0.0", ClusterLevel.Second),
@@ -58,6 +63,42 @@ internal static class DumpCommands
         }
 
         cx.Reply.Bulk(payload.Written);
+    }
+
+    private static IEnumerator<Pause>? BeginDump(ref ReadContext cx)
+    {
+        if (!cx.Db.TryGet(cx.Args[1], out var text, out var kind) || kind != ValueKind.String)
+        {
+            Dump(ref cx);
+            return null;
+        }
+
+        cx.Hits++;
+        return DumpInPieces(cx.Reply, text);
+    }
+
+    private static IEnumerator<Pause> DumpInPieces(RespWriter reply, StringValue text)
+    {
+        var checksum = new Crc64(RdbPayload.Jones);
+        using (var head = new RespWriter())
+        {
+            RdbWriter.WriteType(head, DataType.Of(ValueKind.String).Rdb!.Encodings[0].Type);
+            RdbWriter.WriteLength(head, text.Length);
+            reply.BulkHeader(head.Length + text.Length + RdbPayload.FooterBytes);
+            reply.Raw(head.Written);
+            checksum.Append(head.Written);
+        }
+
+        for (var offset = 0; offset < text.Length; offset += CommandLimits.StringPieceBytes)
+        {
+            var count = Math.Min(CommandLimits.StringPieceBytes, text.Length - offset);
+            reply.Raw(text, offset, count);
+            checksum.Append(reply.Written[^count..]);
+            yield return default;
+        }
+
+        RdbPayload.Close(reply, checksum);
+        reply.Raw("\r\n"u8);
     }
 
     private static void Restore(ref WriteContext cx)

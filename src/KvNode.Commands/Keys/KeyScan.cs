@@ -35,6 +35,9 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     private readonly KeyMatcher? _matcher = KeyPattern.MatchesAll(request.Pattern) ? null : new KeyMatcher(request.Pattern);
     private KeyCursor? _cursor;
     private byte[]? _resumeAt;
+
+    // The rest of a long string that the second pass has begun.
+    private IEnumerator<Pause>? _pieces;
     private long _keptKeys;
     private long _left;
     private int _visitedBytes;
@@ -93,11 +96,17 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     /// <exception cref="InvalidOperationException">The view holds fewer keys than it counted.</exception>
     public ScanStep Answer(RespWriter reply)
     {
-        while (_left > 0)
+        while (_left > 0 || _pieces is not null)
         {
             if (reply.Length >= ScanWalk.DrainBytes)
             {
                 return ScanStep.Full;
+            }
+
+            if (_pieces is not null)
+            {
+                _pieces = _pieces.MoveNext() ? _pieces : null;
+                continue;
             }
 
             if (IsStretchOver())
@@ -112,7 +121,9 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
 
             if (Matches())
             {
-                Write(reply, request.WithValues, _cursor.Key, _cursor.Value, _cursor.Info.Kind);
+                var value = request.WithValues ? _cursor.Value : default;
+                view.Meter.Read(value.Length);
+                _pieces = Write(reply, request.WithValues, _cursor.Key, value, _cursor.Info.Kind);
                 _left--;
             }
         }
@@ -123,6 +134,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     public void Dispose()
     {
         _cursor?.Dispose();
+        _pieces?.Dispose();
         _kept.Dispose();
     }
 
@@ -132,13 +144,14 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         reply.ArrayHeader(withValues && reply.Protocol != 3 ? keys * 2 : keys);
 
     /// <summary>One key, or with values a key and its string; null where it holds something else.</summary>
-    public static void Write(
+    /// <returns>The steps that write a long string; null: all is written.</returns>
+    public static IEnumerator<Pause>? Write(
         RespWriter reply, bool withValues, ReadOnlySpan<byte> key, StringValue value, ValueKind kind)
     {
         if (!withValues)
         {
             reply.Bulk(key);
-            return;
+            return null;
         }
 
         if (reply.Protocol == 3)
@@ -147,7 +160,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         }
 
         reply.Bulk(key);
-        reply.BulkOrNull(kind == ValueKind.String, value);
+        return reply.BeginBulkOrNull(kind == ValueKind.String, value);
     }
 
     /// <summary>True, and counts anew, when the visit about to be made belongs to the next stretch.</summary>
@@ -185,7 +198,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
             return;
         }
 
-        Write(_kept, request.WithValues, key, value, request.WithValues ? _cursor.Info.Kind : ValueKind.String);
+        _ = Write(_kept, request.WithValues, key, value, request.WithValues ? _cursor.Info.Kind : ValueKind.String);
         _keptKeys++;
     }
 

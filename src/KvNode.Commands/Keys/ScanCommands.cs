@@ -40,7 +40,7 @@ internal static class ScanCommands
         var request = KeysRequest.Read(CommandReader.Parse(CommandArgs.Encode(cx.Args)))!;
         if (KeyPattern.IsLiteral(request.Pattern))
         {
-            AnswerOne(cx, request);
+            await AnswerOneAsync(cx, request);
             return;
         }
 
@@ -68,7 +68,7 @@ internal static class ScanCommands
     }
 
     /// <summary>A pattern without a wildcard names one key.</summary>
-    private static void AnswerOne(ChunkedContext cx, KeysRequest request)
+    private static async ValueTask AnswerOneAsync(ChunkedContext cx, KeysRequest request)
     {
         var (pattern, pivot) = (request.Pattern, request.Pivot);
         var buffer = new byte[pattern.Length];
@@ -82,7 +82,12 @@ internal static class ScanCommands
         }
 
         KeyScan.WriteHeader(cx.Reply, request.WithValues, 1);
-        KeyScan.Write(cx.Reply, request.WithValues, key, value, kind);
+        cx.Db.Meter.Read(request.WithValues ? value.Length : 0);
+        using var pieces = KeyScan.Write(cx.Reply, request.WithValues, key, value, kind);
+        while (pieces?.MoveNext() == true)
+        {
+            await cx.DrainAsync();
+        }
     }
 
     private static void DeletePattern(ref WriteContext cx)

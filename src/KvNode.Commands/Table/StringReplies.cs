@@ -45,6 +45,18 @@ internal static class StringReplies
             }
         }
 
+        /// <returns>The steps that write a long string; null: all is written.</returns>
+        public IEnumerator<Pause>? BeginBulkOrNull(bool exists, StringValue value)
+        {
+            if (value.Length > CommandLimits.StringPieceBytes)
+            {
+                return reply.BulkInPieces(value, 0, value.Length);
+            }
+
+            reply.BulkOrNull(exists, value);
+            return null;
+        }
+
         /// <summary>A part of the string without a header.</summary>
         public void Raw(StringValue value, int offset, int count)
         {

@@ -13,11 +13,12 @@ internal static class RdbPayload
     /// <summary>Every Redis since 2.6 and every codis-server reads this version.</summary>
     public const int Version = 6;
 
+    public const int FooterBytes = sizeof(ushort) + sizeof(ulong);
+
     // Of Redis 8.6, Redis 8.8 and Valkey 9. They differ from earlier ones only by further types.
     private const int VersionMax = 13;
     private const int NewestVersion = 14;
     private const int ValkeyVersion = 80;
-    private const int FooterBytes = sizeof(ushort) + sizeof(ulong);
 
     public static readonly Crc64ParameterSet Jones = Crc64ParameterSet.Create(
         polynomial: 0xAD93_D235_94C9_35A9, initialValue: 0, finalXorValue: 0, reflectValues: true);
@@ -38,11 +39,20 @@ internal static class RdbPayload
     /// <summary>Adds version and checksum to a type and its value.</summary>
     public static void Close(RespWriter payload)
     {
+        var checksum = new Crc64(Jones);
+        checksum.Append(payload.Written);
+        Close(payload, checksum);
+    }
+
+    /// <summary>The same for a payload that is written in pieces.</summary>
+    /// <param name="checksum">It has got all of them.</param>
+    public static void Close(RespWriter to, Crc64 checksum)
+    {
         Span<byte> footer = stackalloc byte[FooterBytes];
         BinaryPrimitives.WriteUInt16LittleEndian(footer, Version);
-        payload.Raw(footer[..sizeof(ushort)]);
-        BinaryPrimitives.WriteUInt64LittleEndian(footer, Checksum(payload.Written));
-        payload.Raw(footer[..sizeof(ulong)]);
+        checksum.Append(footer[..sizeof(ushort)]);
+        BinaryPrimitives.WriteUInt64LittleEndian(footer[sizeof(ushort)..], checksum.GetCurrentHashAsUInt64());
+        to.Raw(footer);
     }
 
     public static ulong Checksum(ReadOnlySpan<byte> bytes) => Crc64.HashToUInt64(Jones, bytes);

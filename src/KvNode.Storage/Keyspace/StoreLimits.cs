@@ -27,11 +27,11 @@ public static class StoreLimits
     /// <summary>Most bytes of inline items that one batch writes and then replaces. Collections that it changes again after that get records.</summary>
     public const int ReplacedInlineBytesMax = 16 * 1024 * 1024;
 
-    /// <summary>From cluster level 2 on, a longer string that is stored at once goes into chunks. Up to here GET and SET are cheaper without.</summary>
+    /// <summary>From cluster level 2 on, a longer string that is stored at once goes into chunks. GET pays a third more for them, because it verifies each.</summary>
     /// <remarks>This and the next limit decide what the meter counts, so they are a part of the log's meaning.</remarks>
-    public const int WholeStringBytesMax = 256 * 1024;
+    public const int WholeStringBytesMax = 1024 * 1024;
 
-    /// <summary>A longer string goes into chunks when it is copied, or gets another key or time of expiry. A dense HyperLogLog is shorter.</summary>
+    /// <summary>A longer string goes into chunks when it is made from other keys, or gets another key or time of expiry. A dense HyperLogLog is shorter.</summary>
     public const int CopiedStringBytesMax = 16 * 1024;
 
     /// <summary>The last moment at which a key can expire, in milliseconds since 1970.</summary>

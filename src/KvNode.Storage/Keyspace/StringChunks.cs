@@ -47,6 +47,20 @@ internal static class StringChunks
         return head;
     }
 
+    /// <summary>The string has several chunks, and a full one of them has only zeros.</summary>
+    public static bool HasGap(ReadOnlySpan<byte> text)
+    {
+        for (var offset = 0; offset + Bytes < text.Length; offset += Bytes)
+        {
+            if (!text.Slice(offset, Bytes).ContainsAnyExcept((byte)0))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>The item is a chunk that a string of this length can have.</summary>
     public static bool Fits(ReadOnlySpan<byte> name, ReadOnlySpan<byte> chunk, int length) =>
         name.Length == NameBytes && name[sizeof(ulong)] == Kind && chunk.Length <= Bytes

@@ -281,11 +281,7 @@ public sealed class StoreInstall : IDisposable
             _counts[table] += new KeyCounts(1, info.ExpireAtMs == 0 ? 0 : 1);
         }
 
-        if (info.Kind == ValueKind.String && isUserKey && _manifest.UsesSecondLevelForms && reader.ValueLength > StoreLimits.WholeStringBytesMax)
-        {
-            LoadChunks(reader, writer, table);
-        }
-        else if (info.Kind == ValueKind.String)
+        if (info.Kind == ValueKind.String)
         {
             LoadString(reader, writer, table);
         }
@@ -310,25 +306,41 @@ public sealed class StoreInstall : IDisposable
         _expiringBytes = 0;
     }
 
+    /// <summary>A string goes into chunks if it is long, or if its zeros would take room that they do not take at the sender.</summary>
     private void LoadString(SnapshotReader reader, DiskWriter writer, byte table)
     {
-        Reserve(writer, reader.Key.Length + reader.ValueLength);
+        var mayChunk = _manifest.UsesSecondLevelForms && table != Tables.Replicated;
+        if (mayChunk && reader.ValueLength > StoreLimits.WholeStringBytesMax)
+        {
+            LoadChunks(reader, writer, table, default);
+            return;
+        }
+
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
-        var length = ValueHead.Write(head, reader.Info);
-        length = ReadValue(reader, head[..length]);
-        writer.PutStored(table, reader.Key, _value.AsSpan(0, length));
+        head = head[..ValueHead.Write(head, reader.Info)];
+        var length = ReadValue(reader, head);
+        var stored = _value.AsSpan(0, length);
+        if (mayChunk && StringChunks.HasGap(stored[head.Length..]))
+        {
+            LoadChunks(reader, writer, table, stored[head.Length..]);
+            return;
+        }
+
+        Reserve(writer, reader.Key.Length + reader.ValueLength);
+        writer.PutStored(table, reader.Key, stored);
     }
 
     /// <summary>Leaves out the chunks that have only zeros.</summary>
-    private void LoadChunks(SnapshotReader reader, DiskWriter writer, byte table)
+    /// <param name="whole">The string, if it has been read; else empty.</param>
+    private void LoadChunks(SnapshotReader reader, DiskWriter writer, byte table, Span<byte> whole)
     {
         var (id, chunks) = (_nextCollectionId++, 0L);
         Span<byte> name = stackalloc byte[StringChunks.NameBytes];
         EnsureValueRoom(StringChunks.Bytes);
         for (var offset = 0; offset < reader.ValueLength; offset += StringChunks.Bytes)
         {
-            var chunk = _value.AsSpan(0, Math.Min(StringChunks.Bytes, reader.ValueLength - offset));
-            for (var read = 0; read < chunk.Length;)
+            var chunk = (whole.IsEmpty ? _value : whole[offset..])[..Math.Min(StringChunks.Bytes, reader.ValueLength - offset)];
+            for (var read = 0; whole.IsEmpty && read < chunk.Length;)
             {
                 read += reader.ReadValue(chunk[read..]);
             }

@@ -9,7 +9,7 @@ internal static class RandomWords
         "-@all", "+get", "(~k* +@all)", "(%R~k2 &k*)", "clearselectors", "%x~", "sanitize-payload", "&k*)",
     ];
 
-    private static readonly int[] Edges = [4, 4076, 4076, 2 * 4076, 16 * 1024, 10 * 4076, 256 * 1024];
+    private static readonly int[] Edges = [4, 4076, 4076, 2 * 4076, 16 * 1024, 10 * 4076, 64 * 4076];
 
     // Each stands alone: of several wrong rules, a node may name another one than Redis.
     private static readonly string[] WrongRules = ["+nosuch", "+@all)", "(~k1", "(+nosuch)", "%x~", "foo", "#1"];
@@ -53,7 +53,7 @@ internal static class RandomWords
     public static string Next(string name, Random random) => ByName[name](random);
 
     /// <summary>Close to a length at which a string changes its form, or to the end of a chunk.</summary>
-    private static int NearEdge(Random random) => Edges[random.Next(Edges.Length)] + random.Next(-3, 4);
+    private static int NearEdge(Random random) => (random.Next(60) == 0 ? 1024 * 1024 : Edges[random.Next(Edges.Length)]) + random.Next(-3, 4);
 
     private static string Float(Random random)
     {

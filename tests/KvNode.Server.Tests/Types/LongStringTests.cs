@@ -14,7 +14,7 @@ public sealed class LongStringTests
     private const int Chunk = ChunkedString.BlockBytes;
 
     private static readonly int[] Edges =
-        [0, 512, Chunk, 2 * Chunk, 5 * Chunk, StoreLimits.CopiedStringBytesMax, 10 * Chunk, CommandLimits.StringPieceBytes, StoreLimits.WholeStringBytesMax];
+        [0, 512, Chunk, 2 * Chunk, 5 * Chunk, StoreLimits.CopiedStringBytesMax, 10 * Chunk, CommandLimits.StringPieceBytes];
 
     // K is a key, N an offset near an edge, B the same in bits, R an end of a range, S a short value, V a value of N bytes.
     private static readonly string[] Forms =
@@ -60,7 +60,8 @@ public sealed class LongStringTests
 
     [Theory]
     [InlineData("SETRANGE k {0} x", Chunk - 1)]
-    [InlineData("SETRANGE k {0} x|SET k {1}", StoreLimits.WholeStringBytesMax - 1)]
+    [InlineData("SET k {1}", StoreLimits.WholeStringBytesMax - 1)]
+    [InlineData("SET s {1}|BITOP NOT k s", StoreLimits.CopiedStringBytesMax - 1)]
     [InlineData("SET k {1}|EXPIRE k 100", StoreLimits.CopiedStringBytesMax - 1)]
     public void AStringIsWholeUpToItsThreshold(string commands, int lastOffset)
     {
@@ -92,6 +93,7 @@ public sealed class LongStringTests
         _ = node.Run("COPY k copy");
         _ = node.Run("BITOP AND k k copy");
         _ = node.Run("DEL copy");
+        _ = node.Run("SETBIT shorter 8000000 1");
         node.Restart();
         Assert.InRange(node.Store.LiveBytes, 1, 100_000);
         Assert.True(node.Store.HoldsLongValues);
@@ -101,6 +103,21 @@ public sealed class LongStringTests
         Assert.InRange(node.Store.LiveBytes, 1, 100_000);
         Assert.True(node.Store.HoldsLongValues);
         Assert.Equal(":4294967295\r\n", node.Run("BITPOS k 1"));
+    }
+
+    /// <summary>The runner also compares each reply with the one in pieces.</summary>
+    [Fact]
+    public void ALongStringLeavesInPieces()
+    {
+        using var runner = new CommandRunner();
+        _ = runner.Run("SETRANGE k 3000000 x");
+        var bulk = $"$3000001\r\n{new string('\0', 3_000_000)}x\r\n";
+        Assert.True(runner.Run("GET k") == bulk && runner.Run("GETRANGE k 0 -1") == bulk && runner.Run("MGET k none") == $"*2\r\n{bulk}$-1\r\n");
+        _ = runner.Run("RPUSH l k");
+        Assert.True(runner.Run("SORT_RO l BY nosort GET *") == $"*1\r\n{bulk}" && runner.Run("GETREV k") == $"*2\r\n{bulk}:1\r\n");
+        Assert.StartsWith("$3000017\r\n", runner.Run("DUMP k"), StringComparison.Ordinal);
+        Assert.All((string[])["k", "k*"], pattern => Assert.True(runner.Run($"KEYS {pattern} WITHVALUES") == $"*2\r\n$1\r\nk\r\n{bulk}"));
+        Assert.InRange(runner.GatheredMax, 1, 2 * CommandLimits.StringPieceBytes);
     }
 
     [Theory]
@@ -146,7 +163,8 @@ public sealed class LongStringTests
         _ => Wire.Bytes(word),
     };
 
-    private static int NearEdge(Random random) => Math.Max(0, Edges[random.Next(Edges.Length)] + random.Next(-4, 5));
+    private static int NearEdge(Random random) =>
+        Math.Max(0, (random.Next(60) == 0 ? StoreLimits.WholeStringBytesMax : Edges[random.Next(Edges.Length)]) + random.Next(-4, 5));
 
     /// <summary>Zeros, ones, or a mix with a stretch of zeros.</summary>
     private static byte[] Value(int length, Random random)

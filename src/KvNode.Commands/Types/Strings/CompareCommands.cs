@@ -24,6 +24,8 @@ internal static class CompareCommands
             "Returns the string value of a key and the key's revision, or null and 0.", GetWithRevision)
         {
             Syntax = "key",
+            Long = BeginGetWithRevision,
+            ReplyBytes = StoredStrings.LengthOf,
         },
     ];
 
@@ -50,6 +52,30 @@ internal static class CompareCommands
         cx.Reply.ArrayHeader(2);
         StoredStrings.Answer(cx.Db, cx.Reply, exists && kind == ValueKind.String, value);
         cx.Reply.Integer(info.Revision);
+    }
+
+    private static IEnumerator<Pause>? BeginGetWithRevision(ref ReadContext cx)
+    {
+        if (!cx.Db.TryGet(cx.Args[1], out var value, out var kind) || kind != ValueKind.String || !cx.Db.TryGetInfo(cx.Args[1], out var info))
+        {
+            GetWithRevision(ref cx);
+            return null;
+        }
+
+        cx.Hits++;
+        return WriteInPieces(cx.Reply, value, info.Revision);
+    }
+
+    private static IEnumerator<Pause> WriteInPieces(RespWriter reply, StringValue value, long revision)
+    {
+        reply.ArrayHeader(2);
+        using var pieces = reply.BulkInPieces(value, 0, value.Length);
+        while (pieces.MoveNext())
+        {
+            yield return default;
+        }
+
+        reply.Integer(revision);
     }
 
     private static bool ConditionFits(CommandArgs args, RespWriter reply) =>

@@ -108,17 +108,10 @@ internal static class StringCommands
         foreach (var key in keys)
         {
             var exists = db.TryGet(key, out var value, out var kind);
-            if (value.Length > CommandLimits.StringPieceBytes)
+            using var pieces = reply.BeginBulkOrNull(exists && kind == ValueKind.String, value);
+            while (pieces?.MoveNext() == true)
             {
-                using var pieces = reply.BulkInPieces(value, 0, value.Length);
-                while (pieces.MoveNext())
-                {
-                    yield return default;
-                }
-            }
-            else
-            {
-                reply.BulkOrNull(exists && kind == ValueKind.String, value);
+                yield return default;
             }
 
             yield return default;

@@ -8,7 +8,7 @@ internal static class StringCopies
     {
         view.BeginPut(database, key);
         var value = StringValue.Of(view.Layers, stored);
-        var isLong = IsLong(view, value);
+        var isLong = view.CopiesInChunks(value.Length);
         view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
         if (isLong || value.IsInChunks)
         {
@@ -27,7 +27,7 @@ internal static class StringCopies
     {
         view.BeginPut(database, key);
         var value = StringValue.Of(view.Layers, stored);
-        var isLong = IsLong(view, value);
+        var isLong = view.CopiesInChunks(value.Length);
         view.Meter.Read(value.Length);
         view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
         if (isLong)
@@ -41,6 +41,4 @@ internal static class StringCopies
 
         view.WrittenKeys?.Note(database, key);
     }
-
-    private static bool IsLong(WriteView view, StringValue value) => value.Length > StoreLimits.CopiedStringBytesMax && view.MayMakeChunks;
 }

@@ -59,7 +59,7 @@ public sealed partial class WriteView : KeyspaceView
 
     internal ulong NextCollectionId { get; private set; }
 
-    internal bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
+    private bool MayMakeChunks => UsesSecondLevelForms && Database != SystemDatabase;
 
     /// <summary>A bit for each table that may not be taken.</summary>
     internal ulong TablesTaken { get; private set; }
@@ -120,7 +120,7 @@ public sealed partial class WriteView : KeyspaceView
             TellString(key, value, expireAtMs);
         }
 
-        if (!StoresInChunks(value.Length))
+        if (value.Length <= StoreLimits.WholeStringBytesMax || !MayMakeChunks)
         {
             Meter.Write((long)key.Length + value.Length);
             PutWhole(Database, key, value, expireAtMs);
@@ -142,8 +142,8 @@ public sealed partial class WriteView : KeyspaceView
         TellCopy(Database, key);
     }
 
-    /// <summary>A new string of this length goes into chunks.</summary>
-    public bool StoresInChunks(int length) => length > StoreLimits.WholeStringBytesMax && MayMakeChunks;
+    /// <summary>A string of this length that is made from other keys, or stored again, goes into chunks.</summary>
+    public bool CopiesInChunks(int length) => length > StoreLimits.CopiedStringBytesMax && MayMakeChunks;
 
     /// <summary>A change that leaves a string of this length is made by a <see cref="StringEditor"/>. Otherwise the whole string is stored again.</summary>
     public bool EditsInChunks(int length) => length > StringChunks.Bytes && MayMakeChunks;

@@ -150,6 +150,19 @@ internal static class SortCommands
         }
     }
 
+    /// <returns>The steps that write a long string; null: all is written.</returns>
+    private static IEnumerator<Pause>? BeginValue(KeyspaceView db, byte[] pattern, ReadOnlySpan<byte> element, int level, RespWriter reply)
+    {
+        var isFound = SortPattern.TryFind(db, pattern, element, level, out var value, out var text);
+        if (value.IsEmpty)
+        {
+            return reply.BeginBulkOrNull(isFound, text);
+        }
+
+        reply.Bulk(value);
+        return null;
+    }
+
     private static IEnumerator<Pause> Answer(KeyspaceView db, byte[][] patterns, SortedElements elements, int level, RespWriter reply)
     {
         reply.ArrayHeader((long)elements.Count * patterns.Length);
@@ -157,7 +170,11 @@ internal static class SortCommands
         {
             foreach (var pattern in patterns)
             {
-                reply.BulkOrNull(SortPattern.TryFind(db, pattern, elements[i], level, out var found), found);
+                using var pieces = BeginValue(db, pattern, elements[i], level, reply);
+                while (pieces?.MoveNext() == true)
+                {
+                    yield return default;
+                }
             }
 
             yield return default;

@@ -11,6 +11,18 @@ internal static class SortPattern
     /// <returns>False when there is no such key or field.</returns>
     public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> value)
     {
+        var isFound = TryFind(db, pattern, element, level, out value, out var text);
+        value = value.IsEmpty ? text.Join() : value;
+        return isFound;
+    }
+
+    /// <summary>The same without a copy of a long string. At least one of the results is empty.</summary>
+    /// <param name="value">The element or a field's value.</param>
+    /// <param name="text">A key's string.</param>
+    public static bool TryFind(
+        KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> value, out StringValue text)
+    {
+        text = default;
         db.Meter.Visit((long)pattern.Length + element.Length);
         value = element;
         if (pattern is [(byte)'#'])
@@ -38,9 +50,8 @@ internal static class SortPattern
         byte[] key = [.. pattern[..star], .. element, .. after];
         if (!hasField)
         {
-            var isString = db.TryGet(key, out var text, out var kind) && kind == ValueKind.String;
+            var isString = db.TryGet(key, out text, out var kind) && kind == ValueKind.String;
             db.Meter.Read(text.Length);
-            value = text.Join();
             return isString;
         }
 

@@ -82,10 +82,10 @@ internal static class BitOperation
     private static void Store(WriteView db, ReadOnlySpan<byte> key, Kind kind, ReadOnlySpan<StringValue> sources)
     {
         var length = sources[0].Length;
-        var buffer = BufferPool.Rent<byte>(db.StoresInChunks(length) ? CommandLimits.StringPieceBytes : length);
+        var buffer = BufferPool.Rent<byte>(db.CopiesInChunks(length) ? CommandLimits.StringPieceBytes : length);
         try
         {
-            if (!db.StoresInChunks(length))
+            if (!db.CopiesInChunks(length))
             {
                 Combine(kind, sources, 0, buffer.AsSpan(0, length));
                 db.SetString(key, buffer.AsSpan(0, length));
