@@ -77,7 +77,7 @@ internal struct TransactionCost
             else
             {
                 var ofStored = CommandCost.EstimateAtOnce(spec!, args, view, level);
-                cost += ofStored + OfGrown(spec!, args, view, grown, ofStored);
+                cost += ofStored + OfGrown(spec!, args, view, grown, ofStored, level);
             }
         }
 
@@ -87,7 +87,7 @@ internal struct TransactionCost
 
     /// <summary>Estimates what a command does with the transaction's own earlier writes to its keys: the view does not show them.</summary>
     private static long OfGrown(
-        CommandSpec spec, CommandArgs args, KeyspaceView view, Dictionary<int, Grown> grown, long ofStored)
+        CommandSpec spec, CommandArgs args, KeyspaceView view, Dictionary<int, Grown> grown, long ofStored, int level)
     {
         var keys = spec.Keys;
         var last = keys.Last < 0 ? args.Count + keys.Last : keys.Last;
@@ -99,7 +99,7 @@ internal struct TransactionCost
             var name = NameOf(view, args[i]);
             if (readsValues && grown.TryGetValue(name, out var key))
             {
-                text += IsOfItems(spec) ? 0 : key.Text;
+                text += IsOfItems(spec) || (spec.Parts is not null && level >= ClusterLevel.Second) ? 0 : key.Text;
                 items += IsOfText(spec) ? 0 : ItemsPassed(spec, args, ref key);
                 if (i > keys.First || !Replaces(spec))
                 {

@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -103,6 +104,18 @@ public sealed class LongStringTests
         Assert.InRange(node.Store.LiveBytes, 1, 100_000);
         Assert.True(node.Store.HoldsLongValues);
         Assert.Equal(":4294967295\r\n", node.Run("BITPOS k 1"));
+    }
+
+    [Fact]
+    public void ATransactionIsPacedByThePartsThatItTouches()
+    {
+        using var node = new StringNode();
+        _ = node.Run("SETBIT k 10000000 1");
+        node.EndBatch();
+        byte[] commands = [.. Enumerable.Range(0, 100).SelectMany(static i => CommandArgs.Encode([.. $"SETBIT k {i * 100_000} 1".Split(' ').Select(Wire.Bytes)]))];
+        using var view = node.Store.OpenView();
+        Assert.InRange(TransactionCost.Estimate(CommandTable.Default, commands, view), 1, CommandLimits.PromptCostMax);
+        Assert.True(TransactionCost.Estimate(CommandTable.Default, commands, view, level: ClusterLevel.First) > CommandLimits.WriteCostMax);
     }
 
     /// <summary>The runner also compares each reply with the one in pieces.</summary>
