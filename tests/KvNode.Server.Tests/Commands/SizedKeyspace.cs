@@ -46,7 +46,7 @@ internal sealed class SizedKeyspace : IDisposable
         Add("3", 3, 'm', FirstId, score: 0);
         AddChurn(churn, '~', firstId: 2 * FirstId);
         Write("XREADGROUP GROUP g c STREAMS stream stream3 > >", "XGROUP CREATE stream new 0", "XGROUP CREATECONSUMER stream g idle");
-        Write($"SET string {new string('a', 20 * size)}", "SET string3 123", "SET expiring v PX 100000", "PFADD hll3 a b c");
+        Write($"APPEND string {new string('a', 20 * size)}", "SET string3 123", "SET expiring v PX 100000", "PFADD hll3 a b c");
         WriteEach("PFADD hll", size, static i => $"{i}");
         _store.Store.Checkpoint();
         RemoveChurn(churn, '!', firstId: 1, "LPOP");

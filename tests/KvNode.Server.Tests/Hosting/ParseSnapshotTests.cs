@@ -247,12 +247,17 @@ public sealed class ParseSnapshotTests : IDisposable
         Assert.True(IsWholeCommands(Run(whole).Text));
     }
 
-    [Fact]
-    public void MemoryStaysConstantForALargeValue()
+    /// <summary>Beyond the default of --max-value a string comes in parts, and without its zeros.</summary>
+    [Theory]
+    [InlineData(64 << 20, 0, 64 << 20)]
+    [InlineData(100_000_000, 30_000_000, 30_000_000)]
+    public void MemoryStaysConstantForALargeValue(int length, int filled, int written)
     {
+        var value = new byte[length];
+        value.AsSpan(0, filled).Fill(1);
         using var file = new FileStream(Path.Combine(_directory, "large"), FileMode.Create, FileAccess.ReadWrite);
         using (var stream = new SnapshotStream(
-            new SnapshotHeader(1, 1, 0, 1, []), new RecordSource([new Record("a"u8.ToArray(), new byte[100_000_000])])))
+            new SnapshotHeader(1, 1, 0, 1, []), new RecordSource([new Record("a"u8.ToArray(), value)])))
         {
             var piece = new byte[1 << 20];
             int count;
@@ -267,7 +272,7 @@ public sealed class ParseSnapshotTests : IDisposable
         var before = GC.GetAllocatedBytesForCurrentThread();
         Assert.Equal(0, ParseSnapshot.Run(file, output, TextWriter.Null));
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
-        Assert.Equal(100_000_000 + "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$100000000\r\n\r\n".Length, output.Written);
+        Assert.InRange(output.Written, written, written + 10_000);
     }
 
     private static (int Code, string Text, string Error) Run(

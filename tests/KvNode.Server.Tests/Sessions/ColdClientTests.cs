@@ -2,6 +2,7 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Server.Execution;
+using KvNode.Storage;
 using KvNode.Storage.Tests;
 using Xunit;
 
@@ -88,12 +89,12 @@ public sealed class ColdClientTests
 
     [Theory]
     [InlineData("KEYS *nothing", "*0\r\n")]
-    [InlineData("STRLEN huge", ":3000001\r\n")]
+    [InlineData("STRLEN huge", ":1048576\r\n")]
     public async Task WalksAndLongValuesLeaveThreadsForShortReads(string command, string expected)
     {
         using var node = NewNode(readsLocally: true);
         using var client = node.Connect();
-        _ = client.Ask(Encode("SETRANGE huge 3000000 x"));
+        _ = client.Ask(Encode($"SET huge {new string('x', StoreLimits.WholeStringBytesMax)}"));
         node.Store.Checkpoint();
         var disk = new ColdDisk(node.Store);
         _ = client.Ask(Encode("EXISTS huga"));
@@ -108,6 +109,24 @@ public sealed class ColdClientTests
         Assert.Equal((true, true, ":400\r\n"), (isWaiting, isStarted, await reply));
         Assert.All(await Task.WhenAll(replies), other => Assert.Equal(expected, other));
         others.ForEach(static other => other.Dispose());
+    }
+
+    [Theory]
+    [InlineData("GETBIT huge 20000000", ":1\r\n")]
+    [InlineData("SETBIT huge 20000000 0", ":1\r\n")]
+    [InlineData("BITCOUNT huge 2000000 2000009", ":80\r\n")]
+    [InlineData("APPEND huge x", ":3000002\r\n")]
+    [InlineData("EXPIRE huge 100", ":1\r\n")]
+    public void APartOfALongStringNeedsOnlyItsOwnPages(string command, string expected)
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        _ = client.Ask(Encode("SETRANGE huge 3000000 x"));
+        _ = client.Ask(Encode("BITOP NOT huge huge"));
+        node.Store.Checkpoint();
+        var disk = new ColdDisk(node.Store);
+        Assert.Equal(expected, client.Ask(Encode(command)));
+        Assert.InRange(disk.Reads, 1, 12);
     }
 
     [Theory]
