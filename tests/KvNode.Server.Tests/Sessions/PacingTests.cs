@@ -51,7 +51,7 @@ public sealed class PacingTests
     }
 
     [Fact]
-    public void CopiesPayForManySmallWritesBeforeThem()
+    public async Task CopiesPayForManySmallWritesBeforeThem()
     {
         const int Members = 3000;
         using var node = new LoneNode();
@@ -60,14 +60,14 @@ public sealed class PacingTests
         var asked = client.Begin([.. Enumerable.Range(0, Members).SelectMany(static i => Encode($"SADD s {i}")), .. Repeat("SUNIONSTORE c s", 120)]);
         WaitFor(() => node.Services.Stats.CommandsProcessed > Members);
         node.ReleaseBatches();
-        _ = asked.GetAwaiter().GetResult();
+        _ = await asked;
         Assert.InRange(node.MostWrites, 1, Members + 100);
     }
 
     [Theory]
     [InlineData("SADD s m;SUNIONSTORE c s c;SET k v;COPY k l REPLACE;RENAME l m")]
     [InlineData("SETBIT b 99000000 1;SETBIT b 5 1;EXPIRE b 100;APPEND b x;SET k v")]
-    public void CheapWritesDoNotWaitForEachOther(string five)
+    public async Task CheapWritesDoNotWaitForEachOther(string five)
     {
         using var node = new LoneNode();
         using var client = node.Connect();
@@ -75,7 +75,7 @@ public sealed class PacingTests
         var asked = client.Begin(Repeat(five, 100));
         WaitFor(() => node.Services.Stats.CommandsProcessed >= 500);
         node.ReleaseBatches();
-        _ = asked.GetAwaiter().GetResult();
+        _ = await asked;
     }
 
     [Fact]
