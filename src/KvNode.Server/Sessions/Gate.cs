@@ -206,9 +206,8 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        var level = Level;
-        if (spec is not WriteCommand || (EstimateLimits.ArgumentsFit(spec, args, level, reply) && ShortNames.Fit(spec, args, level, reply)
-            && WholeStrings.Fit(spec, args, level, reply, services.RespLimits.ValueBytesMax)))
+        if (spec is not WriteCommand || (EstimateLimits.ArgumentsFit(spec, args, Level, reply) && ShortNames.Fit(spec, args, Level, reply)
+            && WholeStrings.Fit(spec, args, Level, reply, services.RespLimits.ValueBytesMax)))
         {
             return true;
         }

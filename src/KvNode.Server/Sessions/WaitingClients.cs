@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
