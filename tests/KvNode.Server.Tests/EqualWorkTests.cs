@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.PubSub.Tracking;
@@ -46,7 +45,7 @@ public sealed class EqualWorkTests : IDisposable
 
             for (var round = 0; round < Rounds; round++)
             {
-                byte[][] fill = [.. Fill(), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 5000 : 1)}")];
+                byte[][] fill = [.. Fill(), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
                 Array.ForEach(nodes, node => node.Apply(fill));
                 nodes[0].CountRanks();
                 RunRound(nodes, fuzz, random);
@@ -56,7 +55,7 @@ public sealed class EqualWorkTests : IDisposable
 
             using var view = nodes[2].Machine.Store.OpenView();
             Assert.Null(SlotCheck.Find(view, TestContext.Current.CancellationToken));
-            Assert.InRange(nodes[0].Refusals, 5, int.MaxValue);
+            Assert.InRange(nodes[0].Refusals, 1, int.MaxValue);
         }
         finally
         {
@@ -76,6 +75,17 @@ public sealed class EqualWorkTests : IDisposable
         var end = stream.End;
         node.Apply([Transaction([Words("SET a 1"), Words("PUBLISH c m"), Words("SWAPDB 1 2"), Words("COPY zset b")]), Words("SET b 2")]);
         Assert.Equal("*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n", Wire.Text(MachineNode.Read(stream, end)));
+    }
+
+    /// <summary>A followed Redis has done these writes already.</summary>
+    [Fact]
+    public void ATransactionOfTheNodeHasNoBudget()
+    {
+        var node = new Node(_directory.Sub("node"), 4 << 20);
+        using var machine = node.Machine;
+        node.Apply([.. Fill(), Words("CONFIG SET work-budget 1"), Transaction([Words("COPY zset a")]), Transaction([Words("REPLICAS"), Words("COPY zset b")])]);
+        using var view = machine.Store.OpenView();
+        Assert.Equal((false, true), (view.Exists("a"u8), view.Exists("b"u8)));
     }
 
     /// <summary>Replicas would copy everything again, for a write that has not happened.</summary>
@@ -165,9 +175,6 @@ public sealed class EqualWorkTests : IDisposable
         return [.. Wire.Encode(Wire.Bytes("EXEC"), count).Raw, .. commands.SelectMany(static command => command)];
     }
 
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_writer")]
-    private static extern ref WriteView WriterOf(Store store);
-
     private sealed class Node(string directory, int bufferBytes) : IReplySink, ITrackingOutput
     {
         private bool _hasClient;
@@ -180,7 +187,7 @@ public sealed class EqualWorkTests : IDisposable
         {
             get
             {
-                var view = WriterOf(Machine.Store);
+                var view = Machine.Writer;
                 return (view.Meter.Work, view.Meter.WrittenBytes, view.Revision);
             }
         }

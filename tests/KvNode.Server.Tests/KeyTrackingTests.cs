@@ -33,6 +33,22 @@ public sealed class KeyTrackingTests : IDisposable
     }
 
     [Fact]
+    public void AChangeThatIsTakenBackIsNotTold()
+    {
+        var tracking = new KeyTracking();
+        _ = Begin(tracking, TrackingModes.Broadcast);
+        tracking.BeginBatch();
+        tracking.Change("kept"u8);
+        var mark = tracking.Mark();
+        tracking.Change("undone"u8);
+        tracking.ChangeAll();
+        tracking.UndoTo(mark);
+        tracking.Release(hasWritten: true);
+        Write(tracking, "next");
+        _output.Expect(["kept", "next"]);
+    }
+
+    [Fact]
     public void TheFirstClientForgetsWhatWasAppliedWhileItCame()
     {
         var tracking = new KeyTracking();

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -37,6 +38,9 @@ internal sealed class MachineNode : IDisposable
     public Executor Executor { get; } = new(CommandTable.Default, new ServerStats());
 
     public ClusterState State => Executor.State;
+
+    /// <summary>Its meter has the counts of the last transaction.</summary>
+    public WriteView Writer => WriterOf(Store);
 
     /// <summary>The bytes for replicas from an offset on.</summary>
     public static byte[] Read(ReplicaBacklog stream, long first)
@@ -83,4 +87,7 @@ internal sealed class MachineNode : IDisposable
         Machine.Dispose();
         Store.Dispose();
     }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_writer")]
+    private static extern ref WriteView WriterOf(Store store);
 }

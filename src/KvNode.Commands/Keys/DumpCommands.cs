@@ -56,6 +56,9 @@ internal static class DumpCommands
 
         using var payload = new RespWriter { BytesMax = cx.Reply.BytesMax };
         var hasPayload = ValueDump.TryWrite(payload, cx.Db, cx.Args[1], info.Kind);
+
+        // The encoding and the checksum take about a nanosecond for each byte.
+        cx.Db.Meter.Compute(payload.Length / WorkMeter.StepPrice);
         if ((!hasPayload || cx.Level >= ClusterLevel.Second) && ValueDump.RefusalOf(cx.Db, cx.Args[1], info.Kind) is { } refusal)
         {
             cx.Reply.Error(Encoding.ASCII.GetBytes(refusal));

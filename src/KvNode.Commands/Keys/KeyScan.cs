@@ -180,6 +180,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     {
         var key = _cursor!.Key;
         _visitedBytes += ScanWalk.VisitBytes + key.Length;
+        view.Meter.Compute(_matcher?.StepsFor(key.Length) ?? 0);
         return _cursor.IsLive && (_matcher is null || _matcher.Matches(key));
     }
 

@@ -413,7 +413,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
 /// <summary>A place in the replies of a batch.</summary>
 /// <param name="Pieces">So many were put aside.</param>
 /// <param name="Length">Of the buffer.</param>
-/// <param name="RunStart">Where the present run's replies begin in it.</param>
+/// <param name="RunStart">The start of the present run's replies in it.</param>
 internal readonly record struct ReplyMark(int Pieces, int Length, int RunStart);
 
 /// <summary>Consecutive reads of one connection that must run again.</summary>

@@ -170,6 +170,20 @@ public sealed class WorkBudgetTests : IDisposable
         Assert.InRange(_node.LargestBuffer, 0, 24 << 20);
     }
 
+    [Theory]
+    [InlineData("KEYS #")]
+    [InlineData("SCAN 0 MATCH #")]
+    [InlineData("PDEL #")]
+    public void ALongPatternCostsMoreThanAShortOne(string command)
+    {
+        const string Loop = "for i = 1, 10 do redis.call(unpack(ARGV)) end return 1";
+        _ = _client.Ask(Raw("SET", new string('a', 60_000), "v"), Lines("CONFIG SET work-budget 3"));
+        Assert.Equal(":1\r\n", Run("*b"));
+        Assert.StartsWith("-ERR 'eval' needs more work", Run(string.Concat(Enumerable.Repeat("*a", 500)) + "b"), StringComparison.Ordinal);
+
+        string Run(string pattern) => _client.Ask(["EVAL", Loop, "0", .. command.Replace("#", pattern, StringComparison.Ordinal).Split(' ')]);
+    }
+
     /// <summary>No count of a stretch helps to find one of them.</summary>
     [Fact]
     public void MembersWithALongCommonBeginningArePaidOneByOne()

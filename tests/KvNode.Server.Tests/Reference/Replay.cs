@@ -110,7 +110,8 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
             _ => throw new FormatException($"no such form: {words[0]}"),
         });
         var used = WritesOf(_node.Executor).ScriptBudget.Writes;
-        var price = words[0] is "multi" or "script" ? $" | steps {used.Steps}{(_level == 1 ? $" walked {used.Walked}" : "")}" : "";
+        var counted = _level == 1 ? $"walked {used.Walked}" : $"work {_node.Writer.Meter.Work} bytes {_node.Writer.Meter.WrittenBytes}";
+        var price = words[0] is "multi" or "script" ? $" | steps {used.Steps} {counted}" : "";
         return $"{Show(_replies.ToArray())}{price} | replicas {Show(TakeStream())}";
     }
 

@@ -116,6 +116,7 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
         }
 
         _visited++;
+        view.Meter.Compute(_matcher?.StepsFor(name.Length) ?? 0);
         return _matcher is null || _matcher.Matches(name);
     }
 

@@ -111,7 +111,7 @@ public readonly struct ItemOrder
 
     /// <summary>Charges a search by the counts of stretches. Each node has other stretches, so the price is that of half a stretch of items with
     /// names as long as this one.</summary>
-    /// <param name="name">Where the search ends.</param>
+    /// <param name="name">The end of the search.</param>
     internal void ChargeSearch(scoped ReadOnlySpan<byte> name)
     {
         const int Passed = ItemRanks.StretchItems / 2;

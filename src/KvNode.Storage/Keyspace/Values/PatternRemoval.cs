@@ -82,6 +82,7 @@ public static class PatternRemoval
         // The tombstones differ between nodes, so only the walk is charged.
         view.KeysWalked += passed;
         view.Meter.Visit(bytes, passed);
+        view.Meter.Compute(matcher.StepsFor(bytes));
         return singles + ranged;
     }
 }
