@@ -43,7 +43,9 @@ internal sealed class MemberList(int bytesMax, WorkMeter? meter = null)
         if (_bytes.Length - _length < member.Length)
         {
             var size = (int)Math.Min(bytesMax, Math.Max(2L * _bytes.Length, _length + (long)member.Length));
-            meter?.Hold(size - _bytes.Length);
+
+            // The shorter array counts on: the garbage collector may free it much later.
+            meter?.Hold(size);
             Array.Resize(ref _bytes, size);
         }
 
