@@ -9,7 +9,7 @@ internal sealed class InlineCursor
 {
     private InlineItems _items;
 
-    // One for each item, in the order of the items. Those from _derivedFrom on stand for derived items.
+    // One for each item, in the order of the items. The entries from _derivedFrom on stand for derived items.
     private InlineEntry[] _entries = [];
     private int _derivedFrom;
 

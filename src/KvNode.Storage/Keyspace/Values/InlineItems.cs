@@ -55,7 +55,7 @@ internal struct InlineItems
         get => Draft is null ? new ReadOnlySpan<byte>((byte*)_stored, _length) : new ReadOnlySpan<byte>(Draft, 0, _length);
     }
 
-    /// <summary>A new collection may begin with inline items. Those of the system are few, and features keep them open while others use them.</summary>
+    /// <summary>A new collection may begin with inline items. The system database is left out: features open a key there twice at a time.</summary>
     public static bool AreAllowed(ValueLayout layout, int database) => layout.Packing != ItemPacking.None && database != KeyspaceView.SystemDatabase;
 
     /// <summary>The items of this kind have no entries of their own: see <see cref="ItemPacking.ByValue"/>.</summary>
