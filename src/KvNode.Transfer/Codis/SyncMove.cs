@@ -81,8 +81,10 @@ internal sealed class SyncMove(AsyncContext cx, MoveTarget target)
         var asked = WriteGreeting(writer, connection);
         for (var next = 0; next < keys.Count;)
         {
-            next = WriteKeys(writer, asked, keys, next);
-            if (asked.Count > 0 && await ExchangeAsync(connection, batch, writer.Written.ToArray(), asked) is { } error)
+            // The payload of a long string takes seconds to make, and the batch must stay held meanwhile.
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cx.Gone);
+            (next, var bytes) = await batch.HoldWhileAsync(Task.Run(() => (WriteKeys(writer, asked, keys, next), writer.Written.ToArray())), stop);
+            if (asked.Count > 0 && await ExchangeAsync(connection, batch, bytes, asked) is { } error)
             {
                 return error;
             }
