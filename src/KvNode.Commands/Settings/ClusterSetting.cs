@@ -14,6 +14,9 @@ internal sealed record ClusterSetting(
     Func<ClusterSettings, string> TextOf,
     Func<ClusterSettings, string, (ClusterSettings? Changed, string Problem)> Change)
 {
+    /// <summary>The first cluster level at which every node knows the setting.</summary>
+    public int Level { get; init; } = ClusterLevel.First;
+
     public static ClusterSetting Number(
         string name, Bounds bounds, string meaning, Func<ClusterSettings, long> get, Func<ClusterSettings, long, ClusterSettings> set) =>
         Number(name, bounds.Min, bounds.Max, meaning, get, set);

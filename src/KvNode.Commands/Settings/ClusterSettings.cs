@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using KvNode.Commands.PubSub.Events;
+using KvNode.Protocol.Client;
 using KvNode.Scripts;
 using KvNode.Storage;
 
@@ -22,7 +23,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Number(
             "work-budget", CommandLimits.WorkBudgetMs,
             "Work that one write, script or transaction may do, in about the milliseconds that Redis takes for it. Each also allows 224 KiB of memory.",
-            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }),
+            static settings => settings.WorkBudgetMs, static (settings, value) => settings with { WorkBudgetMs = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Number(
             "script-steps", CommandLimits.ScriptSteps, "Steps that one script may take. About 100 million take a second.",
             static settings => settings.ScriptSteps, static (settings, value) => settings with { ScriptSteps = value }),
@@ -71,6 +72,14 @@ internal sealed record ClusterSettings
             "masterauth", "Password for that Redis, and for servers to which keys move; empty for none.",
             static settings => settings.ForeignPassword, static (settings, value) => settings with { ForeignPassword = value }),
         ClusterSetting.YesOrNo(
+            "tls-replication", "Whether the cluster follows another Redis over TLS.",
+            static settings => settings.FollowsByTls ? "yes" : "no", static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = ClusterLevel.Second },
+        new ClusterSetting(
+            "replicaof-tls", "Files for that link, which each node needs: `cacert=FILE&cert=FILE&key=FILE&sni=NAME`, or some of them. By default those of the node's `--tls` flags.",
+            static settings => settings.ForeignTls,
+            static (settings, text) => text.Length <= CommandLimits.SettingTextMax && TlsOptions.TryParse(text, out _)
+                ? (settings with { ForeignTls = text }, "") : (null, "argument must be like cacert=FILE&cert=FILE&key=FILE&sni=NAME")) { Level = ClusterLevel.Second },
+        ClusterSetting.YesOrNo(
             "replicaof-skip-unknown", "Whether the cluster leaves out what it cannot store when it follows another Redis, and counts it in `master_skipped`; or does not follow.",
             static settings => settings.SkipsUnknown ? "yes" : "no", static (settings, value) => settings with { SkipsUnknown = value == "yes" }),
         new ClusterSetting(
@@ -109,6 +118,11 @@ internal sealed record ClusterSettings
     public string ForeignUser { get; private init; } = "";
 
     public string ForeignPassword { get; private init; } = "";
+
+    public bool FollowsByTls { get; private init; }
+
+    /// <summary>The text of <see cref="TlsOptions"/>.</summary>
+    public string ForeignTls { get; private init; } = "";
 
     /// <summary>REPLICAOF leaves out what cannot be stored here.</summary>
     public bool SkipsUnknown { get; private init; }

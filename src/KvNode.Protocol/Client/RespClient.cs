@@ -64,20 +64,30 @@ internal sealed class RespClient : IDisposable
 
     /// <summary>Connects, without a login.</summary>
     /// <param name="timeoutMs">A blocking call fails when no byte moves for so long.</param>
-    /// <exception cref="IOException">There is no such server, or this machine does not trust its certificate.</exception>
+    /// <exception cref="IOException">There is no such server, or the TLS handshake fails.</exception>
     public static RespClient Connect(ServerAddress address, int timeoutMs = ToolTimeoutMilliseconds, int replyBytesMax = ProtocolLimits.ReplyBytesMax)
     {
+        string? distrust = null;
+        var tls = address.HasTls ? address.Tls.Load(address.Host, problem => distrust = problem)
+            : address.Tls == TlsOptions.None ? null
+            : throw new IOException("cacert, cert, key and sni need an address that begins with rediss://");
         var client = new RespClient(Dial(address), address.HasTls, replyBytesMax);
         try
         {
+            if (tls is not null)
+            {
+                client._socket.ReceiveTimeout = client._socket.SendTimeout = ConnectMilliseconds;
+                ((SslStream)client._stream).AuthenticateAsClient(tls);
+            }
+
             client._socket.ReceiveTimeout = client._socket.SendTimeout = timeoutMs;
-            (client._stream as SslStream)?.AuthenticateAsClient(address.Host);
             return client;
         }
-        catch (AuthenticationException e)
+        catch (Exception e) when (e is AuthenticationException or IOException)
         {
             client.Dispose();
-            throw new IOException($"{e.Message}. If the authority is your own, name its certificate in the variable SSL_CERT_FILE", e);
+            var reason = IsTimeout(e) ? "no answer; its port may not speak TLS" : $"{e.GetBaseException().Message.TrimEnd('.')}; {GuessAt(address)}, or its port does not speak TLS";
+            throw new IOException($"the TLS handshake failed: {distrust ?? reason}");
         }
         catch
         {
@@ -108,10 +118,21 @@ internal sealed class RespClient : IDisposable
     /// <returns>The server's error; null: it accepts commands.</returns>
     public string? LogIn(ServerAddress address)
     {
-        var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
-        var reply = login is { IsError: true } ? login : Ask("PING");
-        return reply.IsError ? reply.ToString() : null;
+        try
+        {
+            var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
+            var reply = login is { IsError: true } ? login : Ask("PING");
+            return reply.IsError ? reply.ToString() : null;
+        }
+        catch (IOException e) when (e is not ReplyFormatException && !IsTimeout(e))
+        {
+            // In TLS 1.3 a client hears only now that the server has refused it.
+            throw new IOException($"no answer to the first command ({e.GetBaseException().Message.TrimEnd('.')}); {GuessAt(address)}", e);
+        }
     }
+
+    /// <summary>A blocking call has failed because no byte moved.</summary>
+    public static bool IsTimeout(Exception e) => e.InnerException is SocketException { SocketErrorCode: SocketError.TimedOut or SocketError.WouldBlock };
 
     /// <summary>Adds a command. <see cref="Read"/> returns the replies in the same order.</summary>
     public void Send(params ReadOnlySpan<byte[]> words) => _commands.Command(words);
@@ -196,6 +217,12 @@ internal sealed class RespClient : IDisposable
         _start = _end;
         return bytes;
     }
+
+    /// <summary>The usual reason why a server hangs up on a new connection.</summary>
+    private static string GuessAt(ServerAddress address) =>
+        !address.HasTls ? "perhaps it expects TLS"
+        : address.Tls.CertificateFile.Length == 0 ? "perhaps it wants a client certificate, which cert=FILE and key=FILE name"
+        : $"perhaps it does not accept the client certificate '{address.Tls.CertificateFile}'";
 
     private static Socket Dial(ServerAddress address)
     {

@@ -8,10 +8,12 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
     private const int DefaultPort = 6379;
     private const string TlsScheme = "rediss";
 
-    /// <summary>The connection is encrypted, and the server needs a certificate that this machine trusts.</summary>
+    /// <summary>The connection is encrypted, and the server needs a certificate that is trusted.</summary>
     public bool HasTls { get; init; }
 
-    /// <param name="text"><c>host:port</c>, or <c>redis://user:password@host:port</c>; <c>rediss</c> is TLS.</param>
+    public TlsOptions Tls { get; init; } = TlsOptions.None;
+
+    /// <param name="text"><c>host:port</c>, or <c>redis://user:password@host:port</c>; <c>rediss</c> is TLS, and its query has the <see cref="TlsOptions"/>.</param>
     /// <returns>Null: it is no address. A path belongs to a file that is missing, or to a database, and all of them are meant here.</returns>
     public static ServerAddress? Parse(string text)
     {
@@ -22,12 +24,15 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
             return null;
         }
 
+        // The addresses of other tools have further options, and the log has such addresses.
+        _ = TlsOptions.TryParse(uri.Query.TrimStart('?'), out var tls);
         var login = uri.UserInfo.Split(':', 2);
         return new ServerAddress(uri.IdnHost, uri.Port < 0 ? DefaultPort : uri.Port)
         {
             User = login.Length == 2 ? Uri.UnescapeDataString(login[0]) : "",
             Password = Uri.UnescapeDataString(login[^1]),
             HasTls = uri.Scheme == TlsScheme,
+            Tls = tls,
         };
     }
 

@@ -15,6 +15,8 @@ internal static class RdbPayload
 
     public const int FooterBytes = sizeof(ushort) + sizeof(ulong);
 
+    private const int Redis7Version = 10;
+
     // Of Redis 8.6, Redis 8.8 and Valkey 9. They differ from earlier ones only by further types.
     private const int VersionMax = 13;
     private const int NewestVersion = 14;
@@ -35,6 +37,9 @@ internal static class RdbPayload
 
     /// <summary>Whether the program reads this version of the format, in a payload or in a file.</summary>
     public static bool Knows(int version, bool takesNewest) => version <= VersionMax || (version is NewestVersion or ValkeyVersion && takesNewest);
+
+    /// <summary>Redis 7.0 refuses this payload, which <see cref="TryOpen"/> has accepted.</summary>
+    public static bool IsNewerThanRedis7(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadUInt16LittleEndian(payload[^FooterBytes..]) > Redis7Version;
 
     /// <summary>Adds version and checksum to a type and its value.</summary>
     public static void Close(RespWriter payload)

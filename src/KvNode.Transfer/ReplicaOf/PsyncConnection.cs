@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Net.Sockets;
 using System.Text;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
@@ -11,6 +10,7 @@ namespace KvNode.Transfer.ReplicaOf;
 internal sealed class PsyncConnection : IDisposable
 {
     private const int LineBytesMax = 1024;
+    private const string ValkeyVersion = "9.0.0";
     private const string Silent = "it has been silent for too long";
 
     private readonly ServerAddress _address;
@@ -80,15 +80,18 @@ internal sealed class PsyncConnection : IDisposable
             {
                 if (_source.LogIn(_address) is { } refusal)
                 {
-                    throw new IOException($"it does not let the cluster in: {refusal}");
+                    throw new IOException($"it refuses the login: {refusal}");
                 }
 
                 // An old source does not know all of these, and need not.
                 _ = port > 0 ? _source.Ask("REPLCONF", "listening-port", port.ToString(CultureInfo.InvariantCulture)) : null;
                 _ = _source.Ask("REPLCONF", "capa", "eof", "capa", "psync2");
+
+                // Valkey would assume an old replica, and hang up at the first field that expires. Redis answers an error.
+                _ = _source.Ask("REPLCONF", "version", ValkeyVersion);
             }
         }
-        catch (IOException e) when (IsTimeout(e))
+        catch (IOException e) when (RespClient.IsTimeout(e))
         {
             throw new IOException(Silent, e);
         }
@@ -98,6 +101,7 @@ internal sealed class PsyncConnection : IDisposable
     /// <param name="id">The name of the source's history; null: there is no offset.</param>
     /// <returns>Whether all keys come first, and the offset at which the stream goes on.</returns>
     /// <exception cref="IOException">The source accepts no replica now.</exception>
+    /// <exception cref="PsyncForbiddenException">It will accept none later either.</exception>
     public (bool IsFullSync, string Id, long Offset) Follow(string? id, long offset)
     {
         new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
@@ -108,6 +112,7 @@ internal sealed class PsyncConnection : IDisposable
             ["+CONTINUE", var newId, ..] => (false, newId, offset),
             ["+CONTINUE"] => (false, id!, offset),
             ["+FULLRESYNC", var newId, var text] when long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var start) => (true, newId, start),
+            ["-NOPERM", ..] or ["-ERR", "unknown", ..] => throw new PsyncForbiddenException($"it forbids PSYNC: {answer[1..]}"),
             _ => throw new IOException($"it does not accept a replica now: {answer}"),
         };
     }
@@ -136,8 +141,6 @@ internal sealed class PsyncConnection : IDisposable
         }
     }
 
-    private static bool IsTimeout(Exception e) => e.InnerException is SocketException { SocketErrorCode: SocketError.TimedOut or SocketError.WouldBlock };
-
     private void Send(params string[] words)
     {
         lock (_source)
@@ -162,9 +165,12 @@ internal sealed class PsyncConnection : IDisposable
         catch (Exception e)
         {
             // The thread that reads learns it.
-            _spool.End(IsTimeout(e) ? new IOException(Silent) : e);
+            _spool.End(RespClient.IsTimeout(e) ? new IOException(Silent) : e);
             _hasEnded = true;
             _news.Set();
         }
     }
 }
+
+/// <summary>The source has no PSYNC, or none for this user. Managed services are so.</summary>
+internal sealed class PsyncForbiddenException(string message) : IOException(message);

@@ -21,7 +21,7 @@ internal sealed class SourceFile(PsyncConnection connection)
     /// <exception cref="IOException">The source sends no keys.</exception>
     public void Open()
     {
-        var length = connection.ReadLine();
+        var length = ReadLength();
         if (length.StartsWith(OpenLength, StringComparison.Ordinal))
         {
             _mark = Encoding.Latin1.GetBytes(length[OpenLength.Length..]);
@@ -44,6 +44,18 @@ internal sealed class SourceFile(PsyncConnection connection)
         if (_mark.Length > 0 ? !mark.AsSpan().SequenceEqual(_mark) : Bytes != BytesInAll)
         {
             throw new RdbFormatException("their file does not end where the source has announced it");
+        }
+    }
+
+    private string ReadLength()
+    {
+        try
+        {
+            return connection.ReadLine();
+        }
+        catch (IOException e)
+        {
+            throw new IOException($"it has accepted the replica and sent no keys ({e.Message}); its own log says why", e);
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
@@ -44,7 +45,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
     /// <summary>A link that fails because the node has just lost its leadership is no news for the log.</summary>
     private bool IsWanted => !_stopping.IsCancellationRequested && _host.IsLeader && OrderOf(_host) is not null;
 
-    private (string User, string Password) Login => (ClusterSettings.Of(_host.Store).ForeignUser, ClusterSettings.Of(_host.Store).ForeignPassword);
+    private ServerAddress Login => AddressOf(new Source("", 0), ClusterSettings.Of(_host.Store));
 
     /// <returns>Null: the cluster has no source, or somebody has paused the link.</returns>
     public static SourceOrder? OrderOf(IFeatureHost host) =>
@@ -152,7 +153,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
 
         var settings = ClusterSettings.Of(_host.Store);
-        using var connection = new PsyncConnection(new ServerAddress(source.Host, source.Port, settings.ForeignUser, settings.ForeignPassword), _directory);
+        using var connection = new PsyncConnection(AddressOf(source, settings), _directory);
         _connection = connection;
         connection.Greet(int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture));
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;
@@ -174,6 +175,21 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         using var writes = new SourceWrites(log, skipped, _host);
         using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs);
         stream.Run();
+    }
+
+    /// <summary>As in Redis, the node's own files serve for TLS unless the settings name others.</summary>
+    private ServerAddress AddressOf(Source source, ClusterSettings settings)
+    {
+        var address = new ServerAddress(source.Host, source.Port, settings.ForeignUser, settings.ForeignPassword);
+        if (!settings.FollowsByTls)
+        {
+            return address;
+        }
+
+        _ = TlsOptions.TryParse(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(settings.ForeignTls)), out var tls);
+        tls = tls.AuthorityFile.Length > 0 ? tls : tls with { AuthorityFile = _host.Setting("tls-ca-cert-file") ?? "" };
+        tls = tls is { CertificateFile: "", KeyFile: "" } ? tls with { CertificateFile = _host.Setting("tls-cert-file") ?? "", KeyFile = _host.Setting("tls-key-file") ?? "" } : tls;
+        return address with { HasTls = true, Tls = tls };
     }
 
     private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)

@@ -71,7 +71,7 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
             _taken += taken;
             if (status == ReadStatus.Command)
             {
-                Take(args);
+                TakePlain(args);
                 _offset = _isWithinTransaction ? _offset : _taken;
             }
             else if (status != ReadStatus.NeedMore)
@@ -83,9 +83,22 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
         }
     }
 
+    private void TakePlain(CommandArgs args)
+    {
+        if (PlainCommands.Of(args, HasFieldTimes) is not { } commands)
+        {
+            Take(args);
+            return;
+        }
+
+        foreach (var command in commands)
+        {
+            Take(CommandReader.Parse(command));
+        }
+    }
+
     private void Take(CommandArgs args)
     {
-        args = PlainCommands.Of(args, HasFieldTimes);
         _ = CommandTable.Default.TryFindForClients(args, out var spec);
         switch (spec?.Name)
         {

@@ -25,6 +25,17 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
+        if (SlotMigration.IsNote(args))
+        {
+            return;
+        }
+
+        if (SlotMigration.IsTrim(args))
+        {
+            log.Commit(log.Position with { Phase = SourcePhase.Connect });
+            throw new SourceException("it has deleted the keys of slots that another master has, so all keys are copied anew");
+        }
+
         if (Problem(spec, args, database) is not { } problem)
         {
             _rewritten.Reset();

@@ -152,7 +152,7 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
     }
 
     /// <param name="sender">The node that has answered CLUSTER SLOTS.</param>
-    private static ServerAddress AddressOf(ServerReply node, ServerAddress sender) =>
+    public static ServerAddress AddressOf(ServerReply node, ServerAddress sender) =>
         sender with { Host = node.Items[0].ToString() is { Length: > 0 } host ? host : sender.Host, Port = Number(node.Items[1]) };
 
     private static int Number(ServerReply reply) => int.Parse(Encoding.ASCII.GetString(reply.Text!), System.Globalization.CultureInfo.InvariantCulture);

@@ -12,6 +12,8 @@ namespace KvNode.Transfer.Sync;
 /// order. So the cluster is asked about the keys of each batch, and only the sync of a key's present master writes it.</para>
 /// <para>A key may move after this question. Its deletion is still to come then. So each write that is left out makes the other sync read the key
 /// anew, and that undoes whatever the two syncs have mixed.</para>
+/// <para>An atomic migration (<see cref="SlotMigration"/>) makes the keys by commands that would add to what the target has, so these keys are
+/// read anew too. Redis then deletes whole slots without naming their keys, and their present master is asked for them.</para>
 /// </remarks>
 internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepairs repairs, SyncKeys wanted) : IStreamTarget, IDisposable
 {
@@ -21,13 +23,34 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     // The number of each key, in the order in which they came.
     private readonly OrderedDictionary<SourceKey, int> _keys = [];
 
+    private readonly List<SlotRange> _trimmed = [];
+
+    // Behind the last command that was added here.
+    private SlotImports _imports = writes.Imports;
+
     public bool IsFull => _bytes.Length >= TransferLimits.SyncBatchBytes || _commands.Count >= TransferLimits.SyncBatchCommands;
 
     public void Dispose() => _bytes.Dispose();
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
-        var numbers = new List<int>();
+        if (SlotMigration.IsTrim(args))
+        {
+            _trimmed.AddRange(SlotMigration.SlotsOfTrim(args));
+            return;
+        }
+
+        if (SlotMigration.IsNote(args))
+        {
+            if (SlotMigration.ImportOf(args) is var (name, slots))
+            {
+                _commands.Add(new Command(spec, default, database, offset, []) { Imports = _imports = _imports.With(name, slots) });
+            }
+
+            return;
+        }
+
+        var (numbers, isImported) = (new List<int>(), false);
         foreach (var named in spec is null ? [] : CommandKeys.Of(spec, args))
         {
             if (wanted.Has(args[named.At]))
@@ -35,20 +58,28 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
                 var key = new SourceKey(database, Encoding.Latin1.GetString(args[named.At]));
                 _ = _keys.TryAdd(key, _keys.Count);
                 numbers.Add(_keys[key]);
+                isImported |= !_imports.IsEmpty && _imports.Contains(ClusterSlots.Of(args[named.At]));
             }
         }
 
-        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers));
+        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers) { IsImported = isImported });
         _bytes.Raw(args.Raw);
     }
 
     public bool Commit(long offset, int database, bool waits)
     {
+        RequestTrimmed();
         var homes = source.Locate(_keys.Keys);
         var requested = new HashSet<int>();
         foreach (var command in _commands)
         {
-            if (command.Keys.TrueForAll(number => homes[number].Stranger is null))
+            if (command.Imports is { } imports)
+            {
+                writes.Imports = imports;
+                continue;
+            }
+
+            if (!command.IsImported && command.Keys.TrueForAll(number => homes[number].Stranger is null))
             {
                 writes.Add(command.Spec, CommandReader.Parse(_bytes.Written[command.Bytes]), command.Database, command.Offset);
                 continue;
@@ -66,6 +97,21 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         return writes.Commit(offset, database, waits);
     }
 
+    /// <summary>The writes of this batch to these keys are left out anyway, so the requests may come before them.</summary>
+    private void RequestTrimmed()
+    {
+        foreach (var key in _trimmed.Count == 0 ? [] : source.KeysIn(_trimmed))
+        {
+            if (wanted.Has(Encoding.Latin1.GetBytes(key.Name)))
+            {
+                repairs.Request(key, stranger: null, long.MaxValue);
+                writes.SendIfFull();
+            }
+        }
+
+        _trimmed.Clear();
+    }
+
     private void HandOver(SourceKey key, KeyHome home, long offset)
     {
         if (home is { Stranger: not null, HasKey: false })
@@ -79,5 +125,12 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
         repairs.Request(key, home.Stranger, offset);
     }
 
-    private sealed record Command(CommandSpec? Spec, Range Bytes, int Database, long Offset, List<int> Keys);
+    private sealed record Command(CommandSpec? Spec, Range Bytes, int Database, long Offset, List<int> Keys)
+    {
+        /// <summary>It makes a key that is on its way to the source.</summary>
+        public bool IsImported { get; init; }
+
+        /// <summary>Not null: it only begins or ends an import, and these remain.</summary>
+        public SlotImports? Imports { get; init; }
+    }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Protocol.Client;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
@@ -88,6 +89,22 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     /// <summary>Asks the cluster where keys are now.</summary>
     public KeyHome[] Locate(IReadOnlyList<SourceKey> keys) => IsCluster ? Twice(() => LocateOnce(keys)) : [.. keys.Select(_ => _home)];
+
+    /// <summary>Asks the present masters of slots for their keys, one slot at a time. Only Redis needs it, whose cluster has one database.</summary>
+    public IEnumerable<SourceKey> KeysIn(IReadOnlyList<SlotRange> slots)
+    {
+        foreach (var owned in Twice(() => PeerAt(address).Connection.Require("CLUSTER", "SLOTS")).Items)
+        {
+            var (range, master) = (SlotMigration.Ranges([$"{owned.Items[0]}", $"{owned.Items[1]}"])[0], ClusterNodes.AddressOf(owned.Items[2], address));
+            foreach (var slot in slots.SelectMany(static wanted => Enumerable.Range(wanted.First, Math.Max(0, wanted.Last - wanted.First + 1))).Where(range.Contains))
+            {
+                foreach (var key in Twice(() => PeerAt(master).Connection.Require("CLUSTER", "GETKEYSINSLOT", $"{slot}", $"{int.MaxValue}")).Items)
+                {
+                    yield return new SourceKey(Database: 0, key.ToString());
+                }
+            }
+        }
+    }
 
     /// <summary>Reads keys of the source's own shard. It leaves out one that has moved meanwhile.</summary>
     /// <param name="id">The history of the stream that the caller reads.</param>

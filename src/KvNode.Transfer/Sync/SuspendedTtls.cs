@@ -29,6 +29,10 @@ internal static class SuspendedTtls
     public static bool ChangesTime(CommandArgs args) =>
         args.Count > 1 && (Ascii.EqualsIgnoreCase(args[0], "PEXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "EXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "PERSIST"u8));
 
+    /// <summary>The same for fields of a hash.</summary>
+    public static bool ChangesFieldTime(CommandArgs args) =>
+        args.Count > 1 && (Ascii.EqualsIgnoreCase(args[0], "HPEXPIREAT"u8) || Ascii.EqualsIgnoreCase(args[0], "HPERSIST"u8));
+
     /// <summary>Writes a command of the stream with another time.</summary>
     /// <param name="holds">The target has not caught up.</param>
     /// <returns>False: there is no time in it, or it can stay.</returns>

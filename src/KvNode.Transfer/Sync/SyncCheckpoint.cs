@@ -11,12 +11,16 @@ internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset,
 {
     private const string None = "-";
     private const string Held = "held";
+    private const string Importing = "import=";
 
     /// <summary>Some keys of the target have no real times of expiry yet, see <see cref="SuspendedTtls"/>.</summary>
     public bool HoldsTimes { get; init; }
 
     /// <summary>Counts the further batches at this offset, so that no two batches have the same checkpoint.</summary>
     public int Step { get; init; }
+
+    /// <summary>The text of the <see cref="SlotImports"/> at this offset.</summary>
+    public string Imports { get; init; } = "";
 
     /// <summary>Nothing was copied yet.</summary>
     /// <param name="number">See <see cref="SyncOptions.Number"/>.</param>
@@ -35,10 +39,11 @@ internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset,
             ? new SyncCheckpoint(fullSyncId, id == None ? "" : id, position, number)
             {
                 HoldsTimes = rest is [Held, ..],
+                Imports = Array.Find(rest, static word => word.StartsWith(Importing, StringComparison.Ordinal))?[Importing.Length..] ?? "",
                 Step = rest is [.., var last] && int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var step) ? step : 0,
             }
             : null;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
-        $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Step > 0 ? $" {Step}" : "")}");
+        $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Imports.Length > 0 ? " " + Importing + Imports : "")}{(Step > 0 ? $" {Step}" : "")}");
 }

@@ -72,12 +72,12 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         Close();
     }
 
-    /// <summary>Writes a RESTORE of the source as other commands if its value is ambiguous.</summary>
+    /// <summary>Writes a RESTORE of the source as other commands if its value is ambiguous, or newer than some targets.</summary>
     /// <param name="key">Its name at the target.</param>
     /// <returns>False: the target can get the command as it is.</returns>
     public bool TryReplaceRestore(int database, ReadOnlySpan<byte> key, CommandArgs args)
     {
-        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !IsAmbiguous(value))
+        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !(IsAmbiguous(value) || RdbPayload.IsNewerThanRedis7(args[3])))
         {
             return false;
         }
@@ -85,7 +85,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         Begin(database, key).Command("DEL"u8, key);
         if (!TryMake(database, key.ToArray(), value))
         {
-            throw new RdbFormatException("a value is damaged");
+            return IsAmbiguous(value) ? throw new RdbFormatException("a value is damaged") : false;
         }
 
         if (!args[2].SequenceEqual("0"u8))

@@ -37,6 +37,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             {
                 throw new SyncException($"the source: {e.Message}");
             }
+            catch (RdbFormatException e) when (e.IsOfImport)
+            {
+                // Each attempt makes the source write all its keys, so the pauses grow.
+                _hasWorked = false;
+                progress.Note("the source is importing slots, and the full sync waits for the end of that migration");
+            }
             catch (KeyExpiredException e)
             {
                 progress.Note(e.Message + Leftovers);
@@ -136,7 +142,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private SyncCheckpoint Copy(ISyncTarget target, RdbInput input, Action copied)
     {
         (progress.Phase, progress.Keys, progress.KeysLeftOut, progress.Offset) = (SyncPhase.Copy, 0, 0, 0);
-        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true };
+        using var file = new RdbFile(input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { CopiesUnknown = true, RefusesImport = true };
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, SyncCheckpoint.Start(options.Number), copied);
         var checkpoint = copy.Run(file, options.Pair.Flushes, holds: true);
         _streamDatabase = file.StreamDatabase;

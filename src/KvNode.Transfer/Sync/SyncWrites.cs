@@ -25,7 +25,23 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public bool IsFull => target.Bytes >= TransferLimits.SyncBatchBytes || target.Count >= TransferLimits.SyncBatchCommands;
 
+    /// <summary>Behind the last command that was added.</summary>
+    public SlotImports Imports
+    {
+        get => SlotImports.Parse(_checkpoint.Imports);
+        set => _checkpoint = _checkpoint with { Imports = value.ToString() };
+    }
+
     public void Dispose() => _rewritten.Dispose();
+
+    /// <summary>Sends a full batch. No command of the stream may have been added since the last commit.</summary>
+    public void SendIfFull()
+    {
+        if (IsFull)
+        {
+            Send(_checkpoint.Offset, _checkpoint.Database);
+        }
+    }
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
@@ -137,9 +153,10 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     }
 
     /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
-    /// reply tells that from a key that is new at the source too.</summary>
+    /// reply tells that from a key that is new at the source too. Times of hash fields are never held.</summary>
     private bool MayHaveExpired(CommandArgs args, long offset) =>
-        !_checkpoint.HoldsTimes && SuspendedTtls.ChangesTime(args) && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
+        ((!_checkpoint.HoldsTimes && SuspendedTtls.ChangesTime(args)) || SuspendedTtls.ChangesFieldTime(args))
+        && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
 
     /// <summary>Serves requests until none is left, or until the stream has to catch up with the keys that were read.</summary>
     private void Repair(long offset, int database, bool isLast)

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
-using KvNode.Raft.Transport;
+using KvNode.Sockets;
 using Xunit;
 
 namespace KvNode.Raft.Tests.Transport;

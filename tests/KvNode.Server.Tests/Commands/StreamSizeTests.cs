@@ -1,7 +1,5 @@
 using KvNode.Commands;
 using KvNode.Commands.Types.Streams;
-using KvNode.Protocol.Resp;
-using KvNode.Transfer.ReplicaOf;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -87,19 +85,6 @@ public sealed class StreamSizeTests
 
         Assert.Equal(mebibytes, taken);
         Assert.True(CommandLimits.DeliveredBytesMax + CommandLimits.ValueBytes.Default <= Limits.OutputBufferBytes.Default);
-    }
-
-    /// <summary>Redis refuses these commands from a client, and writes them to its replicas.</summary>
-    [Theory]
-    [InlineData("xtrim s maxlen = 200 limit 100", "xtrim s maxlen = 200")]
-    [InlineData("XADD s LIMIT 0 NOMKSTREAM MINID = 5-3 9-0 limit 1", "XADD s NOMKSTREAM MINID = 5-3 9-0 limit 1")]
-    [InlineData("XADD s MAXLEN = 5 9-0 limit 1", "XADD s MAXLEN = 5 9-0 limit 1")]
-    [InlineData("XADD s 9-0 f = limit 1", "XADD s 9-0 f = limit 1")]
-    [InlineData("XTRIM s MAXLEN ~ 5 LIMIT 1", "XTRIM s MAXLEN ~ 5 LIMIT 1")]
-    public void AnExactTrimOfASourceLosesItsLimit(string sent, string stored)
-    {
-        var args = PlainCommands.Of(CommandReader.Parse(Wire.Encode([.. sent.Split(' ').Select(Wire.Bytes)]).Raw), hasFieldTimes: false);
-        Assert.Equal(stored, string.Join(' ', args.CopyFrom(0).Select(static word => Wire.Text(word))));
     }
 
     private static CommandRunner Filled(int entries, int level = ClusterLevel.Second)

@@ -95,7 +95,6 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("tls-key-file-pass x", "passphrase")]
     [InlineData("tls-ca-cert-dir /etc/ssl", "tls-ca-cert-file")]
     [InlineData("tls-auth-clients-user CN", "user default")]
-    [InlineData("tls-replication yes", "without TLS")]
     [InlineData("tls-cluster yes", "needs tls-port")]
     [InlineData("tls-port 7", "needs tls-cert-file")]
     [InlineData("bind ::*", "IPv4")]

@@ -98,10 +98,10 @@ internal static class ConfigCommands
 
     private static void Set(ref WriteContext cx)
     {
-        if (cx.Level < ClusterLevel.Second && NamesBudget(cx.Args))
+        if (NewerThan(cx.Level, cx.Args) is { } newer)
         {
             // Older nodes do not know the setting, and change nothing either.
-            RespError.SettingRefused(cx.Reply, WorkBudget.SettingName, "it needs cluster level 2");
+            RespError.SettingRefused(cx.Reply, newer.Name, $"it needs cluster level {newer.Level}");
         }
         else if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
         {
@@ -123,17 +123,17 @@ internal static class ConfigCommands
         }
     }
 
-    private static bool NamesBudget(CommandArgs args)
+    private static ClusterSetting? NewerThan(int level, CommandArgs args)
     {
         for (var i = 2; i < args.Count; i += 2)
         {
-            if (Ascii.EqualsIgnoreCase(args[i], WorkBudget.SettingName))
+            if (ClusterSettings.Find(args[i]) is { } row && row.Level > level)
             {
-                return true;
+                return row;
             }
         }
 
-        return false;
+        return null;
     }
 
     /// <returns>The problem, or null.</returns>

@@ -18,6 +18,9 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     private const int NameBytesMax = 50;
 
     private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)CommandLimits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
+
+    // The rest of the commands that stand for the one in hand.
+    private readonly Queue<byte[]> _plain = new();
     private RdbInput _input = parts[0].From(start);
     private int _part;
 
@@ -51,10 +54,19 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
     /// <exception cref="EndOfStreamException">A file ends within a command or a transaction.</exception>
     public bool TryRead(out CommandSpec? spec, out CommandArgs args)
     {
-        ContinuesTransaction = _transactionAt >= 0;
-        while (TryFindCommand())
+        ContinuesTransaction = _transactionAt >= 0 || _plain.Count > 0;
+        while (_plain.Count > 0 || TryFindCommand())
         {
-            args = PlainCommands.Of(ReadWords(), HasFieldTimes);
+            if (_plain.TryDequeue(out var plain))
+            {
+                args = CommandReader.Parse(plain);
+            }
+            else if (PlainCommands.Of(args = ReadWords(), HasFieldTimes) is { } commands)
+            {
+                Array.ForEach(commands, _plain.Enqueue);
+                continue;
+            }
+
             spec = CommandTable.Default.TryFindForClients(args, out var found) ? found : null;
             if (spec?.ArityFits(args.Count) == false)
             {

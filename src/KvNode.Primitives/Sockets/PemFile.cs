@@ -2,17 +2,18 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 
-namespace KvNode.Raft.Transport;
+namespace KvNode.Sockets;
 
 /// <summary>A file with certificates or a key, as people save and join them.</summary>
 /// <remarks>.NET skips a block that it cannot read, and says nothing. This type mends the harmless cases and refuses the others.</remarks>
-internal sealed class PemFile
+public sealed class PemFile
 {
     private const int BytesMax = 16 << 20;
     private const string Begin = "-----BEGIN ";
 
     private readonly string _path;
 
+    /// <summary>Reads the file.</summary>
     /// <exception cref="CryptographicException">The file is too large.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public PemFile(string path)
@@ -33,6 +34,7 @@ internal sealed class PemFile
             .ReplaceLineEndings("\n");
     }
 
+    /// <summary>The content, mended.</summary>
     public string Text { get; }
 
     /// <summary>All certificates in their order; at least one.</summary>
@@ -71,7 +73,7 @@ internal sealed class PemFile
             throw new CryptographicException(
                 key.Text.Contains("ENCRYPTED", StringComparison.Ordinal) ? $"'{key._path}' has a passphrase. This writes the key without it: openssl pkey -in FILE"
                 : !key.Text.Contains("PRIVATE KEY-----", StringComparison.Ordinal) ? $"'{key._path}' holds no private key in PEM form"
-                : $"'{key._path}' is not the key of '{_path}', or it is damaged. The node's own certificate must be the first in its file",
+                : $"'{key._path}' is not the key of '{_path}', or it is damaged. The key's own certificate must be the first in its file",
                 e);
         }
     }

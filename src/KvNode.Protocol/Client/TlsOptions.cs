@@ -1,0 +1,109 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using KvNode.Sockets;
+
+namespace KvNode.Protocol.Client;
+
+/// <summary>The files and the name for a TLS connection to another server: <c>cacert=FILE&amp;cert=FILE&amp;key=FILE&amp;sni=NAME</c>. Each may be empty.</summary>
+internal sealed record TlsOptions
+{
+    public static TlsOptions None { get; } = new();
+
+    /// <summary>The only authorities that are trusted; empty: those of the machine.</summary>
+    public string AuthorityFile { get; init; } = "";
+
+    /// <summary>The client's certificate, and what it needs on the way up.</summary>
+    public string CertificateFile { get; init; } = "";
+
+    /// <summary>Empty: the certificate's file has the key too.</summary>
+    public string KeyFile { get; init; } = "";
+
+    /// <summary>The name that the server's certificate must have; empty: the host.</summary>
+    public string ServerName { get; init; } = "";
+
+    /// <param name="text">As the query of a URL, without its question mark.</param>
+    /// <param name="options">All that the text names, also if a part is unknown.</param>
+    /// <returns>False: a part is unknown.</returns>
+    public static bool TryParse(string text, out TlsOptions options)
+    {
+        var isKnown = true;
+        options = None;
+        foreach (var part in text.Split('&', StringSplitOptions.RemoveEmptyEntries))
+        {
+            var changed = Array.ConvertAll(part.Split('=', 2), Uri.UnescapeDataString) switch
+            {
+                ["cacert", var file] => options with { AuthorityFile = file },
+                ["cert", var file] => options with { CertificateFile = file },
+                ["key", var file] => options with { KeyFile = file },
+                ["sni", var name] => options with { ServerName = name },
+                _ => null,
+            };
+            (options, isKnown) = (changed ?? options, isKnown && changed is not null);
+        }
+
+        return isKnown;
+    }
+
+    /// <summary>Reads the files, so each connection has the present ones.</summary>
+    /// <param name="refused">Told what is wrong with the server's certificate.</param>
+    /// <exception cref="IOException">A file cannot be read, or is not what it should be.</exception>
+    public SslClientAuthenticationOptions Load(string host, Action<string> refused)
+    {
+        var name = ServerName.Length > 0 ? ServerName : host;
+        try
+        {
+            return new SslClientAuthenticationOptions
+            {
+                TargetHost = name,
+                CertificateChainPolicy = AuthorityFile.Length > 0 ? Policy() : null,
+                ClientCertificateContext = CertificateFile.Length > 0 ? Context() : KeyFile.Length > 0 ? throw new IOException("key needs cert") : null,
+                RemoteCertificateValidationCallback = (_, _, chain, errors) =>
+                {
+                    if (errors != SslPolicyErrors.None)
+                    {
+                        refused(ProblemOf(name, chain, errors));
+                    }
+
+                    return errors == SslPolicyErrors.None;
+                },
+            };
+        }
+        catch (Exception e) when (e is IOException or CryptographicException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new IOException($"the files for TLS: {e.Message}", e);
+        }
+    }
+
+    private string ProblemOf(string name, X509Chain? chain, SslPolicyErrors errors)
+    {
+        if (errors == SslPolicyErrors.RemoteCertificateNameMismatch)
+        {
+            return $"its certificate does not name '{name}'; sni=NAME gives the name that it has";
+        }
+
+        var faults = string.Join(", ", (chain?.ChainStatus ?? []).Select(static status => status.Status).Distinct());
+        return $"its certificate is not trusted ({(faults.Length > 0 ? faults : errors)}); "
+            + (AuthorityFile.Length > 0 ? $"the authorities are those of '{AuthorityFile}'" : "if the authority is your own, cacert=FILE names its certificate");
+    }
+
+    private X509ChainPolicy Policy()
+    {
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.AddRange(new PemFile(AuthorityFile).Certificates());
+        return policy;
+    }
+
+    private SslStreamCertificateContext Context()
+    {
+        var file = new PemFile(CertificateFile);
+        var chain = file.Certificates();
+        chain.RemoveAt(0);
+        return SslStreamCertificateContext.Create(file.WithKey(KeyFile.Length > 0 ? new PemFile(KeyFile) : file), chain, offline: true);
+    }
+}

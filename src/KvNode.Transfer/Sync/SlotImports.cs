@@ -1,0 +1,26 @@
+using System.Collections.Immutable;
+using KvNode.Transfer.ReplicaOf;
+
+namespace KvNode.Transfer.Sync;
+
+/// <summary>The slots that the source is importing at an offset of its stream. It never changes.</summary>
+/// <remarks>PERSISTED in a <see cref="SyncCheckpoint"/>: <c>name:first-last,first-last;name:...</c></remarks>
+internal sealed class SlotImports
+{
+    private readonly ImmutableSortedDictionary<string, SlotRange[]> _slots;
+
+    private SlotImports(ImmutableSortedDictionary<string, SlotRange[]> slots) => _slots = slots;
+
+    public static SlotImports Parse(string text) => new(text.Split(';', StringSplitOptions.RemoveEmptyEntries).Select(static import => import.Split(':'))
+        .ToImmutableSortedDictionary(static import => import[0], static import => SlotMigration.Ranges(import[^1].Split(',', '-')), StringComparer.Ordinal));
+
+    public bool IsEmpty => _slots.IsEmpty;
+
+    public bool Contains(int slot) => _slots.Values.Any(ranges => Array.Exists(ranges, range => range.Contains(slot)));
+
+    /// <param name="slots">None: the import has ended.</param>
+    public SlotImports With(string name, SlotRange[] slots) =>
+        new(slots.Length == 0 ? _slots.Remove(Uri.EscapeDataString(name)) : _slots.SetItem(Uri.EscapeDataString(name), slots));
+
+    public override string ToString() => string.Join(';', _slots.Select(static import => $"{import.Key}:{string.Join(',', import.Value)}"));
+}
