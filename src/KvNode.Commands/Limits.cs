@@ -45,6 +45,24 @@ internal static class CommandLimits
     /// <summary>Keys that one entry tells subscribers of as expired. The next entry tells of the rest.</summary>
     public const int ExpiredKeysMax = 1_000;
 
+    /// <summary>Due fields of hashes that one entry of the leader removes. PERSISTED, as the next two: they decide what an entry does.</summary>
+    public const int DueFieldsMax = 1000;
+
+    /// <summary>Due fields that a write to their hash removes first.</summary>
+    public const int DueFieldsOfWriteMax = 16;
+
+    /// <summary>So many bytes of a due field's name count as one more field.</summary>
+    public const int DueFieldBytes = 256;
+
+    /// <summary>Hashes that such an entry names.</summary>
+    public const int DueFieldKeysMax = 128;
+
+    /// <summary>The leader looks for due fields at least this often.</summary>
+    public const int DueFieldsPollMilliseconds = 100;
+
+    /// <summary>The least time between two of its passes, so that fields which expire close together share an entry.</summary>
+    public const int DueFieldsPauseMilliseconds = 10;
+
     /// <summary>Messages that a node has not handed to its subscribers yet. Beyond, the subscribers of further ones are
     /// disconnected; publishers of this node wait long before.</summary>
     public static int MessagesWaitingBytesMax => (256 * MiB) >> ProtocolLimits.Halvings;

@@ -15,6 +15,7 @@ public sealed partial class DataTypeContractTests(DataTypeContractTests.Nodes no
     private static readonly Dictionary<string, Sample> Samples = new(StringComparer.Ordinal)
     {
         ["StringType"] = new("string", Make: "SET @ one", Change: "APPEND @ two", Read: "GET @"),
+        ["TimedHashType"] = new("hash", "HSET @ a 1; HSETEX @ PXAT 4000000000000 FIELDS 1 b 2", "HDEL @ a; HSETEX @ PXAT 4000000000001 FIELDS 1 c 3", "HPEXPIRETIME @ FIELDS 3 a b c"),
         ["HashType"] = new("hash", "HSET @ a 1 b 2", "HDEL @ a; HSET @ c 3", "HGETALL @"),
         ["SetType"] = new("set", "SADD @ a b", "SREM @ a; SADD @ c", "SMEMBERS @"),
         ["ListType"] = new("list", "RPUSH @ b c; LPUSH @ a", "RPOP @; LSET @ 0 d", "LRANGE @ 0 -1"),

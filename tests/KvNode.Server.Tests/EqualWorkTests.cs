@@ -149,7 +149,8 @@ public sealed class EqualWorkTests : IDisposable
             $"ZREMRANGEBYRANK zset {at} {at + 40}", $"ZREVRANGE zset {at} {at + 3}", $"ZRANK zset {at}", $"ZCOUNT zset {at} +inf", "ZRANDMEMBER zset 3",
             "SPOP set 5", "SPOP set 50", "HRANDFIELD hash -4", $"ZINCRBY zset 7 {at}", $"SET k{at} v PX 20", "KEYS k*", "SCAN 0 COUNT 20",
             "COPY zset a REPLACE", "SUNIONSTORE b set", $"SETBIT text {at * 100} 1", "APPEND text x", $"HSET small {at % 200} v", $"HDEL small {at % 200}",
-            "HGETALL small", $"ZADD few {at} {at % 200}", "ZPOPMIN few", "ZRANK few 7",
+            "HGETALL small", $"ZADD few {at} {at % 200}", "ZPOPMIN few", "ZRANK few 7", $"HSETEX small PX {at % 50} FIELDS 1 {at % 200} v",
+            $"HPEXPIRE hash {at % 50} FIELDS 2 {at} {at + 1}", "HLEN hash",
         ];
         return commands[random.Next(commands.Length)];
     }

@@ -13,6 +13,9 @@ public sealed partial class DataTypeTests
     // The system database keeps its maps as hashes, so a feature may open one.
     private const string OfSystemMaps = "Hash";
 
+    // The store knows the tag of a collection whose members expire, because such a key goes with its last member.
+    private const string OfItemTimes = "src/KvNode.Storage/Keyspace/ItemTimes.cs";
+
     // These serve all types alike, and know the meaning of no item.
     private static readonly string[] ItemCarriers =
     [
@@ -39,7 +42,7 @@ public sealed partial class DataTypeTests
         var named = new Regex(
             $@"(?<![\w.])(?:{types})Type\.\w|\b(?:is|as|new) (?:{types})Type\b|\b(?:{values})Value\b|\b(?:cx|\w*[dD]b|\w*[vV]iew)\.(?:{values})\(|\(ValueKind\)\d",
             RegexOptions.None, TimeSpan.FromMinutes(1));
-        SourceTree.ExpectNone(SourceTree.LinesWhere(Outside, named.IsMatch));
+        SourceTree.ExpectNone(SourceTree.LinesWhere(Outside.Where(static file => file != OfItemTimes), named.IsMatch));
     }
 
     [Fact]

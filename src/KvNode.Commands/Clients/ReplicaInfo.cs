@@ -49,5 +49,8 @@ internal enum CopyParts
     /// <summary>All other keys, such as streams.</summary>
     NewerKeys = 2,
     Functions = 4,
-    All = Keys | NewerKeys | Functions,
+
+    /// <summary>Hashes come with the times of their fields. Without this they are among <see cref="Keys"/>, as plain hashes.</summary>
+    FieldTimes = 8,
+    All = Keys | NewerKeys | Functions | FieldTimes,
 }

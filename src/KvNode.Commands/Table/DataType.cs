@@ -72,6 +72,12 @@ internal abstract class DataType
         }
     }
 
+    /// <summary>Writes the commands that give the members of a key their times, for a server that has the members.</summary>
+    /// <param name="members">Null: all.</param>
+    public virtual void RewriteTimes(KeyspaceView db, ReadOnlySpan<byte> key, IReadOnlyList<byte[]>? members, ICommandSink sink)
+    {
+    }
+
     /// <summary>Walks all items of one kind, for a copy of the whole value.</summary>
     public virtual ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind) => new Collection(db, key, Layout.Tag).Scan(kind, default);
 }

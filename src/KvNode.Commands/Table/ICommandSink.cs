@@ -30,6 +30,10 @@ internal interface ICommandSink
     /// <param name="count">How many items of this command the key gets in all. 0: not known, and --parse-snapshot writes a command for each.</param>
     /// <inheritdoc cref="Begin"/>
     RespWriter? BeginItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> key, int words, long bytes, long count = 0);
+
+    /// <summary>The commands that give a key's members their times are about to follow.</summary>
+    /// <returns>True when the sink will ask for them later, by <see cref="DataType.RewriteTimes"/>.</returns>
+    bool TryPutOffTimes(ReadOnlySpan<byte> key) => false;
 }
 
 /// <summary>The watcher of the store's writer. A collection writes its own changes to it, as commands.</summary>
@@ -37,6 +41,9 @@ internal interface ICommandWatcher : IValueWatcher
 {
     /// <summary>The sink for commands in a database; valid until the next call on the watcher.</summary>
     ICommandSink In(int database);
+
+    /// <summary>A member has a time that the other server does not know.</summary>
+    void NoteTime(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> member);
 }
 
 /// <summary>Short forms for the commonest commands.</summary>

@@ -15,6 +15,11 @@ internal interface IKeyIndex : IKeyWatcher
     /// <summary>A command is about to run.</summary>
     void BeginCommand(WriteView view);
 
+    /// <summary>It only removes what has expired. No client has changed anything.</summary>
+    void NoteOnlyExpiry()
+    {
+    }
+
     /// <summary>It has run: the view shows its effect.</summary>
     void EndCommand();
 }
@@ -50,6 +55,9 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
             index.BeginCommand(view);
         }
     }
+
+    /// <inheritdoc cref="IKeyIndex.NoteOnlyExpiry"/>
+    public void NoteOnlyExpiry() => Array.ForEach(all, static index => index.NoteOnlyExpiry());
 
     /// <inheritdoc cref="IKeyIndex.EndCommand"/>
     public void EndCommand()

@@ -10,7 +10,7 @@ namespace KvNode.Commands.Table;
 /// <code>
 /// transaction = EXEC count [watch key ...] command ...
 /// count       = u32          commands that follow; a SELECT before a command is a part of it
-/// watch       = u8 u64       the key's database, and its revision when the client watched it; 0: it was absent
+/// watch       = u8 u64       the key's database, and its version when the client watched it: see KeyspaceView.VersionOf
 /// </code>
 /// </summary>
 /// <remarks>PERSISTED, little-endian.</remarks>
@@ -64,8 +64,7 @@ internal static class TransactionHeader
         for (var i = 2; i < header.Count; i += 2)
         {
             view.Database = header[i][0];
-            var revision = view.TryGetInfo(header[i + 1], out var info) ? info.Revision : 0;
-            if (revision != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
+            if (view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
             {
                 return false;
             }

@@ -19,6 +19,7 @@ internal static class DataTypes
     [
         new StringType(),
         new HashType(),
+        new TimedHashType(),
         new SetType(),
         new ListType(),
         new SortedSetType(),

@@ -8,7 +8,6 @@ internal static class ForeignCommands
 {
     private static readonly FrozenSet<string> Commands = Names("""
         failover pfdebug pfselftest clusterscan trimslots delifeq digest increx msetex
-        hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
         xackdel xcfgset xdelex xidmprecord xnack
         vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
         arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
@@ -29,7 +28,7 @@ internal static class ForeignCommands
     // The part before the dot, as in JSON.GET. KvNode has no command of these modules, so a mistyped one does no harm.
     private static readonly FrozenSet<string> Modules = Names("_ft bf cf cms ft json search tdigest timeseries topk ts");
 
-    /// <param name="name">A rule without its sign: <c>hexpire</c>, <c>client|capa</c> or <c>@array</c>.</param>
+    /// <param name="name">A rule without its sign: <c>vadd</c>, <c>client|capa</c> or <c>@array</c>.</param>
     /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>
     public static bool Contains(string name, bool isAllowed)
     {

@@ -31,6 +31,9 @@ internal enum RdbForm : byte
 
     /// <summary>Nodes of entries, and consumer groups. <see cref="RdbValue"/> does not read it.</summary>
     Stream,
+
+    /// <summary>Fields, values and times, which <see cref="RdbTimedFields"/> reads.</summary>
+    TimedFields,
 }
 
 /// <summary>PERSISTED by every Redis: type bytes that several readers need.</summary>
@@ -53,6 +56,17 @@ internal static class RdbTypes
 
     /// <summary>The form of Redis 7.2.</summary>
     public const byte StreamWithActiveTimes = 21;
+
+    /// <summary>A hash with times of fields, from Valkey 9. Trial versions of Redis 7.4 gave the number another meaning.</summary>
+    public const byte ValkeyTimedHash = 22;
+
+    /// <summary>The same from Redis, since 7.4.</summary>
+    public const byte TimedHash = 24;
+
+    /// <summary>Redis's form of a small one.</summary>
+    public const byte PackedTimedHash = 25;
+
+    public static bool HasFieldTimes(byte type) => type is ValkeyTimedHash or TimedHash or PackedTimedHash;
 
     /// <summary>A stream in any form, those of Redis 8.6 and 8.8 included.</summary>
     public static bool IsStream(byte type) => type is FirstStream or Stream or StreamWithActiveTimes or 26 or 27;

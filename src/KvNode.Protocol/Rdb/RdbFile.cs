@@ -242,15 +242,31 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                 _unitsLeft = ReadLength();
                 ReadPiece();
                 break;
+            case RdbForm.TimedFields:
+                ReadTimedFields();
+                break;
             case RdbForm.Stream:
                 CopyStream();
                 break;
-            case null when _type is RdbTypes.Module or RdbTypes.Array or 24 or 25:
+            case null when _type is RdbTypes.Module or RdbTypes.Array:
                 CopyUnknown();
                 break;
             default:
                 throw new RdbFormatException(_type == 6 ? "they hold values of a module in the form of a release candidate of Redis 4.0" : $"they hold values of type {_type}, which is not known");
         }
+    }
+
+    private void ReadTimedFields()
+    {
+        input.CopyTo(_value, RdbTimedFields.HeadBytes(_type));
+        if (_type == RdbTypes.PackedTimedHash)
+        {
+            CopyString(_value);
+            return;
+        }
+
+        _unitsLeft = ReadLength();
+        ReadPiece();
     }
 
     /// <summary>Copies elements of a collection until they are enough, with their number before them.</summary>
@@ -263,15 +279,15 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             CopyUnit(_encoding!.Value);
         }
 
-        _value.Reset();
-        _value.Raw([_type]);
+        // Each piece has the type, and the least time if there is one.
+        _value.Truncate(1 + (_encoding!.Value.Form == RdbForm.TimedFields ? RdbTimedFields.HeadBytes(_type) : 0));
         RdbWriter.WriteLength(_value, units);
         _value.Raw(_body.Written);
     }
 
     private void CopyUnit(RdbEncoding encoding)
     {
-        if (encoding.Form == RdbForm.ListPacks)
+        if (encoding.Form == RdbForm.ListPacks || encoding.Type == RdbTypes.TimedHash)
         {
             _ = CopyLength(_body);
         }
@@ -289,6 +305,10 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                 break;
             case RdbForm.BinaryScores:
                 input.CopyTo(_body, sizeof(double));
+                break;
+            case RdbForm.TimedFields:
+                CopyString(_body);
+                input.CopyTo(_body, encoding.Type == RdbTypes.ValkeyTimedHash ? sizeof(long) : 0);
                 break;
         }
     }
@@ -350,39 +370,19 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
         Skip(numbers: 2);
     }
 
-    /// <summary>Copies a value of a module, an array, or a hash whose fields expire.</summary>
+    /// <summary>Copies a value of a module, or an array.</summary>
     private void CopyUnknown()
     {
-        if (_type is RdbTypes.Module or RdbTypes.Array)
-        {
-            // The id of the module, or the number of elements.
-            var count = CopyLength(_value);
-            UnknownType = RdbNames.OfValue(_value.Written);
-            if (_type == RdbTypes.Module)
-            {
-                CopyModuleParts(CopiesUnknown);
-            }
-            else
-            {
-                CopyArray(count);
-            }
-
-            return;
-        }
-
+        // The id of the module, or the number of elements.
+        var count = CopyLength(_value);
         UnknownType = RdbNames.OfValue(_value.Written);
-        input.CopyTo(_value, sizeof(long));
-        if (_type == 25)
+        if (_type == RdbTypes.Module)
         {
-            CopyString(_value);
-            return;
+            CopyModuleParts(CopiesUnknown);
         }
-
-        for (var fields = CopyLength(_value); fields > 0; fields--)
+        else
         {
-            _ = CopyLength(_value);
-            CopyString(_value);
-            CopyString(_value);
+            CopyArray(count);
         }
     }
 

@@ -12,7 +12,7 @@ internal static class RdbNames
     {
         RdbTypes.Module => OfModule(value[1..]) is var module && module == "vectorset" ? "vector set" : $"value of the module type {module}",
         RdbTypes.Array => "array",
-        22 or 24 or 25 => "hash whose fields expire",
+        var type when RdbTypes.HasFieldTimes(type) => "hash whose fields expire",
         var type => $"value of type {type}",
     };
 

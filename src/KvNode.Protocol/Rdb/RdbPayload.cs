@@ -17,6 +17,9 @@ internal static class RdbPayload
 
     private const int Redis7Version = 10;
 
+    // Of Redis 7.4. An earlier one then refuses a hash with times of fields for its version, and Valkey does too.
+    private const int TimedHashVersion = 12;
+
     // Of Redis 8.6, Redis 8.8 and Valkey 9. They differ from earlier ones only by further types.
     private const int VersionMax = 13;
     private const int NewestVersion = 14;
@@ -32,6 +35,7 @@ internal static class RdbPayload
         value = payload.Length >= FooterBytes ? payload[..^FooterBytes] : default;
         return payload.Length >= FooterBytes
             && Knows(BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]), takesNewest)
+            && (!takesNewest || value is not [RdbTypes.ValkeyTimedHash, ..] || BinaryPrimitives.ReadUInt16LittleEndian(payload[value.Length..]) == ValkeyVersion)
             && BinaryPrimitives.ReadUInt64LittleEndian(payload[^sizeof(ulong)..]) == Checksum(payload[..^sizeof(ulong)]);
     }
 
@@ -46,15 +50,16 @@ internal static class RdbPayload
     {
         var checksum = new Crc64(Jones);
         checksum.Append(payload.Written);
-        Close(payload, checksum);
+        Close(payload, checksum, payload.Length == 0 ? default : payload.Written[0]);
     }
 
     /// <summary>The same for a payload that is written in pieces.</summary>
     /// <param name="checksum">It has got all of them.</param>
-    public static void Close(RespWriter to, Crc64 checksum)
+    /// <param name="type">The payload's first byte; by default that of a string.</param>
+    public static void Close(RespWriter to, Crc64 checksum, byte type = 0)
     {
         Span<byte> footer = stackalloc byte[FooterBytes];
-        BinaryPrimitives.WriteUInt16LittleEndian(footer, Version);
+        BinaryPrimitives.WriteUInt16LittleEndian(footer, (ushort)(type == RdbTypes.ValkeyTimedHash ? ValkeyVersion : RdbTypes.HasFieldTimes(type) ? TimedHashVersion : Version));
         checksum.Append(footer[..sizeof(ushort)]);
         BinaryPrimitives.WriteUInt64LittleEndian(footer[sizeof(ushort)..], checksum.GetCurrentHashAsUInt64());
         to.Raw(footer);

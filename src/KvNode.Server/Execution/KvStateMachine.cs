@@ -212,8 +212,11 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     /// <summary>The store names the keys that expire while somebody wants to hear of them. Any thread.</summary>
-    public void WatchExpiry() => store.WatchExpiry(
-        executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Sink is not null);
+    public void WatchExpiry()
+    {
+        executor.Channels.Events.HasTimedFields = store.HoldsItemTimes;
+        store.WatchExpiry(executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Sink is not null);
+    }
 
     private void HoldClock() => store.HoldClock(executor.State.IsClockHeld ? executor.ClusterMs : null);
 

@@ -2,6 +2,7 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Users;
 using KvNode.Server.Admin;
 
@@ -20,6 +21,7 @@ internal static class Features
         Feature.Of(NextLevelCommands.Table),
 #endif
         Feature.Of(DataTypes.Commands),
+        Feature.Of<FieldExpiry>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,

@@ -103,7 +103,7 @@ internal sealed class Transaction(
     {
         for (var i = 1; i < args.Count; i++)
         {
-            if (!_queued.TryWatch(view.Database, args[i], view.TryGetInfo(args[i], out var info) ? info.Revision : 0))
+            if (!_queued.TryWatch(view.Database, args[i], view.VersionOf(args[i])))
             {
                 reply.Error("ERR the watched keys are longer together than the allowed maximum"u8);
                 return;

@@ -13,8 +13,18 @@ public enum ValueKind : byte
 /// <summary>A key's metadata.</summary>
 /// <param name="Kind">Of its value.</param>
 /// <param name="Revision">Number of the write command that changed the key last, the same on every node.</param>
-/// <param name="ExpireAtMs">From this moment of the state's clock on the key is absent; 0 = never.</param>
-public readonly record struct KeyInfo(ValueKind Kind, long Revision, long ExpireAtMs);
+/// <param name="ExpireAtMs">The key's own time: from this moment of the state's clock on it is absent; 0 = never.</param>
+public readonly record struct KeyInfo(ValueKind Kind, long Revision, long ExpireAtMs)
+{
+    /// <inheritdoc cref="ItemTimes.EndMs"/>
+    public long EndMs { get; init; }
+
+    /// <summary>The key goes with its last member, before its own time.</summary>
+    public bool EndsEarly => EndMs != 0 && (ExpireAtMs == 0 || EndMs < ExpireAtMs);
+
+    /// <summary>When the key goes, for either reason; 0 = never.</summary>
+    public long AbsentAtMs => EndsEarly ? EndMs : ExpireAtMs;
+}
 
 /// <summary>The front of every value of a user key, and the checksum behind it. PERSISTED.</summary>
 /// <remarks>
@@ -55,7 +65,12 @@ internal static class ValueHead
     public static ValueKind Kind(ReadOnlySpan<byte> stored) => (ValueKind)(stored[0] & KindMask);
 
     /// <summary>The value has a form that a program of level 1 cannot read.</summary>
-    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or ChunksFlag;
+    public static bool IsOfSecondLevel(ReadOnlySpan<byte> stored) => (stored[0] & FormMask) is InlineFlag or ChunksFlag || HasItemTimes(stored);
+
+    public static bool HasItemTimes(ReadOnlySpan<byte> stored) => Kind(stored) == ItemTimes.Tag;
+
+    /// <summary>Of a value that <see cref="HasItemTimes"/>.</summary>
+    public static ItemTimes Times(ReadOnlySpan<byte> stored) => ItemTimes.Read(Payload(stored)[IdAndCountBytes..]);
 
     /// <summary>The value is a collection that has its items in its head, and no id.</summary>
     public static bool IsInline(ReadOnlySpan<byte> stored) => (stored[0] & InlineFlag) != 0;
@@ -69,7 +84,7 @@ internal static class ValueHead
 
     public static void SetRevision(Span<byte> stored, long revision) => BinaryPrimitives.WriteInt64BigEndian(stored[1..], revision);
 
-    /// <summary>0 = never.</summary>
+    /// <inheritdoc cref="KeyInfo.AbsentAtMs"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static long ExpireAt(ReadOnlySpan<byte> stored) =>
         (stored[0] & ExpiryFlag) == 0 ? 0 : BinaryPrimitives.ReadInt64BigEndian(stored[ShortBytes..]);
@@ -79,7 +94,9 @@ internal static class ValueHead
     public static bool IsDue(ReadOnlySpan<byte> stored, long clockMs) =>
         (stored[0] & ExpiryFlag) != 0 && BinaryPrimitives.ReadInt64BigEndian(stored[ShortBytes..]) <= clockMs;
 
-    public static KeyInfo Info(ReadOnlySpan<byte> stored) => new(Kind(stored), Revision(stored), ExpireAt(stored));
+    public static KeyInfo Info(ReadOnlySpan<byte> stored) => HasItemTimes(stored)
+        ? new(ItemTimes.Tag, Revision(stored), ItemTimes.ReadNumber(Payload(stored)[IdAndCountBytes..])) { EndMs = Times(stored).EndMs }
+        : new(Kind(stored), Revision(stored), ExpireAt(stored));
 
     /// <summary>The bytes after the head: a whole string's value, or the id and the count of the items.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -121,10 +138,16 @@ internal static class ValueHead
     /// <returns>The length of both.</returns>
     public static int Write(Span<byte> target, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
     {
-        var length = Write(target, info);
+        var hasTimes = info.Kind == ItemTimes.Tag;
+        var length = Write(target, hasTimes ? info with { ExpireAtMs = (info with { EndMs = ItemTimes.Read(metadata).EndMs }).AbsentAtMs } : info);
         BinaryPrimitives.WriteUInt64BigEndian(target[length..], id);
         BinaryPrimitives.WriteInt64BigEndian(target[(length + 8)..], count);
         metadata.CopyTo(target[(length + IdAndCountBytes)..]);
+        if (hasTimes)
+        {
+            _ = ItemTimes.WriteNumber(target[(length + IdAndCountBytes)..], info.ExpireAtMs);
+        }
+
         return length + IdAndCountBytes + metadata.Length;
     }
 

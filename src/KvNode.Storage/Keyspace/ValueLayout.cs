@@ -12,6 +12,10 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>The number of the type in each head and in snapshots: 1 to 15 for a collection.</summary>
     public ValueKind Tag { get; } = tag;
 
+    /// <summary>The tag that the same type has while no member has a time: see <see cref="ItemTimes"/>. A collection that is opened by it takes
+    /// this layout too.</summary>
+    public ValueKind PlainTag { get; init; } = tag;
+
     /// <summary>The length of <see cref="Collection.Metadata"/>, 80 at most.</summary>
     public int MetadataBytes { get; init; }
 
@@ -83,6 +87,7 @@ public sealed class ValueLayouts
                 : _byTag[tag] is not null ? "is taken"
                 : layout.MetadataBytes is < 0 or > ValueHead.MetadataBytesMax ? $"needs 0 to {ValueHead.MetadataBytesMax} bytes of metadata"
                 : layout.ItemKinds.Length == 0 || layout.ItemKinds.AsSpan().ContainsAnyExceptInRange('a', 'z') ? "needs lower-case letters as its item kinds"
+                : layout.Tag == ItemTimes.Tag && layout is not { MetadataBytes: ItemTimes.MetadataBytes, ItemKinds: ItemTimes.Kinds } ? "is for members that expire"
                 : !layout.FitsItsPacking ? "has other items or metadata than its packing needs"
                 : null;
             _byTag[tag] = fault is null ? layout : throw new ArgumentException($"the tag {tag} {fault}", nameof(layouts));

@@ -56,6 +56,7 @@ public sealed class StoreInstall : IDisposable
 
     // Keys for the index of expiry, and their memory.
     private readonly List<byte[]> _expiring = [];
+    private readonly List<byte[]> _timed = [];
     private long _expiringBytes;
 
     // Bytes of records in the transaction in progress.
@@ -64,6 +65,7 @@ public sealed class StoreInstall : IDisposable
     // The new tables so far.
     private readonly DatabaseTables _databases = DatabaseTables.First;
     private TableCounts _counts;
+    private TableCounts _timedCounts;
     private ulong _nextCollectionId = Layout.FirstId;
 
     // Written by the loader, read by others after it has ended.
@@ -217,6 +219,7 @@ public sealed class StoreInstall : IDisposable
 
             WriteExpiring(writer);
             Reserve(writer, DatabasesRecord.Bytes + _manifest.EngineState.Length);
+            TimedIndex.AddCounts(writer, _timedCounts);
             writer.WriteDatabases(_databases, _counts);
 
             // The snapshot is verified to its end. Only now does the new state say what it is.
@@ -265,20 +268,22 @@ public sealed class StoreInstall : IDisposable
     {
         var isUserKey = reader.Database != KeyspaceView.SystemDatabase;
         var table = isUserKey ? _databases[reader.Database] : Tables.Replicated;
-        var info = reader.Info;
-        if (info.ExpireAtMs != 0)
+        var times = reader.Info.Kind == ItemTimes.Tag ? ItemTimes.Read(reader.Metadata) : default;
+        var info = reader.Info with { EndMs = times.EndMs };
+        if (info.AbsentAtMs != 0)
         {
-            _expiring.Add(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + reader.Key.Length], info.ExpireAtMs, table, reader.Key).ToArray());
-            _expiringBytes += ObjectBytes + reader.Key.Length;
-            if (_expiringBytes > ExpiringBytesMax)
-            {
-                WriteExpiring(writer);
-            }
+            AddExpiring(writer, _expiring, ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + reader.Key.Length], info.AbsentAtMs, table, reader.Key).ToArray());
+        }
+
+        if (times.IndexedMs(info.ExpireAtMs) is not 0 and var indexedMs)
+        {
+            AddExpiring(writer, _timed, TimedIndex.NameEntry(indexedMs, table, reader.Key));
         }
 
         if (isUserKey)
         {
-            _counts[table] += new KeyCounts(1, info.ExpireAtMs == 0 ? 0 : 1);
+            _counts[table] += new KeyCounts(1, info.AbsentAtMs == 0 ? 0 : 1);
+            _timedCounts[table] += TimedIndex.CountOf(info);
         }
 
         if (info.Kind == ValueKind.String)
@@ -291,18 +296,32 @@ public sealed class StoreInstall : IDisposable
         }
     }
 
-    /// <summary>Puts keys into the index of expiry. Keys that come together expire at any time: a commit for each few of them would write most
+    private void AddExpiring(DiskWriter writer, List<byte[]> records, byte[] record)
+    {
+        records.Add(record);
+        _expiringBytes += ObjectBytes + record.Length;
+        if (_expiringBytes > ExpiringBytesMax)
+        {
+            WriteExpiring(writer);
+        }
+    }
+
+    /// <summary>Puts keys into the indexes of expiry. Keys that come together expire at any time: a commit for each few of them would write most
     /// pages of the index again.</summary>
     private void WriteExpiring(DiskWriter writer)
     {
-        _expiring.Sort(KeyComparer.Instance);
-        foreach (var key in _expiring)
+        foreach (var (table, records) in new[] { (Tables.Expiry, _expiring), (Tables.Items, _timed) })
         {
-            Reserve(writer, key.Length);
-            writer.Put(Tables.Expiry, key, default);
+            records.Sort(KeyComparer.Instance);
+            foreach (var key in records)
+            {
+                Reserve(writer, key.Length);
+                writer.PutIndexed(table, key);
+            }
+
+            records.Clear();
         }
 
-        _expiring.Clear();
         _expiringBytes = 0;
     }
 

@@ -174,10 +174,10 @@ internal sealed class SlotIndexer : IKeyIndex
             return;
         }
 
-        index.Put(key, info.ExpireAtMs);
-        if (info.ExpireAtMs != 0)
+        index.Put(key, info.AbsentAtMs);
+        if (info.AbsentAtMs != 0)
         {
-            _nextExpiryMs[database] = Math.Min(_nextExpiryMs[database], info.ExpireAtMs);
+            _nextExpiryMs[database] = Math.Min(_nextExpiryMs[database], info.AbsentAtMs);
         }
     }
 

@@ -61,7 +61,7 @@ internal static class SlotLogCommands
                 }
                 else if (keys.IsLive)
                 {
-                    index.Put(key, keys.Info.ExpireAtMs);
+                    index.Put(key, keys.Info.AbsentAtMs);
                 }
             }
         }

@@ -49,6 +49,9 @@ internal sealed class MirrorChangeTracker : IKeyIndex
         IsTaking = false;
     }
 
+    /// <summary>The other site has the same times. A note would overwrite what its clients write meanwhile.</summary>
+    public void NoteOnlyExpiry() => IsTaking = true;
+
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
         if (database != Database || IsTaking || Find(key) is null || (_changed.Count > 0 && _bytes.WrittenSpan.EndsWith(key) && _changed[^1].Length == key.Length))

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
@@ -173,7 +174,10 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         _backoff.Reset();
         _state.Progress = new SourceProgress { IsConnected = true, Skipped = isFullSync ? _state.Progress.Skipped : 0 };
         using var writes = new SourceWrites(log, skipped, _host);
-        using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs);
+        using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs)
+        {
+            HasFieldTimes = _host.Level >= ClusterLevel.Second,
+        };
         stream.Run();
     }
 

@@ -40,6 +40,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
     /// <summary>Something has happened that commands cannot say, or too much. All that was written is void.</summary>
     public bool IsBroken { get; private set; }
 
+    /// <summary>The times of fields that are still to write. <see cref="Reset"/> leaves them.</summary>
+    public PendingTimes Times { get; } = new();
+
     public CommandDialect Dialect => CommandDialect.Oldest;
 
     public bool IsEmpty => _written.Length == 0;
@@ -168,12 +171,30 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         }
     }
 
-    public void Rename(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey) => In(database).Write("RENAME"u8, key, newKey);
+    public void Rename(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> newKey)
+    {
+        Times.Rename(database, key, newKey);
+        In(database).Write("RENAME"u8, key, newKey);
+    }
+
+    public void NoteTime(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> member) => Times.Add(database, key, member);
+
+    /// <summary>A full sync has no transaction.</summary>
+    bool ICommandSink.TryPutOffTimes(ReadOnlySpan<byte> key)
+    {
+        if (Sent is null)
+        {
+            Times.Add(_target, key);
+        }
+
+        return Sent is null;
+    }
 
     public void Move(int database, ReadOnlySpan<byte> key, int newDatabase)
     {
         // Redis moves no key to where one is, and there may be one that has expired here.
         Remove(newDatabase, key);
+        Times.Mix(database, newDatabase);
         In(database).Write("MOVE"u8, key, newDatabase);
     }
 
@@ -193,6 +214,7 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         Close();
         if (HasRoom(0))
         {
+            Times.Mix(first, second);
             _swaps.Push((_written.Length, first, second));
             Swapped?.Invoke(first, second);
             _written.ArrayHeader(3);

@@ -20,7 +20,7 @@ internal delegate void CopyPiece(ReadOnlySpan<byte> bytes);
 /// A replica of any version gets these as commands instead: <see cref="WriteCommands"/>.</summary>
 /// <remarks>It holds one piece of a value in memory.
 /// <code>
-/// REDIS0006 or REDIS0010
+/// REDIS0006, REDIS0010, or with times of fields REDIS0012
 /// each library:             F5, source
 /// each database with keys:  FE, number
 /// each key:                 [FC, when it expires 8, little-endian] | type 1 | key | value
@@ -52,7 +52,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     /// <returns>The length of the file.</returns>
     public long WriteFile(CopyParts parts)
     {
-        _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : "REDIS0010"u8);
+        _piece.Raw(parts is CopyParts.None or CopyParts.Keys ? "REDIS0006"u8 : parts.HasFlag(CopyParts.FieldTimes) ? "REDIS0012"u8 : "REDIS0010"u8);
         if (parts.HasFlag(CopyParts.Functions))
         {
             var names = FunctionStore.Names(view);
@@ -74,7 +74,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         return _bytes + checksum.Length;
     }
 
-    /// <summary>Writes the commands that make the values of newer types, and the functions.</summary>
+    /// <summary>Writes the commands that make the values of newer types, the times of fields, and the functions.</summary>
     /// <returns>Their bytes.</returns>
     public long WriteCommands()
     {
@@ -86,9 +86,14 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             using var keys = view.Scan();
             while (keys.MoveNext())
             {
-                if (PartOf(keys.Info.Kind) == CopyParts.NewerKeys)
+                var part = PartOf(keys.Info.Kind);
+                if (part == CopyParts.NewerKeys)
                 {
                     commands.SetWhole(view, keys.Key);
+                }
+                else if (part == CopyParts.FieldTimes)
+                {
+                    DataType.Of(keys.Info.Kind).RewriteTimes(view, keys.Key, members: null, commands.In(database));
                 }
             }
         }
@@ -105,7 +110,8 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         }
     }
 
-    private static CopyParts PartOf(ValueKind kind) => DataType.Of(kind).Rdb?.Encodings[0].Type <= RdbTypes.OldestMax ? CopyParts.Keys : CopyParts.NewerKeys;
+    private static CopyParts PartOf(ValueKind kind) => kind == ItemTimes.Tag ? CopyParts.FieldTimes
+        : DataType.Of(kind).Rdb?.Encodings[0].Type <= RdbTypes.OldestMax ? CopyParts.Keys : CopyParts.NewerKeys;
 
     private void WriteDatabase(CopyParts parts)
     {
@@ -115,6 +121,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
         while (Refusal is null && keys.MoveNext())
         {
             var info = keys.Info;
+            info = parts.HasFlag(CopyParts.FieldTimes) ? info : info with { Kind = view.Layouts[info.Kind].PlainTag };
             var part = PartOf(info.Kind);
             if ((parts & part) == CopyParts.None)
             {

@@ -105,19 +105,13 @@ internal sealed class ReplicaStream : IChangeSink
 
     public void EndEntry(WriteView view)
     {
-        var isSeveral = _changes.End();
-        if (_changes.IsBroken)
+        if (TryWriteChanges(areOneStep: true) && !_changes.Times.IsEmpty)
         {
-            _position = _position with { History = _position.History + 1 };
-            _isChanged = true;
-            Begin();
-        }
-        else if (!_changes.IsEmpty)
-        {
-            Write(isSeveral);
+            _changes.Times.Write(view, _changes);
+            _ = TryWriteChanges(areOneStep: false);
         }
 
-        _changes.Reset();
+        _changes.Times.Clear();
         if (_functions?.ChangesTo(view) is { Length: > 0 } commands)
         {
             Write(commands);
@@ -141,6 +135,27 @@ internal sealed class ReplicaStream : IChangeSink
     }
 
     public void Release() => _backlog?.Release(BacklogBytesMax);
+
+    /// <param name="areOneStep">Several commands become a transaction.</param>
+    /// <returns>False when commands cannot say them: a new history has begun.</returns>
+    private bool TryWriteChanges(bool areOneStep)
+    {
+        var isSeveral = _changes.End();
+        var isBroken = _changes.IsBroken;
+        if (isBroken)
+        {
+            _position = _position with { History = _position.History + 1 };
+            _isChanged = true;
+            Begin();
+        }
+        else if (!_changes.IsEmpty)
+        {
+            Write(isSeveral && areOneStep);
+        }
+
+        _changes.Reset();
+        return !isBroken;
+    }
 
     private void Write(bool isSeveral)
     {

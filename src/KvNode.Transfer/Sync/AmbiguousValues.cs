@@ -14,7 +14,7 @@ internal static class AmbiguousValues
         var reader = new RdbReader(value[1..]);
         var form = DataType.EncodingOf(value[0])?.Form;
         var (isStream, isList) = (form == RdbForm.Stream, form == RdbForm.ListPacks);
-        var packs = form == RdbForm.ListPack ? 1L : 0;
+        var packs = form == RdbForm.ListPack || (value[0] == RdbTypes.PackedTimedHash && reader.TryReadBytes(sizeof(long), out _)) ? 1L : 0;
         if ((isStream || isList) && !reader.TryReadCount(out packs))
         {
             return false;

@@ -18,6 +18,8 @@ internal static class RandomWords
     {
         ["key"] = static random => $"k{random.Next(12)}",
         ["field"] = static random => $"f{random.Next(5)}",
+        ["field-time"] = static random => random.Next(6) == 0 ? "1" : $"400000000000{random.Next(4)}",
+        ["field-condition"] = static random => ((string[])["NX", "XX", "GT", "LT"])[random.Next(4)],
         ["member"] = static random => $"m{random.Next(9)}",
         ["wide"] = static random => new string((char)('a' + random.Next(8)), 10 + (30 * random.Next(3))),
         ["id"] = static random => $"{random.Next(1, 40)}-{random.Next(3)}",

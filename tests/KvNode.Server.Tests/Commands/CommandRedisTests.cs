@@ -43,6 +43,7 @@ public class CommandRedisTests
         "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
         "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",
+        "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
     ];
 
     [Fact]

@@ -100,7 +100,7 @@ public class CommandServerTests
         Assert.Equal(("leader", "3", "118", "120"), (info["raft_role"], info["raft_term"],
             info["raft_applied_index"], info["raft_commit_index"]));
         Assert.Equal("id=0000000000000001,addr=127.0.0.1:4920,voter=1,role=leader,level=1", info["raft_member0"]);
-        Assert.Equal(("keys=3,expires=1,avg_ttl=1", "8"), (info["db0"], info["expired_keys"]));
+        Assert.Equal(("keys=3,expires=1,avg_ttl=1,subexpiry=0", "8"), (info["db0"], info["expired_keys"]));
         Assert.True(long.Parse(info["used_memory_rss"], CultureInfo.InvariantCulture) > 1_000_000);
     }
 

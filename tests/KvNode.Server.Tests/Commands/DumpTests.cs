@@ -25,6 +25,8 @@ public sealed class DumpTests
         [.. File.ReadLines(Path.Combine(TestData.Directory(), "dump.jsonl")).Select(static line => JsonNode.Parse(line)!)];
 
     /// <summary>Types of values that KvNode does not have yet are refused as well.</summary>
+    private static bool HasFieldTimes(JsonNode vector) => vector["type"]?.ToString() == "hash+ttl";
+
     private static bool IsAccepted(JsonNode vector) =>
         vector["kvnode"]!.ToString() == "accept" && vector["type"]!.ToString() is "string" or "hash" or "list" or "set";
 
@@ -74,16 +76,34 @@ public sealed class DumpTests
         Assert.True(read > 100, $"{read} read");
     }
 
+    [Theory]
+    [InlineData(ClusterLevel.First)]
+    [InlineData(ClusterLevel.Second)]
+    public void TimesOfFieldsAreReadFromTheSecondLevelOn(int level)
+    {
+        using var runner = new CommandRunner { Level = level };
+        Assert.Equal(2, Vectors.Count(HasFieldTimes));
+        foreach (var vector in Vectors.Where(HasFieldTimes))
+        {
+            Assert.Equal(level == ClusterLevel.First ? Wrong : "+OK\r\n", Restore(runner, Convert.FromHexString(vector["payload"]!.ToString())));
+            foreach (var field in level == ClusterLevel.First ? [] : vector["value"]!.AsArray())
+            {
+                Assert.Equal($"$2\r\n{field![1]}\r\n", runner.Run($"HGET k {field[0]}"));
+                Assert.Equal($"*1\r\n:{((long)field[2]! is not 0 and var time ? time : -1)}\r\n", runner.Run($"HPEXPIRETIME k FIELDS 1 {field[0]}"));
+            }
+        }
+    }
+
     [Fact]
     public void WhatCannotBeReadIsRefusedAndChangesNothing()
     {
         using var runner = new CommandRunner();
         var refused = 0;
-        foreach (var vector in Vectors.Where(static vector => vector["kvnode"]!.ToString() != "accept"))
+        foreach (var vector in Vectors.Where(static vector => vector["kvnode"]!.ToString() != "accept" && !HasFieldTimes(vector)))
         {
             _ = runner.Run("SET k old");
             var reply = Restore(runner, Convert.FromHexString(vector["payload"]!.ToString()));
-            Assert.True(reply is Wrong or WrongFooter, $"{vector["how"]}: {reply}");
+            Assert.True(reply is WrongFooter || reply.StartsWith(Wrong.TrimEnd(), StringComparison.Ordinal), $"{vector["how"]}: {reply}");
             Assert.Equal("old", runner.Store.Find("k"));
             refused++;
         }
@@ -144,7 +164,7 @@ public sealed class DumpTests
         {
             byte[] body = [.. value, 6, 0];
             var reply = Restore(runner, [.. body, .. BitConverter.GetBytes(RdbPayload.Checksum(body))]);
-            Assert.True(reply is "+OK\r\n" or Wrong || value.Length == 0, reply);
+            Assert.True(reply is "+OK\r\n" || reply.StartsWith(Wrong.TrimEnd(), StringComparison.Ordinal) || value is [] or [RdbTypes.ValkeyTimedHash, ..], reply);
         });
     });
 

@@ -31,7 +31,8 @@ public sealed partial class InlineFormTests
         ["hash"] =
         [
             "HSET {k} [{m} {m}]", "HSET {k} {m} {m}", "HSETNX {k} {m} {m}", "HDEL {k} [{m}]", "HINCRBY {k} {m} {n}", "HGET {k} {m}", "HMGET {k} [{m}]",
-            "HGETALL {k}", "HLEN {k}", "HSCAN {k} 0 COUNT 1000", "HRANDFIELD {k} {n} WITHVALUES",
+            "HGETALL {k}", "HLEN {k}", "HSCAN {k} 0 COUNT 1000", "HRANDFIELD {k} {n} WITHVALUES", "HGETDEL {k} FIELDS 1 {m}",
+            "HPEXPIRE {k} 20 FIELDS 2 {m} {m}", "HSETEX {k} PX 5 FIELDS 1 {m} {m}", "HPERSIST {k} FIELDS 1 {m}", "HPEXPIRETIME {k} FIELDS 1 {m}",
         ],
         ["set"] =
         [

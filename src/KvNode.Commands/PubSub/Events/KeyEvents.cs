@@ -39,8 +39,11 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>There are events, or a client caches.</summary>
     public bool IsWanted => IsOn || tracking.IsOn;
 
-    /// <summary>A key that expires is an event too.</summary>
-    public bool WantsExpired => _kinds.HasFlag(KeyEventKinds.Expired);
+    /// <summary>The store may have hashes whose fields expire.</summary>
+    public bool HasTimedFields { get; set; }
+
+    /// <summary>A key that expires is an event too. A hash that goes with its last field has events of other classes.</summary>
+    public bool WantsExpired => (_kinds & (HasTimedFields ? KeyEventKinds.Expired | KeyEventKinds.Hash | KeyEventKinds.Generic : KeyEventKinds.Expired)) != KeyEventKinds.None;
 
     /// <summary>So is a read that finds no key.</summary>
     public bool WantsMissed => _kinds.HasFlag(KeyEventKinds.Missed);
@@ -78,7 +81,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         view.TakeExpired(_expired, CommandLimits.ExpiredKeysMax);
         foreach (var (database, key) in _expired)
         {
-            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
+            PublishExpired(view, database, key);
             tracking.Change(key);
         }
 
@@ -110,7 +113,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         var exists = view.TryGetInfo(key, out var info);
         if (!exists && view.IsExpiryPending(key))
         {
-            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
+            PublishExpired(view, database, key);
         }
 
         var metadata = info.Kind == ValueKind.String ? [] : view.MetadataOf(key).ToArray();
@@ -149,6 +152,19 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         if (_kinds.HasFlag(KeyEventKinds.ByEvent))
         {
             channels.Announce([.. EventPrefixes[database], .. "keymiss"u8], key);
+        }
+    }
+
+    private void PublishExpired(WriteView view, int database, ReadOnlySpan<byte> key)
+    {
+        if (view.HasEndedEarly(database, key))
+        {
+            Publish(KeyEventKinds.Hash, "hexpired"u8, database, key);
+            Publish(KeyEventKinds.Generic, "del"u8, database, key);
+        }
+        else
+        {
+            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
         }
     }
 

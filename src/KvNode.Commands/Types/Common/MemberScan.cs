@@ -32,7 +32,7 @@ internal static class MemberScan
 
         var items = cx.Db.ItemsOf(cx.Args[1]);
         cx.CountLookup(items.Exists);
-        if (items.Exists && items.Kind != tag)
+        if (items.Exists && cx.Db.Layouts[items.Kind].PlainTag != tag)
         {
             cx.Reply.Error(RespError.WrongType);
             return;
@@ -43,7 +43,7 @@ internal static class MemberScan
             return;
         }
 
-        walk.CountAtLeast(items.Count <= SmallCollectionItems ? items.Count : 0);
+        walk.CountAtLeast(items.CountWithoutTimes <= SmallCollectionItems ? items.CountWithoutTimes : 0);
         using var names = items.Members(walk.Range);
         while (names.Step() && walk.TryVisit(names.Name))
         {

@@ -144,7 +144,7 @@ internal static class HashCommands
         }
 
         _ = sum.TryFormat(digits, out var length, default, CultureInfo.InvariantCulture);
-        _ = hash.Set(cx.Args[2], digits[..length]);
+        _ = hash.Update(cx.Args[2], digits[..length]);
         cx.Reply.Integer(sum);
     }
 
@@ -183,7 +183,7 @@ internal static class HashCommands
         }
 
         var digits = sum.ToText();
-        _ = hash.Set(cx.Args[2], digits);
+        _ = hash.Update(cx.Args[2], digits);
         cx.Reply.Bulk(digits);
     }
 

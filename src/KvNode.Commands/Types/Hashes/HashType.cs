@@ -46,6 +46,8 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
         return "listpack"u8;
     }
 
+    public override long CountOf(KeyspaceView db, ReadOnlySpan<byte> key) => db.Hash(key).Count;
+
     /// <summary>HSET takes several fields only since Redis 4.</summary>
     public static ReadOnlySpan<byte> SetCommand(ICommandSink sink) => sink.Dialect == CommandDialect.Oldest ? "HMSET"u8 : "HSET"u8;
 

@@ -5,10 +5,14 @@ using KvNode.Storage;
 namespace KvNode.Commands.Types.Hashes;
 
 /// <summary>A hash at a key, or the empty hash where there is none. Dispose it: that writes the key, once for all changes.</summary>
-/// <remarks>One item <c>m field</c> for each field. In a read view it can only be read.</remarks>
+/// <remarks>One item <c>m field</c> for each field, and <see cref="FieldTimes"/> for those that expire. No member shows a due field. In a read view it
+/// can only be read.</remarks>
 internal ref struct HashValue : IMemberValue
 {
     private Collection _items;
+
+    // The times have changed since the hash was opened.
+    private bool _isUnsettled;
 
     public HashValue(KeyspaceView view, ReadOnlySpan<byte> key) => _items = new Collection(view, key, HashType.Tag);
 
@@ -17,31 +21,157 @@ internal ref struct HashValue : IMemberValue
 
     public readonly bool Exists => _items.Exists;
 
-    public readonly long Count => _items.Items;
+    /// <summary>Some fields have expired, and are still stored.</summary>
+    public readonly bool HasDueFields => _items.HasDueMembers;
+
+    public readonly long Count => _items.HasTimes ? FieldTimes.CountLive(_items) : _items.Items;
 
     public readonly RandomItems Draws => new(_items.OrderOf(Collection.Member, Count));
 
-    public readonly bool TryGet(ReadOnlySpan<byte> field, out ReadOnlySpan<byte> value) => _items.TryGet(Collection.Member, field, out value);
-
-    /// <returns>True when the field is new.</returns>
-    public bool Set(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    public readonly bool TryGet(scoped ReadOnlySpan<byte> field, out ReadOnlySpan<byte> value)
     {
-        var isNew = _items.Put(Collection.Member, field, value);
-        if (_items.Changes is { } changes)
+        value = default;
+        return !(HasDueFields && IsDue(TimeOf(field))) && _items.TryGet(Collection.Member, field, out value);
+    }
+
+    /// <summary>When a field expires, or has expired if it is still stored; 0: it has no time, or is not there.</summary>
+    public readonly long TimeOf(scoped ReadOnlySpan<byte> field) => FieldTimes.Of(_items, field);
+
+    /// <summary>Sets a field, which has no time afterwards.</summary>
+    /// <returns>True when the field is new.</returns>
+    public bool Set(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value) => Put(field, value, keepsTime: false);
+
+    /// <summary>The same, but the field keeps its time.</summary>
+    public bool Update(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value) => Put(field, value, keepsTime: true);
+
+    /// <summary>Gives a time to a field that is there, or deletes the field if that time is past.</summary>
+    /// <param name="expireAtMs">1 to <see cref="ItemTimes.TimeMsMax"/>.</param>
+    public void ExpireAt(scoped ReadOnlySpan<byte> field, long expireAtMs)
+    {
+        if (IsDue(expireAtMs))
         {
-            changes.Add(HashType.SetCommand(changes), _items.Key, field, value);
+            _ = Remove(field);
+            return;
         }
 
-        return isNew;
+        _ = DropTime(field, TimeOf(field));
+        FieldTimes.Add(ref _items, field, expireAtMs);
+        _isUnsettled = true;
+        TellTime(field);
+    }
+
+    /// <summary>Takes its time from a field that is there. Replicas get its value again, because Redis 7.0 has no HPERSIST.</summary>
+    /// <returns>True when it had one.</returns>
+    public bool Persist(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    {
+        var hadTime = DropTime(field, TimeOf(field)) != 0;
+        if (hadTime)
+        {
+            TellValue(field, value);
+        }
+
+        return hadTime;
     }
 
     /// <returns>True when there was such a field.</returns>
-    public bool Remove(scoped ReadOnlySpan<byte> field) => _items.DeleteMember("HDEL"u8, field);
+    public bool Remove(scoped ReadOnlySpan<byte> field)
+    {
+        if (!_items.DeleteMember("HDEL"u8, field))
+        {
+            return false;
+        }
+
+        return !_items.HasTimes || !IsDue(NoteRemoved(field, TimeOf(field)));
+    }
+
+    /// <summary>Deletes due fields, the earliest first.</summary>
+    /// <param name="budget">Of fields; a long name counts as several. The call leaves the rest.</param>
+    public void RemoveDue(ref int budget)
+    {
+        using var due = FieldTimes.ScanDue(_items, ItemTimes.ByTime);
+        while (budget > 0 && due.MoveNext())
+        {
+            var field = due.Name[sizeof(long)..];
+            _items.DeleteKnown(Collection.Member, field);
+            _items.Changes?.Add("HDEL"u8, _items.Key, field);
+            _ = NoteRemoved(field, ItemTimes.ReadNumber(due.Name));
+            budget -= 1 + (field.Length / CommandLimits.DueFieldBytes);
+        }
+    }
 
     /// <summary>Walks fields in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange fields = default) => _items.Scan(Collection.Member, fields);
 
-    public void Dispose() => _items.Save();
+    public void Dispose()
+    {
+        if (_isUnsettled)
+        {
+            _isUnsettled = false;
+            FieldTimes.Settle(ref _items);
+        }
+
+        _items.Save();
+    }
+
+    private bool Put(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value, bool keepsTime)
+    {
+        var isNew = _items.Put(Collection.Member, field, value);
+        TellValue(field, value);
+        return _items.HasTimes ? NoteStored(field, isNew, keepsTime) : isNew;
+    }
+
+    /// <param name="isNew">No field of this name was stored.</param>
+    /// <returns>True when no client could see one.</returns>
+    private bool NoteStored(scoped ReadOnlySpan<byte> field, bool isNew, bool keepsTime)
+    {
+        if (isNew)
+        {
+            FieldTimes.CountFields(ref _items, 1);
+            return true;
+        }
+
+        var timeMs = TimeOf(field);
+        if (timeMs != 0 && keepsTime && !IsDue(timeMs))
+        {
+            // A replica has lost the time by the HSET.
+            TellTime(field);
+            return false;
+        }
+
+        return IsDue(DropTime(field, timeMs));
+    }
+
+    private long NoteRemoved(scoped ReadOnlySpan<byte> field, long timeMs)
+    {
+        FieldTimes.CountFields(ref _items, -1);
+        _isUnsettled = true;
+        return DropTime(field, timeMs);
+    }
+
+    /// <param name="timeMs">The field's; 0: it has none.</param>
+    /// <returns>The same.</returns>
+    private long DropTime(scoped ReadOnlySpan<byte> field, long timeMs)
+    {
+        if (timeMs != 0)
+        {
+            FieldTimes.Remove(ref _items, field, timeMs);
+            _isUnsettled = true;
+        }
+
+        return timeMs;
+    }
+
+    private readonly bool IsDue(long timeMs) => timeMs != 0 && timeMs <= _items.View.ClockMs;
+
+    private readonly void TellValue(scoped ReadOnlySpan<byte> field, scoped ReadOnlySpan<byte> value)
+    {
+        if (_items.Changes is { } changes)
+        {
+            changes.Add(HashType.SetCommand(changes), _items.Key, field, value);
+        }
+    }
+
+    private readonly void TellTime(scoped ReadOnlySpan<byte> field) => ((ICommandWatcher?)_items.Watcher)?.NoteTime(_items.Database, _items.Key, field);
 }
 
 /// <summary>Opens a hash. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>
@@ -51,5 +181,17 @@ internal static class HashAccess
 
     public static HashValue Hash(this scoped ref ReadContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Hash(key));
 
-    public static HashValue Hash(this scoped in WriteContext cx, ReadOnlySpan<byte> key) => cx.Opened(cx.Db.Hash(key));
+    /// <summary>A write first removes a few due fields, so that <c>hexpired</c> comes before its own event.</summary>
+    public static HashValue Hash(this scoped in WriteContext cx, ReadOnlySpan<byte> key)
+    {
+        var hash = cx.Db.Hash(key);
+        if (hash.HasDueFields)
+        {
+            var budget = CommandLimits.DueFieldsOfWriteMax;
+            FieldExpiry.RemoveDue(cx, key, ref budget);
+            hash = cx.Db.Hash(key);
+        }
+
+        return cx.Opened(hash);
+    }
 }

@@ -220,9 +220,11 @@ internal static class NodeInfo
             var counts = view.Counts;
             if (counts.Keys > 0)
             {
+                var timed = view.TimedCounts;
+                counts = counts with { Expiring = counts.Expiring - timed.Expiring };
                 to.Add(
                     $"db{database}",
-                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts)}");
+                    $"keys={counts.Keys},expires={counts.Expiring},avg_ttl={AverageTimeToLive.Estimate(view, counts)},subexpiry={timed.Keys}");
             }
         }
     }

@@ -48,7 +48,7 @@ internal static class ScriptInfo
             view.Database = database;
             if (view.Counts is { Keys: > 0 } counts)
             {
-                to.Add($"db{database}", string.Create(CultureInfo.InvariantCulture, $"keys={counts.Keys},expires={counts.Expiring},avg_ttl=0"));
+                to.Add($"db{database}", string.Create(CultureInfo.InvariantCulture, $"keys={counts.Keys},expires={counts.Expiring - view.TimedCounts.Expiring},avg_ttl=0"));
             }
         }
     }

@@ -175,7 +175,7 @@ internal sealed unsafe class WriteBuffer
         Publish();
         if (table < Tables.KeyTables)
         {
-            NoteChange(ValueHead.ExpireAt(head));
+            NoteChange(ValueHead.ExpireAt(head), ValueHead.HasItemTimes(head));
         }
     }
 
@@ -503,7 +503,7 @@ internal sealed unsafe class WriteBuffer
         return new Span<byte>((byte*)version + sizeof(BufferVersion), valueBytes);
     }
 
-    private void NoteChange(long expireAtMs)
+    private void NoteChange(long expireAtMs, bool hasItemTimes)
     {
         if (expireAtMs != 0 && expireAtMs < _earliestExpiry)
         {
@@ -511,9 +511,10 @@ internal sealed unsafe class WriteBuffer
         }
 
         // A range tombstone may have deleted the lasting value.
-        if (!_pendingKey->IsLasting || expireAtMs != 0 || (_ranges is [.., var last] && _pendingVersion->Older->Sequence < last.Sequence))
+        var isLasting = expireAtMs == 0 && !hasItemTimes;
+        if (!_pendingKey->IsLasting || !isLasting || (_ranges is [.., var last] && _pendingVersion->Older->Sequence < last.Sequence))
         {
-            _pendingKey->IsLasting = expireAtMs == 0;
+            _pendingKey->IsLasting = isLasting;
             _changes.Add(_pendingKey);
         }
     }

@@ -14,6 +14,7 @@ internal sealed class ContentCheck(
 
     // The lengths of the strings in chunks, by id.
     private readonly Dictionary<ulong, int> _lengths = [];
+    private readonly TimedIndexCheck _timed = new(reader, findings.Add);
     private long _expiring;
 
     /// <returns>Keys met.</returns>
@@ -43,6 +44,7 @@ internal sealed class ContentCheck(
         _ = CheckKeys(Tables.Replicated);
         CheckExpiry();
         CheckItems();
+        _timed.End();
         return total;
     }
 
@@ -61,6 +63,7 @@ internal sealed class ContentCheck(
             }
 
             var stored = cursor.Value[..^RecordChecksum.Bytes];
+            _timed.AddKey(table, cursor.Key, stored);
             if (ValueHead.ExpireAt(stored) is var expireAt && expireAt != 0)
             {
                 _expiring++;
@@ -141,6 +144,10 @@ internal sealed class ContentCheck(
                         cursor.Key[sizeof(ulong)], cursor.Key[Collection.PrefixBytes..], cursor.Value[..^RecordChecksum.Bytes]);
                     _sums[id] = summed with { Sum = summed.Sum + number };
                 }
+            }
+            else if (id == TimedIndex.Id)
+            {
+                _timed.AddRecord(cursor.Key);
             }
             else if (removed.Add(id))
             {

@@ -77,6 +77,19 @@ internal sealed partial class DiskWriter : IDisposable
         Put(table, key, stored, checksum);
     }
 
+    /// <summary>Stores a record of the index of expiry, or of <c>TimedIndex</c>. Only an item has a checksum.</summary>
+    public void PutIndexed(byte table, ReadOnlySpan<byte> key)
+    {
+        if (table == Tables.Items)
+        {
+            PutStored(table, key, default);
+        }
+        else
+        {
+            Put(table, key, default);
+        }
+    }
+
     /// <summary>Stores a record, replacing what the key held.</summary>
     /// <param name="key">0 (tables of user keys) or 1 to <see cref="Layout.KeyBytesMaxOf"/> bytes.</param>
     /// <param name="value">Copied.</param>

@@ -3,7 +3,8 @@ namespace KvNode.Storage;
 /// <summary>Counts the keys of tables. No write knows whether its key is new, so this finds out when somebody asks.</summary>
 /// <remarks>A count is remembered. The next one looks only at keys that have come, gone or expired since, as the write
 /// buffers have noted them. Without a count to begin with it starts from what the disk holds. Any thread.</remarks>
-internal sealed class KeyCounter
+/// <param name="isOfTimed">It counts as <see cref="TimedIndex.CountOf"/> does.</param>
+internal sealed class KeyCounter(bool isOfTimed)
 {
     private readonly Lock _gate = new();
     private readonly Known[] _known = new Known[Tables.KeyTables];
@@ -28,9 +29,9 @@ internal sealed class KeyCounter
         if (!Fits(known, layers, flushing, clockMs))
         {
             var oldest = flushing ?? layers.Top;
-            var onDisk = layers.Disk.CountKeys(table);
-            known = new Known(
-                oldest, 0, oldest.FirstSequence, clockMs, onDisk.Expiring == 0 ? onDisk : onDisk - CountDue(layers.Disk, table, clockMs));
+            var onDisk = isOfTimed ? TimedIndex.ReadCounts(layers.Disk, table) : layers.Disk.CountKeys(table);
+            var mayBeDue = (isOfTimed ? onDisk.Keys : onDisk.Expiring) > 0;
+            known = new Known(oldest, 0, oldest.FirstSequence, clockMs, mayBeDue ? onDisk - CountDue(layers.Disk, table, clockMs) : onDisk);
         }
 
         var count = known.Count - CountInRanges(layers, known.Sequence, table, clockMs) + (ReferenceEquals(known.Buffer, layers.Top)
@@ -94,7 +95,7 @@ internal sealed class KeyCounter
     }
 
     /// <summary>By how much the keys that a buffer noted from a position on have changed the count.</summary>
-    private static KeyCounts CountChanges(LayerStack layers, WriteBuffer buffer, int from, ulong since, byte table, long clockMs)
+    private KeyCounts CountChanges(LayerStack layers, WriteBuffer buffer, int from, ulong since, byte table, long clockMs)
     {
         var keys = buffer.CopyChanges(from, table);
         var ranges = layers.RangesBetween(since, layers.Sequence);
@@ -121,7 +122,7 @@ internal sealed class KeyCounter
     }
 
     /// <summary>The keys of an earlier moment that later range tombstones match. If one of them exists now, a buffer has noted it.</summary>
-    private static KeyCounts CountInRanges(LayerStack layers, ulong since, byte table, long clockMs)
+    private KeyCounts CountInRanges(LayerStack layers, ulong since, byte table, long clockMs)
     {
         var ranges = layers.RangesBetween(since, layers.Sequence);
         var count = default(KeyCounts);
@@ -135,7 +136,7 @@ internal sealed class KeyCounter
             using var keys = layers.ScanKeys(table, ranges[i].Range, clockMs, since);
             while (keys.MoveNext())
             {
-                count += ranges.IndexOf(table, keys.Key) == i ? KeyCounts.Of(keys.StoredHead) : default;
+                count += ranges.IndexOf(table, keys.Key) == i ? CountOf(keys.StoredHead) : default;
             }
         }
 
@@ -153,19 +154,24 @@ internal sealed class KeyCounter
         next.Warm(0, disk, new ColdPages());
     }
 
-    private static KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs) =>
-        layers.TryGetKey(table, key, sequence, out var stored) && !ValueHead.IsDue(stored, clockMs) ? KeyCounts.Of(stored) : default;
+    private KeyCounts CountOf(ReadOnlySpan<byte> stored) => isOfTimed ? TimedIndex.CountOf(stored) : KeyCounts.Of(stored);
 
-    private static KeyCounts CountDue(DiskReader disk, byte table, long clockMs)
+    private KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs) =>
+        layers.TryGetKey(table, key, sequence, out var stored) && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
+
+    private KeyCounts CountDue(DiskReader disk, byte table, long clockMs)
     {
         using var expiring = disk.OpenCursor(Tables.Expiry);
-        var due = 0L;
+        var due = default(KeyCounts);
         for (var more = expiring.SeekFirst(); more && ExpiryKey.ExpireAt(expiring.Key) <= clockMs; more = expiring.MoveNext())
         {
-            due += ExpiryKey.Table(expiring.Key) == table ? 1 : 0;
+            var key = ExpiryKey.UserKey(expiring.Key);
+            due += ExpiryKey.Table(expiring.Key) != table ? default
+                : !isOfTimed ? new KeyCounts(1, 1)
+                : disk.TryGetStored(table, key, WriteBuffer.Hash(table, key), out var stored) ? CountOf(stored) : default;
         }
 
-        return new KeyCounts(due, due);
+        return due;
     }
 
     /// <param name="Buffer">The newest buffer at that moment.</param>

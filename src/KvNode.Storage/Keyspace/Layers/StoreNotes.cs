@@ -5,8 +5,11 @@ internal sealed class StoreNotes
 {
     private volatile bool _holdsLongValues;
     private volatile bool _holdsExpiring;
+    private volatile bool _holdsItemTimes;
 
-    public KeyCounter Counter { get; } = new();
+    public KeyCounter Counter { get; } = new(isOfTimed: false);
+
+    public KeyCounter TimedCounter { get; } = new(isOfTimed: true);
 
     public KeyDraw KeyDraw { get; } = new();
 
@@ -19,10 +22,17 @@ internal sealed class StoreNotes
         set => _holdsLongValues = value;
     }
 
-    /// <summary>False: no key in any view ever expires.</summary>
+    /// <summary>False: no key in any view has <see cref="ItemTimes"/>.</summary>
+    public bool HoldsItemTimes
+    {
+        get => _holdsItemTimes;
+        set => _holdsItemTimes = value;
+    }
+
+    /// <summary>False: no key or member in any view ever expires.</summary>
     public bool HoldsExpiring
     {
-        get => _holdsExpiring;
+        get => _holdsExpiring || _holdsItemTimes;
         set => _holdsExpiring = value;
     }
 }

@@ -28,6 +28,7 @@ internal sealed class FlushPass
     private readonly long _clockMs;
     private readonly DatabaseTables _databases;
     private TableCounts _counts;
+    private TableCounts _timedChanges;
 
     // Collections whose heads the buffer holds, and collections that lost a head on disk.
     private readonly List<ulong> _written = [];
@@ -100,6 +101,8 @@ internal sealed class FlushPass
             }
         }
 
+        TimedIndex.AddCounts(_writer, _timedChanges);
+        _timedChanges = default;
         _writer.WriteDatabases(_databases, _counts);
         return isMore || budget <= 0;
     }
@@ -210,6 +213,7 @@ internal sealed class FlushPass
             }
         }
 
+        IndexItemTimes(table, key, existed ? record[..^RecordChecksum.Bytes] : default, stored);
         if (id != 0)
         {
             _written.Add(id);
@@ -231,6 +235,28 @@ internal sealed class FlushPass
         }
     }
 
+    /// <param name="old">Empty: there was no key.</param>
+    private void IndexItemTimes(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    {
+        var (before, after) = (TimedIndex.CountOf(old), TimedIndex.CountOf(stored));
+        if (before.Keys + after.Keys == 0)
+        {
+            return;
+        }
+
+        _timedChanges[table] += after - before;
+        var (oldMs, newMs) = (TimedIndex.TimeOf(old), TimedIndex.TimeOf(stored));
+        if (oldMs != 0 && oldMs != newMs)
+        {
+            _oldExpiries.Add(Tables.Items, TimedIndex.NameEntry(oldMs, table, key));
+        }
+
+        if (newMs != 0 && oldMs != newMs)
+        {
+            _newExpiries.Add(Tables.Items, TimedIndex.NameEntry(newMs, table, key));
+        }
+    }
+
     private void Count(byte table, KeyCounts change)
     {
         if (table < Tables.KeyTables)
@@ -243,7 +269,7 @@ internal sealed class FlushPass
     private void WriteExpiries()
     {
         Visit(_oldExpiries, (table, key) => _writer.Delete(table, key));
-        Visit(_newExpiries, (table, key) => _writer.Put(table, key, default));
+        Visit(_newExpiries, _writer.PutIndexed);
     }
 
     /// <summary>Goes through the keys in order, and clears the list.</summary>

@@ -21,7 +21,7 @@ internal static class SoonExpiring
             var key = ExpiryKey.UserKey(index.Key);
             if (DatabaseOf(view, table) is { } database
                 && view.Layers.TryGetKey(table, key, out var stored)
-                && ValueHead.ExpireAt(stored) == ExpiryKey.ExpireAt(index.Key))
+                && ValueHead.ExpireAt(stored) == ExpiryKey.ExpireAt(index.Key) && ValueHead.Info(stored).ExpireAtMs != 0)
             {
                 found.Add(new ExpiringKey(database, key.ToArray(), ValueHead.Info(stored).Revision));
             }

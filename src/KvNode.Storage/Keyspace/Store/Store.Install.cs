@@ -133,7 +133,8 @@ public sealed partial class Store
         {
             lock (_batchLock)
             {
-                var state = ReadDurable(disk, out var tablesTaken, out var holdsLongValues, out _);
+                var found = new StoreNotes();
+                var state = ReadDurable(disk, out var tablesTaken, found);
                 if (state.State.Index < _published.Index)
                 {
                     throw new InvalidOperationException(
@@ -143,8 +144,9 @@ public sealed partial class Store
                 begun = true;
                 SwapOnDisk(disk, Path.Combine(_directory, AsideFolder));
                 Step(InstallStep.SwapLayers);
+                _notes.HoldsItemTimes |= found.HoldsItemTimes;
                 SwapLayers(state, disk);
-                _notes.HoldsLongValues = holdsLongValues;
+                _notes.HoldsLongValues = found.HoldsLongValues;
                 _tablesTaken = _tablesAtSeal = tablesTaken;
                 _hasRemovals = false;
             }
@@ -325,7 +327,8 @@ public sealed partial class Store
         _published = state.State;
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
         _publishedEngine.Set(state.EngineState.Span);
-        Counter.Clear();
+        _notes.Counter.Clear();
+        _notes.TimedCounter.Clear();
         CountReplacedOnDisk(old.Disk.FileBytes);
         LetGo(old.Active);
         if (old.Sealed is { } flushing)

@@ -95,9 +95,7 @@ public sealed partial class Store : IDisposable
         _options = options;
         _pace = new FlushPace(options.WriteBufferBytes);
         _lock = directoryLock;
-        _durable = _sealedState = ReadDurable(disk, out _tablesTaken, out var holdsLongValues, out var holdsExpiring);
-        _notes.HoldsLongValues = holdsLongValues;
-        _notes.HoldsExpiring = holdsExpiring;
+        _durable = _sealedState = ReadDurable(disk, out _tablesTaken, _notes);
         _tablesAtSeal = _tablesTaken;
         _published = _durable.State;
         _publishedEngine.Set(_durable.EngineState.Span);
@@ -114,6 +112,9 @@ public sealed partial class Store : IDisposable
 
     /// <summary>False: no key in any view ever expires. True: one may, or did. Any thread.</summary>
     public bool HoldsExpiring => _notes.HoldsExpiring;
+
+    /// <inheritdoc cref="StoreNotes.HoldsItemTimes"/>
+    public bool HoldsItemTimes => _notes.HoldsItemTimes;
 
     /// <inheritdoc cref="DiskKeyspace.HasColdPages"/>
     public bool HasColdPages => _layers.Disk.HasColdPages;
@@ -359,9 +360,7 @@ public sealed partial class Store : IDisposable
         _lock.Dispose();
     }
 
-    internal KeyCounter Counter => _notes.Counter;
-
-    internal KeyDraw KeyDraw => _notes.KeyDraw;
+    internal StoreNotes Notes => _notes;
 
     internal ValueLayouts Layouts => _options.Layouts;
 
@@ -381,8 +380,7 @@ public sealed partial class Store : IDisposable
         }
     }
 
-    private static DurableState ReadDurable(
-        DiskKeyspace disk, out ulong tablesTaken, out bool holdsLongValues, out bool holdsExpiring)
+    private static DurableState ReadDurable(DiskKeyspace disk, out ulong tablesTaken, StoreNotes notes)
     {
         var reader = disk.RentReader();
         try
@@ -390,8 +388,9 @@ public sealed partial class Store : IDisposable
             var state = reader.State;
             reader.ReadDatabases(out var databases, out var counts);
             tablesTaken = databases.Mask | counts.Mask;
-            holdsLongValues = reader.MayHoldLongValues;
-            holdsExpiring = reader.HoldsExpiring;
+            notes.HoldsLongValues = reader.MayHoldLongValues;
+            notes.HoldsExpiring = reader.HoldsExpiring;
+            notes.HoldsItemTimes = TimedIndex.IsUsed(reader);
             var published = new PublishedState
             {
                 Index = state.AppliedIndex,

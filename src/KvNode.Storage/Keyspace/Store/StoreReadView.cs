@@ -22,6 +22,10 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     /// <summary>The keys of all databases that expire first, soonest first. Some that were written a moment ago may be missing.</summary>
     public IReadOnlyList<ExpiringKey> FindExpiring(int count) => SoonExpiring.Find(this, count);
 
+    /// <summary>Finds keys of all databases that have members which are due by this time.</summary>
+    /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>
+    public DueItems FindDueItems(byte[]? from, long timeMs, int most) => DueItems.Find(this, from, timeMs, most);
+
     public void Dispose()
     {
         if (_open)
@@ -32,9 +36,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         }
     }
 
-    private protected override KeyCounter Counter => _store.Counter;
-
-    private protected override KeyDraw KeyDraw => _store.KeyDraw;
+    private protected override StoreNotes Notes => _store.Notes;
 
     /// <summary>Some key expires by this time that is still there. It may be true without need after keys of a write buffer have
     /// expired.</summary>

@@ -20,8 +20,8 @@ public ref struct Collection
     public const byte Member = (byte)'m';
 
     private readonly KeyspaceView _view;
-    private readonly ValueLayout _layout;
     private readonly ReadOnlySpan<byte> _key;
+    private ValueLayout _layout;
     private KeyInfo _info;
 
     // Invariant: a collection that exists has either an id or inline items.
@@ -32,6 +32,10 @@ public ref struct Collection
     // A watcher has seen the key come, or go for a moment: it does not know when it expires.
     private bool _isNewToWatcher;
     private HeadMetadata _metadata;
+
+    // It has had item times since it was opened, and the index of such keys lists it under this time.
+    private bool _hadTimes;
+    private long _indexedMs;
 
     /// <summary>Looks the key up, once.</summary>
     /// <param name="kind">The tag of one of the view's layouts.</param>
@@ -47,7 +51,12 @@ public ref struct Collection
         }
 
         _info = ValueHead.Info(stored);
-        IsWrongType = _info.Kind != kind;
+        if (HasTimes && view.Layouts[ItemTimes.Tag] is var timed && (kind == timed.Tag || kind == timed.PlainTag))
+        {
+            (_layout, _hadTimes, _indexedMs) = (timed, true, TimedIndex.TimeOf(stored));
+        }
+
+        IsWrongType = _info.Kind != _layout.Tag;
         if (!IsWrongType)
         {
             _id = ValueHead.CollectionId(stored);
@@ -64,6 +73,17 @@ public ref struct Collection
 
     /// <summary>Number of items of all kinds.</summary>
     public long Items { get; private set; }
+
+    /// <summary>Its metadata is <see cref="ItemTimes"/>.</summary>
+    public readonly bool HasTimes => _info.Kind == ItemTimes.Tag;
+
+    /// <summary>All zero unless it <see cref="HasTimes"/>.</summary>
+    public readonly ItemTimes Times => HasTimes ? ItemTimes.Read(_metadata) : default;
+
+    /// <summary>Some members are absent, and still stored. Walks leave them out. Lookups and <see cref="Items"/> do not.</summary>
+    public readonly bool HasDueMembers => HasTimes && Times.HasDue(_view.ClockMs);
+
+    public readonly KeyspaceView View => _view;
 
     /// <summary>No watcher hears of the changes. The caller tells of them.</summary>
     public bool IsSilent { get; set; }
@@ -112,6 +132,10 @@ public ref struct Collection
             Descending = members.Descending,
         }), PrefixBytes, view.Meter, view.Layers);
     }
+
+    /// <summary>Walks the members of a collection that has due ones, and leaves these out.</summary>
+    internal static ItemCursor ScanLive(KeyspaceView view, ulong id, scoped in KeyRange members) =>
+        Scan(view, id, default, Member, members).Without(Scan(view, id, default, ItemTimes.ByMember, members), view.ClockMs, members.Descending);
 
     /// <summary>Reads an item of a collection of either form, or of none.</summary>
     internal static bool TryGet(
@@ -256,6 +280,18 @@ public ref struct Collection
         }
     }
 
+    /// <summary>Lets the members of a collection that exists have times, or no longer. Its members stay where they are, so the cost does not depend
+    /// on their number.</summary>
+    /// <param name="times">Null: it has no other items than its members any more.</param>
+    public void SetTimes(ItemTimes? times)
+    {
+        MoveToRecords(Writer());
+        _layout = _view.Layouts[times is null ? _layout.PlainTag : ItemTimes.Tag];
+        _info = _info with { Kind = _layout.Tag };
+        times?.Write(_metadata);
+        _hadTimes = _isChanged = true;
+    }
+
     /// <summary>Says that the head changes.</summary>
     public void Touch() => _isChanged = true;
 
@@ -269,11 +305,12 @@ public ref struct Collection
 
     /// <summary>Walks the items of a kind, as they are now.</summary>
     /// <param name="members">Only these.</param>
-    public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) => Scan(_view, _id, LastingItems(), kind, members);
+    public readonly ItemCursor Scan(byte kind, scoped in KeyRange members) =>
+        kind == Member && HasDueMembers ? ScanLive(_view, _id, members) : Scan(_view, _id, LastingItems(), kind, members);
 
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>
     /// <param name="count">Items of this kind.</param>
-    public readonly ItemOrder OrderOf(byte kind, long count) => new(_view, _id, LastingItems(), kind, count);
+    public readonly ItemOrder OrderOf(byte kind, long count) => new(_view, _id, LastingItems(), kind, count) { HasDueMembers = kind == Member && HasDueMembers };
 
     /// <summary>Writes the head if anything changed.</summary>
     public void Save()
@@ -301,6 +338,11 @@ public ref struct Collection
         {
             MoveToRecords(writer);
             writer.PutHead(_key, _info, _id, Items, Metadata);
+        }
+
+        if (_hadTimes)
+        {
+            _indexedMs = writer.NoteItemTimes(writer.Table, _key, _info.ExpireAtMs, Times, _indexedMs);
         }
 
         if (_isNewToWatcher && _info.ExpireAtMs != 0)
@@ -370,6 +412,7 @@ public ref struct Collection
         _ = writer.RemoveSilently(_key);
         writer.Drafts.Return(_inline.Draft);
         (_id, _inline) = (0, default);
+        _indexedMs = _indexedMs == 0 ? 0 : writer.NoteItemTimes(writer.Table, _key, expireAtMs: 0, default, _indexedMs);
     }
 
     private readonly WriteView Writer() =>

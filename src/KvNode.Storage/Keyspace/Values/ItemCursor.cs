@@ -12,6 +12,9 @@ public sealed class ItemCursor : IDisposable
     private WorkMeter? _meter;
     private long _stepsLost;
 
+    // Null unless the collection has due members.
+    private DueMembers? _due;
+
     /// <param name="records">Null: there are none.</param>
     /// <param name="prefixBytes">So many bytes stand before an item's name.</param>
     /// <param name="layers">Null: the walk does not count the deleted items that it passes.</param>
@@ -52,6 +55,14 @@ public sealed class ItemCursor : IDisposable
         return cursor;
     }
 
+    /// <summary>Lets a walk over members treat those as deleted that are due by this time.</summary>
+    /// <param name="times">Over their times by name, in the same range.</param>
+    internal ItemCursor Without(ItemCursor times, long clockMs, bool isDescending)
+    {
+        _due = new DueMembers(times, clockMs, isDescending);
+        return this;
+    }
+
     /// <summary>Goes to the next item; false at the end. The first call goes to the first.</summary>
     public bool MoveNext()
     {
@@ -71,7 +82,10 @@ public sealed class ItemCursor : IDisposable
             if (_records.IsLive)
             {
                 Charge();
-                return true;
+                if (_due is null || !_due.Contains(Name))
+                {
+                    return true;
+                }
             }
 
             if (_layers is not null && ++_stepsLost > _layers.DeletedItemsMax)
@@ -101,7 +115,7 @@ public sealed class ItemCursor : IDisposable
     }
 
     /// <summary>The item exists.</summary>
-    public bool IsLive => _inline is not null || _records!.IsLive;
+    public bool IsLive => _inline is not null || (_records!.IsLive && (_due is null || !_due.Contains(Name)));
 
     public void Dispose()
     {
@@ -112,6 +126,7 @@ public sealed class ItemCursor : IDisposable
 
         _stepsLost = 0;
         _records?.Dispose();
+        _due?.Times.Dispose();
         if (_inline is not null)
         {
             _view!.SpareCursor = this;
@@ -130,6 +145,26 @@ public sealed class ItemCursor : IDisposable
         if (_meter is { IsOn: true })
         {
             _meter.Visit((long)Name.Length + (_inline is null ? _records!.StoredHead : _inline.Value).Length);
+        }
+    }
+
+    /// <summary>Walks the times of members beside the members, which costs less than a lookup for each.</summary>
+    private sealed class DueMembers(ItemCursor times, long clockMs, bool isDescending)
+    {
+        private bool _hasBegun;
+        private bool _hasMore = true;
+
+        public ItemCursor Times => times;
+
+        /// <param name="member">Not before the one of the last call.</param>
+        public bool Contains(ReadOnlySpan<byte> member)
+        {
+            while (_hasMore && (!_hasBegun || (isDescending ? member.SequenceCompareTo(times.Name) : times.Name.SequenceCompareTo(member)) < 0))
+            {
+                (_hasBegun, _hasMore) = (true, times.MoveNext());
+            }
+
+            return _hasMore && times.Name.SequenceEqual(member) && ItemTimes.ReadNumber(times.Value) <= clockMs;
         }
     }
 }

@@ -37,6 +37,9 @@ public readonly struct ItemOrder
     public (long Passed, long Uncounted) EstimateVisit(long stops) =>
         stops == 0 ? default : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
 
+    /// <summary>The ranks leave due members out, so the counts of stretches are of no use. Only <see cref="Visit"/> may be asked.</summary>
+    internal bool HasDueMembers { get; init; }
+
     internal WorkMeter Meter => _view.Meter;
 
     private LayerStack Layers => _view.Layers;
@@ -79,11 +82,12 @@ public readonly struct ItemOrder
             return ItemCursor.Empty;
         }
 
-        if (_inline.IsPresent)
+        if (_inline.IsPresent || HasDueMembers)
         {
-            var inline = ItemCursor.Over(_view, _inline, _kind, new KeyRange { Descending = descending });
-            Pass(inline, rank);
-            return inline;
+            var range = new KeyRange { Descending = descending };
+            var all = HasDueMembers ? Collection.ScanLive(_view, _id, range) : ItemCursor.Over(_view, _inline, _kind, range);
+            Pass(all, rank);
+            return all;
         }
 
         if (IsSmall && rank > FewItems && rank > _count / 2)
@@ -165,7 +169,7 @@ public readonly struct ItemOrder
         return isFound ? Scan(start, [], descending: false) : null;
     }
 
-    private bool Jumps(long stops) => _count > DrawnByWalkMax && stops < _count / FewItems;
+    private bool Jumps(long stops) => !HasDueMembers && _count > DrawnByWalkMax && stops < _count / FewItems;
 
     private long PayForCounting()
     {

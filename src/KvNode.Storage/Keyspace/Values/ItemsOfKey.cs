@@ -7,6 +7,7 @@ public readonly struct ItemsOfKey
     private readonly KeyspaceView _view;
     private readonly ulong _id;
     private readonly InlineItems _inline;
+    private readonly bool _hasDueMembers;
 
     /// <param name="stored">The key's value; empty when there is none.</param>
     internal ItemsOfKey(KeyspaceView view, ReadOnlySpan<byte> stored)
@@ -19,6 +20,8 @@ public readonly struct ItemsOfKey
             _id = ValueHead.CollectionId(stored);
             _inline = ValueHead.IsInline(stored) ? new InlineItems(view.Layouts[Kind], stored) : default;
             Count = ValueHead.ItemCount(stored);
+            CountWithoutTimes = ValueHead.HasItemTimes(stored) ? ValueHead.Times(stored).Members : Count;
+            _hasDueMembers = view.HasDueItems(stored);
         }
     }
 
@@ -30,15 +33,18 @@ public readonly struct ItemsOfKey
     /// <summary>Number of items of all kinds.</summary>
     public long Count { get; }
 
+    /// <summary>The same without the items that hold the times of members.</summary>
+    public long CountWithoutTimes { get; }
+
     /// <summary>Walks all items. If the layout has several kinds, the kind of an item stands before its name.</summary>
     public ItemCursor Scan() =>
         _inline.IsPresent ? ItemCursor.OverAll(_view, _inline) : _id == 0 ? ItemCursor.Empty : Collection.ScanAll(_view, _id, _view.Layouts[Kind]);
 
     /// <summary>Walks the items of the kind <see cref="Collection.Member"/>, by default in ascending byte order.</summary>
     public ItemCursor Members(in KeyRange names = default) =>
-        Collection.Scan(_view, _id, _inline, Collection.Member, names);
+        _hasDueMembers ? Collection.ScanLive(_view, _id, names) : Collection.Scan(_view, _id, _inline, Collection.Member, names);
 
-    /// <summary>Reads one of these.</summary>
+    /// <summary>Reads one of these, due or not.</summary>
     public bool TryGetMember(ReadOnlySpan<byte> name, out ReadOnlySpan<byte> value) =>
         Collection.TryGet(_view, _id, _inline, Collection.Member, name, out value);
 }

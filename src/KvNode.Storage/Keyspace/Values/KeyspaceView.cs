@@ -99,9 +99,7 @@ public abstract class KeyspaceView
     /// <summary>A disposed cursor over inline items, for the next such walk; null when there is none.</summary>
     internal ItemCursor? SpareCursor { get; set; }
 
-    private protected abstract KeyCounter Counter { get; }
-
-    private protected abstract KeyDraw KeyDraw { get; }
+    private protected abstract StoreNotes Notes { get; }
 
     /// <summary>The state's own clock: milliseconds since 1970.</summary>
     public long ClockMs { get; private protected set; }
@@ -150,7 +148,7 @@ public abstract class KeyspaceView
     /// <summary>Keys that all walks of the view have met so far: a measure of work. For a write command it is the same on all nodes.</summary>
     public long KeysWalked { get; internal set; }
 
-    /// <summary>The earliest time of expiry among the keys that were found or counted since the view was opened; long.MaxValue = none expires.
+    /// <summary>The earliest time of expiry among the keys and their members that were found or counted since the view was opened; long.MaxValue = none expires.
     /// Once the cluster's time is past it, an answer made from the view may be old.</summary>
     public long EarliestExpiryMs { get; private protected set; } = long.MaxValue;
 
@@ -162,7 +160,7 @@ public abstract class KeyspaceView
     {
         get
         {
-            var counts = Counter.Count(Layers, Table, ClockMs);
+            var counts = Notes.Counter.Count(Layers, Table, ClockMs);
             if (counts.Expiring > 0 && Layers.IsPublished)
             {
                 EarliestExpiryMs = Math.Min(EarliestExpiryMs, FindNextExpiryMs());
@@ -171,6 +169,9 @@ public abstract class KeyspaceView
             return counts;
         }
     }
+
+    /// <summary>Number of keys with <see cref="ItemTimes"/>, and how many of them expire only because all their members do; exact.</summary>
+    public KeyCounts TimedCounts => Notes.HoldsItemTimes ? Notes.TimedCounter.Count(Layers, Table, ClockMs) : default;
 
     /// <summary>The table of the selected database.</summary>
     internal byte Table { get; private set; }
@@ -258,6 +259,20 @@ public abstract class KeyspaceView
         return found;
     }
 
+    /// <summary>A number that changes when the key is written, and when one of its members expires; 0 for an absent key. It is the key's revision
+    /// while no member is due.</summary>
+    public long VersionOf(ReadOnlySpan<byte> key)
+    {
+        const ulong Odd = 0x9E37_79B9_7F4A_7C15;
+        if (!TryGetStored(key, out var stored))
+        {
+            return 0;
+        }
+
+        var dueMs = HasDueItems(stored) ? FindItemTime(stored, isAfter: false) : 0;
+        return ValueHead.Revision(stored) ^ unchecked((long)((ulong)dueMs * Odd));
+    }
+
     /// <summary>Reads a key. The value is empty when it is not a string. The caller charges the meter for the bytes that it reads.</summary>
     public bool TryGet(ReadOnlySpan<byte> key, out StringValue value, out ValueKind kind)
     {
@@ -316,7 +331,7 @@ public abstract class KeyspaceView
     /// <returns>False when there is no key, or none that is quickly found among deleted ones.</returns>
     public bool TryDrawKey(Random random, out byte[] key)
     {
-        var drawn = KeyDraw.Draw(Layers, Table, ClockMs, random);
+        var drawn = Notes.KeyDraw.Draw(Layers, Table, ClockMs, random);
         key = drawn ?? [];
 
         // The look-up notes when the key expires.
@@ -325,11 +340,18 @@ public abstract class KeyspaceView
 
     private protected byte TableOf(int database) => database == SystemDatabase ? Tables.Replicated : DatabaseTables[database];
 
-    /// <summary>No key that is still there, in any database, expires earlier. A write buffer knows only its earliest time of expiry: once that is
+    /// <summary>No key or member that is still there, in any database, expires earlier. A write buffer knows only its earliest time of expiry: once that is
     /// past, this is the next millisecond.</summary>
     private protected long FindNextExpiryMs()
     {
         var inBuffers = Math.Min(Layers.Top.EarliestExpiry, Layers.Flushing?.EarliestExpiry ?? long.MaxValue);
+        if (Notes.HoldsItemTimes)
+        {
+            // The index too knows only the earliest time of each key.
+            using var timed = TimedIndex.Scan(Layers);
+            inBuffers = timed.MoveNext() ? Math.Min(inBuffers, ExpiryKey.ExpireAt(timed.Key[Collection.PrefixBytes..])) : inBuffers;
+        }
+
         if (inBuffers <= ClockMs + 1)
         {
             return ClockMs + 1;
@@ -377,17 +399,41 @@ public abstract class KeyspaceView
     internal bool Exists(ReadOnlySpan<byte> stored, long clockMs)
     {
         var expireAtMs = ValueHead.ExpireAt(stored);
-        if (expireAtMs == 0)
+        if (expireAtMs != 0)
         {
-            return true;
+            if (expireAtMs <= clockMs)
+            {
+                return false;
+            }
+
+            EarliestExpiryMs = Math.Min(EarliestExpiryMs, expireAtMs);
         }
 
-        if (expireAtMs <= clockMs)
+        if (ValueHead.HasItemTimes(stored))
         {
-            return false;
+            NoteItemTimes(stored);
         }
 
-        EarliestExpiryMs = Math.Min(EarliestExpiryMs, expireAtMs);
         return true;
+    }
+
+    internal bool HasDueItems(ReadOnlySpan<byte> stored) => ValueHead.HasItemTimes(stored) && ValueHead.Times(stored).HasDue(ClockMs);
+
+    /// <summary>The earliest time of a member after the clock, or the latest one that is not; 0: there is none. The meter does not count it.</summary>
+    private long FindItemTime(ReadOnlySpan<byte> stored, bool isAfter)
+    {
+        const int NameBytes = Collection.PrefixBytes + sizeof(long);
+        var id = ValueHead.CollectionId(stored);
+        Span<byte> time = stackalloc byte[sizeof(long)];
+        var start = Collection.NameItem(stackalloc byte[NameBytes], id, ItemTimes.CountByTime, ItemTimes.WriteNumber(time, isAfter ? ClockMs + 1 : 0));
+        var end = Collection.NameItem(stackalloc byte[NameBytes], id, ItemTimes.CountByTime, ItemTimes.WriteNumber(time, isAfter ? long.MaxValue : ClockMs + 1));
+        using var times = Layers.ScanItems(id, new KeyRange { Start = start, End = end, HasEnd = true, Descending = !isAfter });
+        return times.MoveNext() ? ItemTimes.ReadNumber(times.Key[Collection.PrefixBytes..]) : 0;
+    }
+
+    private void NoteItemTimes(ReadOnlySpan<byte> stored)
+    {
+        var nextMs = HasDueItems(stored) ? FindItemTime(stored, isAfter: true) : ValueHead.Times(stored).FirstMs;
+        EarliestExpiryMs = nextMs == 0 ? EarliestExpiryMs : Math.Min(EarliestExpiryMs, nextMs);
     }
 }

@@ -48,9 +48,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
 
-    private protected override KeyCounter Counter => _notes.Counter;
-
-    private protected override KeyDraw KeyDraw => _notes.KeyDraw;
+    private protected override StoreNotes Notes => _notes;
 
     /// <summary>The last sequence number given to a write.</summary>
     internal ulong Sequence => Layers.Sequence;
@@ -78,6 +76,10 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>The key has expired, and <see cref="TakeExpired"/> has not found it yet.</summary>
     public bool IsExpiryPending(ReadOnlySpan<byte> key) => _notes.DueKeys.IsPending(this, key);
+
+    /// <summary>Of a key that has expired and is not removed yet: it went with its last member.</summary>
+    public bool HasEndedEarly(int database, ReadOnlySpan<byte> key) =>
+        _notes.HoldsItemTimes && Layers.TryGetKey(TableOf(database), key, out var stored) && ValueHead.Info(stored).EndsEarly;
 
     /// <summary>Begins the commands of one proposal.</summary>
     /// <param name="hasNoRevisions">A release without revisions wrote them. They all get <see cref="FirstRevision"/>, as the keys of its store
@@ -310,7 +312,7 @@ public sealed partial class WriteView : KeyspaceView
 
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
-        PutAgain(database, newKey, stored, ValueHead.ExpireAt(stored));
+        PutAgain(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs);
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         TellMove(key, database, newKey);
         return true;
@@ -345,7 +347,7 @@ public sealed partial class WriteView : KeyspaceView
             payload = copy[..payload.Length];
         }
 
-        PutStored(database, newKey, stored, ValueHead.ExpireAt(stored), payload);
+        PutStored(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs, payload);
         TellCopy(database, newKey);
         return true;
     }
@@ -367,7 +369,8 @@ public sealed partial class WriteView : KeyspaceView
     {
         Layers.Top.UndoTo(mark.Sequence);
         Layers.Top.Notes.UndoTo(mark.Sequence);
-        Counter.UndoTo(mark.Sequence);
+        _notes.Counter.UndoTo(mark.Sequence);
+        _notes.TimedCounter.UndoTo(mark.Sequence);
         SetTables(mark.Databases, Database);
         ValueWatcher?.UndoTo(mark.Watched);
     }
@@ -404,11 +407,23 @@ public sealed partial class WriteView : KeyspaceView
         // The payload of a collection depends on its form.
         Meter.Write(key.Length);
         BeginPut(database, key);
-        Span<byte> head = stackalloc byte[ValueHead.BytesMax];
-        var length = ValueHead.Write(head, new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs));
+        Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
+        var (info, table) = (new KeyInfo(ValueHead.Kind(like), Revision, expireAtMs), TableOf(database));
+        var length = ValueHead.Write(head, info);
         ValueHead.CopyForm(head, like);
-        var table = TableOf(database);
-        NoteExpiry(table, key, expireAtMs);
+        if (ValueHead.HasItemTimes(like))
+        {
+            // Its head and its payload both depend on the key's time.
+            var metadata = ValueHead.Metadata(like, Layouts[info.Kind]);
+            length = ValueHead.Write(head, info, Layout.ReadId(payload), ValueHead.ItemCount(like), metadata);
+            payload = default;
+            _ = NoteItemTimes(table, key, expireAtMs, ItemTimes.Read(metadata), indexedMs: 0);
+        }
+        else
+        {
+            NoteExpiry(table, key, expireAtMs);
+        }
+
         Layers.Top.Put(++Layers.Sequence, table, key, WriteBuffer.Hash(table, key), head[..length], payload);
         WrittenKeys?.Note(database, key);
     }
@@ -426,6 +441,28 @@ public sealed partial class WriteView : KeyspaceView
         {
             _notes.HoldsLongValues = true;
         }
+    }
+
+    /// <summary>A key gets a head with these times of members, or loses them.</summary>
+    /// <param name="expireAtMs">The key's own.</param>
+    /// <param name="indexedMs">The time under which the index has the key; 0: none, or not known.</param>
+    /// <returns>The same from now on.</returns>
+    internal long NoteItemTimes(byte table, ReadOnlySpan<byte> key, long expireAtMs, in ItemTimes times, long indexedMs)
+    {
+        _notes.HoldsItemTimes = true;
+        NoteExpiry(table, key, new KeyInfo(ItemTimes.Tag, Revision, expireAtMs) { EndMs = times.EndMs }.AbsentAtMs);
+        var timeMs = times.IndexedMs(expireAtMs);
+        if (indexedMs != 0 && indexedMs != timeMs)
+        {
+            Layers.Top.DeleteItem(++Layers.Sequence, TimedIndex.NameEntry(indexedMs, table, key));
+        }
+
+        if (timeMs != 0 && indexedMs != timeMs)
+        {
+            Layers.Top.PutItem(++Layers.Sequence, TimedIndex.NameEntry(timeMs, table, key), default, isNew: true);
+        }
+
+        return timeMs;
     }
 
     private void NoteExpiry(byte table, ReadOnlySpan<byte> key, long expireAtMs)
