@@ -50,6 +50,29 @@ public sealed class LeafIndexTests
         Assert.True(isUsed, "no reader has found a place in the index");
     }
 
+    [Fact]
+    public void AReadNotesTheOtherRecordsOfItsLeaf()
+    {
+        const int Stride = 10;
+        using var directory = new DiskTestDirectory();
+        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions());
+        Write(disk, round: 0);
+        var isUsed = SpinWait.SpinUntil(
+            () =>
+            {
+                var reader = disk.RentReader();
+                for (var number = 2; number < Keys; number += Stride)
+                {
+                    Assert.Equal(Value(0, number, 0), Find(reader, 0, Key(number)));
+                }
+
+                disk.ReturnReader(reader);
+                return IsInUse(disk);
+            },
+            TimeSpan.FromSeconds(30));
+        Assert.True(isUsed, "the index has only the tenth of the records that was read");
+    }
+
     private static void ReadUntilStopped(DiskKeyspace disk, Random random, ConcurrentQueue<string> failures, CancellationToken stop)
     {
         while (!stop.IsCancellationRequested && failures.IsEmpty)

@@ -30,6 +30,9 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     /// <summary>Key and record. LMDB gives a record a page of its own when both are about twice as long.</summary>
     private const int BytesMax = 1024;
 
+    /// <summary>A leaf of 4 KiB has hardly more.</summary>
+    private const int LeafRecordsMax = 128;
+
     private const int NodeHeadBytes = 8;
 
     // A slot: 9 bits of the hash, 7 of the table's number + 1, 48 of the address. 0: free.
@@ -40,6 +43,9 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     private readonly uint _mask = (uint)Math.Clamp((long)BitOperations.RoundUpToPowerOf2((ulong)(fileBytes / FileBytesOfSlot)), 1024, SlotsMax) - 1;
     private ulong[]? _slots;
     private int _missed;
+
+    // Records that came with their leaf.
+    private int _noted;
 
     public nuint Transaction { get; } = transaction;
 
@@ -68,11 +74,11 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         return false;
     }
 
-    /// <summary>Notes a record that LMDB has found.</summary>
+    /// <summary>Notes a record that LMDB has found. While half of the slots are free, it notes the other records of the leaf too: one way down the
+    /// tree then serves dozens of keys.</summary>
     public void Add(byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> record)
     {
-        // Behind an empty or a long key, LMDB has the record under another name.
-        if (key.Length is 0 or > Layout.ShortKeyBytesMax || key.Length + record.Length > BytesMax)
+        if (!Takes(key.Length, record.Length))
         {
             return;
         }
@@ -90,15 +96,12 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
             return;
         }
 
-        ref var first = ref FirstOf(slots, hash);
-        var at = 0;
-        while (at < Choices && Volatile.Read(ref Unsafe.Add(ref first, at)) != 0)
+        if (_noted <= _mask / 2)
         {
-            at++;
+            AddLeaf(slots, table, new Page(node - ((node - map.Start) & (map.PageBytes - 1))));
         }
 
-        // All are taken: any of them may go.
-        Volatile.Write(ref Unsafe.Add(ref first, at < Choices ? at : (int)(hash >> 32) & (Choices - 1)), TagOf(table, hash) | (ulong)node);
+        Put(slots, table, hash, node);
     }
 
     /// <summary>Begins to fetch where the place of a record is noted.</summary>
@@ -126,6 +129,46 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
                 }
             }
         }
+    }
+
+    // Behind an empty or a long key, LMDB has the record under another name.
+    private static bool Takes(int keyBytes, int recordBytes) => keyBytes is > 0 and <= Layout.ShortKeyBytesMax && (uint)(keyBytes + recordBytes) <= BytesMax;
+
+    private void AddLeaf(ulong[] slots, byte table, Page leaf)
+    {
+        // Each slot is a cache miss, so all are fetched before the first is written.
+        Span<ulong> hashes = stackalloc ulong[LeafRecordsMax];
+        hashes = hashes[..Math.Min(leaf.Count, LeafRecordsMax)];
+        for (var i = 0; i < hashes.Length; i++)
+        {
+            hashes[i] = Takes(leaf[i].Key.Length, leaf[i].ValueBytes) ? WriteBuffer.Hash(table, leaf[i].Key) : 0;
+            PrefetchSlots(hashes[i]);
+        }
+
+        for (var i = 0; i < hashes.Length; i++)
+        {
+            if (hashes[i] != 0)
+            {
+                Put(slots, table, hashes[i], leaf[i].Start);
+            }
+        }
+
+        // Threads may overwrite each other's count. The index then gets a little fuller.
+        _noted += hashes.Length;
+    }
+
+    private void Put(ulong[] slots, byte table, ulong hash, byte* node)
+    {
+        ref var first = ref FirstOf(slots, hash);
+        var slot = TagOf(table, hash) | (ulong)node;
+        var at = 0;
+        while (at < Choices && Volatile.Read(ref Unsafe.Add(ref first, at)) is not 0 and var taken && taken != slot)
+        {
+            at++;
+        }
+
+        // All are taken: any of them may go.
+        Volatile.Write(ref Unsafe.Add(ref first, at < Choices ? at : (int)(hash >> 32) & (Choices - 1)), slot);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

@@ -55,25 +55,27 @@ internal readonly unsafe struct Page(byte* start)
 /// <summary>A key in a page, with a child or a value.</summary>
 internal readonly unsafe struct Node(byte* start)
 {
-    public ReadOnlySpan<byte> Key => new(start + PageFile.NodeBytes, KeyBytes);
+    public byte* Start { get; } = start;
+
+    public ReadOnlySpan<byte> Key => new(Start + PageFile.NodeBytes, KeyBytes);
 
     /// <summary>Of a branch.</summary>
-    public ulong Child => Unsafe.ReadUnaligned<ulong>(start) & ((1UL << 48) - 1);
+    public ulong Child => Unsafe.ReadUnaligned<ulong>(Start) & ((1UL << 48) - 1);
 
     /// <summary>Of a leaf.</summary>
-    public int ValueBytes => Unsafe.ReadUnaligned<int>(start);
+    public int ValueBytes => Unsafe.ReadUnaligned<int>(Start);
 
     /// <summary>The value stands behind the header of <see cref="ValuePage"/>, and not in the leaf.</summary>
-    public bool HasOwnPages => (*(ushort*)(start + PageFile.NodeFlagsAt) & PageFile.DataOnOwnPages) != 0;
+    public bool HasOwnPages => (*(ushort*)(Start + PageFile.NodeFlagsAt) & PageFile.DataOnOwnPages) != 0;
 
     public ulong ValuePage => Unsafe.ReadUnaligned<ulong>(Data);
 
     /// <summary>The value of a node without <see cref="HasOwnPages"/>.</summary>
     public ReadOnlySpan<byte> InlineValue => new(Data, ValueBytes);
 
-    public void Prefetch() => CacheLine.Prefetch(start);
+    public void Prefetch() => CacheLine.Prefetch(Start);
 
-    private int KeyBytes => *(ushort*)(start + PageFile.NodeBytes - sizeof(ushort));
+    private int KeyBytes => *(ushort*)(Start + PageFile.NodeBytes - sizeof(ushort));
 
-    private byte* Data => start + PageFile.NodeBytes + KeyBytes;
+    private byte* Data => Start + PageFile.NodeBytes + KeyBytes;
 }
