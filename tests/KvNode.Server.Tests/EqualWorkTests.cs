@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Settings;
@@ -206,6 +207,9 @@ public sealed class EqualWorkTests : IDisposable
         public void Serve()
         {
             _hasClient = true;
+
+            // Only a node that knows of a subscriber looks for events.
+            Machine.Executor.Channels.AddElsewhere([(byte)TopicKind.Channel, (byte)'c'], subscribers: 1);
             new TrackingClient(Machine.Executor.Channels.Tracking, this).TurnOn(new TrackingOptions(TrackingModes.None, 0, []));
         }
 

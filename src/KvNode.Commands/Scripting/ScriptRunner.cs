@@ -154,11 +154,11 @@ internal sealed class ScriptRunner : IFeature
         var (keys, arguments) = ScriptCommands.ArgumentsOf(args);
         var caching = TrackedReads.CallerOf(reply);
         caching?.BeginScript(view, keys);
-        var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes);
+        var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes + (writes?.ConvertedBytes ?? 0));
         var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next() });
         if (writes is not null)
         {
-            var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes - written);
+            var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes + writes.ConvertedBytes - written);
             ScriptCosts.Note(args, outcome.Steps, level < ClusterLevel.Second ? host.Walked - walked : counted);
         }
 

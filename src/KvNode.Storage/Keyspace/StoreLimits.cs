@@ -34,6 +34,10 @@ public static class StoreLimits
     /// <summary>A longer string goes into chunks when it is made from other keys, or gets another key or time of expiry. A dense HyperLogLog is shorter.</summary>
     public const int CopiedStringBytesMax = 16 * 1024;
 
+    /// <summary>A budget keeps at most so much room for the copy of one string into chunks. It is a part of the log's meaning.</summary>
+    /// <remarks>Only cluster level 1 has left longer strings whole. With their full length, a transaction could not change three large bitmaps.</remarks>
+    public const int ConvertedStringBytesMax = 16 * WholeStringBytesMax;
+
     /// <summary>The last moment at which a key can expire, in milliseconds since 1970.</summary>
     public const long ExpireAtMsMax = long.MaxValue;
 

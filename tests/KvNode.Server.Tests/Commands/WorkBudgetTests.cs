@@ -170,6 +170,23 @@ public sealed class WorkBudgetTests : IDisposable
         Assert.InRange(_node.LargestBuffer, 0, 24 << 20);
     }
 
+    /// <summary>The first change of a whole string copies it into chunks. A node that has chunks already must refuse the same.</summary>
+    [Theory]
+    [InlineData("EXPIRE # 1000")]
+    [InlineData("RENAME # x#")]
+    [InlineData("SETBIT # 7 1")]
+    [InlineData("APPEND # x")]
+    public void TheBudgetBoundsTheCopiesOfWholeStrings(string command)
+    {
+        var value = new string('v', 500_000);
+        _ = _client.Ask([.. Numbers(40).Select(key => Raw("SET", key, value)), Lines("CONFIG SET work-budget 50")]);
+        string[] commands = [.. Numbers(40).Select(key => command.Replace("#", key, StringComparison.Ordinal))];
+        Assert.Contains("bytes of memory that the setting work-budget", Ask(["MULTI", .. commands, "EXEC"]), StringComparison.Ordinal);
+        _ = Ask(Numbers(40).Select(static key => $"SETBIT {key} 0 0"));
+        Assert.Contains("bytes of memory that the setting work-budget", Ask(["MULTI", .. commands, "EXEC"]), StringComparison.Ordinal);
+        Assert.DoesNotContain("work-budget", Ask(["MULTI", .. Enumerable.Repeat(commands[0], 40), "EXEC"]), StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("KEYS #")]
     [InlineData("SCAN 0 MATCH #")]

@@ -10,6 +10,7 @@ internal static class StringCopies
         var value = StringValue.Of(view.Layers, stored);
         var isLong = view.CopiesInChunks(value.Length);
         view.Meter.Write((long)key.Length + (isLong ? 0 : value.Length));
+        view.ReserveConversion(stored, isLong ? value.Length : 0);
         if (isLong || value.IsInChunks)
         {
             ChunkedString.Open(view, stored).Save(database, key, expireAtMs);

@@ -64,6 +64,10 @@ public ref struct StringEditor
             // The watcher may still have a key that has expired here.
             _view.Watcher?.Remove(_view.Database, _key);
         }
+        else
+        {
+            _view.ReserveConversion(_stored, Value.Length);
+        }
 
         _chunks = ChunkedString.Open(_view, _stored);
         _isOpen = true;

@@ -52,6 +52,13 @@ public sealed class WorkMeter
     /// <summary>Adds to the bytes of a budget.</summary>
     public void Allow(long bytes) => _bytesMax += IsOn ? bytes : 0;
 
+    /// <summary>Takes bytes from a budget that only some nodes need. They are not counted as written.</summary>
+    public void Reserve(long bytes)
+    {
+        Allow(-bytes);
+        CheckBytes();
+    }
+
     /// <summary>A command has ended, and holds nothing any more.</summary>
     public void EndCommand() => HeldBytes = 0;
 

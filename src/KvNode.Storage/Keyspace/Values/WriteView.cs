@@ -29,6 +29,9 @@ public sealed partial class WriteView : KeyspaceView
     private ulong _published;
     private bool _isRevisionHeld;
 
+    // Keys with a later revision were written within the present budget.
+    private long _revisionBeforeBudget;
+
     internal WriteView(StoreNotes notes, ValueLayouts layouts)
         : base(layouts) => _notes = notes;
 
@@ -47,6 +50,9 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
+
+    /// <summary>Bytes of whole strings that this node has copied into chunks. Nodes differ in this, so it may only pace commands.</summary>
+    public long ConvertedBytes { get; internal set; }
 
     private protected override StoreNotes Notes => _notes;
 
@@ -105,6 +111,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         Layers.Top.Unmark();
         Meter.Start(workMax, bytesMax);
+        _revisionBeforeBudget = Revision;
         return Mark();
     }
 
@@ -434,6 +441,10 @@ public sealed partial class WriteView : KeyspaceView
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
         KeyWatcher?.Changing(database, key);
     }
+
+    /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>
+    internal void ReserveConversion(ReadOnlySpan<byte> stored, int length) =>
+        Meter.Reserve(ValueHead.Revision(stored) > _revisionBeforeBudget ? 0 : Math.Min(length, StoreLimits.ConvertedStringBytesMax));
 
     internal void NoteLength(int valueBytes)
     {
