@@ -15,6 +15,7 @@
 #   StockLuaTests     random scripts: the same results as in the original Lua
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
 #   LargeValueTests   three nodes: 20 clients with 64 MiB each; takes its own time
+#   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
 #   CodisMoveTests    two clusters: 100,000 keys of one tag and as many others move; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   NemesisTests      three and five nodes of two versions, wrong clocks, random faults: linearizable histories, equal
@@ -29,7 +30,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -57,9 +58,9 @@ fuzz_parsers() {
     return $code
 }
 
-source ./build.sh
+source tests/tools.sh
+need_test_tools
 build
-export_dotnet_root
 if [ "$classes" != Parsers ]; then
     build_next
     ./build.sh release
@@ -70,7 +71,7 @@ for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
         Parsers) fuzz_parsers || failed=1; continue ;;
-        SlowDiskTests | LargeValueTests | CodisMoveTests | NemesisTests) project=KvNode.Cluster.Tests ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | NemesisTests) project=KvNode.Cluster.Tests ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

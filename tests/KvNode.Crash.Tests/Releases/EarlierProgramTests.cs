@@ -6,6 +6,9 @@ namespace KvNode.Crash.Tests;
 /// <summary>Today's program beside those of earlier releases. tests/soak.sh builds them, and runs these tests.</summary>
 public sealed class EarlierProgramTests
 {
+    // The recorded cluster has no keys in it.
+    private const int ComparedDatabase = 9;
+
     [Theory(Explicit = true)]
     [InlineData(First)]
     [InlineData(Second)]
@@ -40,6 +43,52 @@ public sealed class EarlierProgramTests
 
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
     }
+
+    /// <summary>A Redis gets the same commands for one database. In another one a cache is written all the time, and evicted.</summary>
+    [Fact(Explicit = true)]
+    public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad() => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
+    {
+        string[] flags = ["--write-buffer", "2mb"];
+        using var oracle = RedisProcess.Start(Oracle.Redis7);
+        using var release = new RecordedRelease(Second);
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(Second), flags));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Second), flags));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(Second), flags));
+        NodeSlot[] slots = [first, second, third];
+        Write(first.Current, "none");
+        using var redis = oracle.Connect(TimeSpan.FromSeconds(60));
+        using var admin = third.Current.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal("+OK", admin.Text("CONFIG", "SET", "maxmemory", "120mb", "maxmemory-policy", "volatile-lru"));
+
+        var load = new ThresholdLoad(random) { IsWithoutExpiry = true };
+        using (var cache = new CacheLoad(slots, new Random(random.Next())))
+        {
+            for (var i = 0; i < slots.Length; i++)
+            {
+                Compare(slots[i].Current, redis, load, mayRefuse: true);
+                slots[i].Current.Kill9();
+                slots[i].Replace(release.StartMember(i + 1, program: null, flags));
+                Write(slots[i].Current, $"{i + 1}");
+                Compare(slots[i].Current, redis, load, mayRefuse: true);
+            }
+
+            Waiting.Until(() => Array.TrueForAll(slots, static slot => Info(slot.Current, "raft_cluster_level") == 2), "the level does not rise");
+            Compare(first.Current, redis, load, mayRefuse: false);
+            Waiting.Until(() => slots.Sum(static slot => Info(slot.Current, "evicted_keys")) > 0, "no key is evicted", seconds: 300);
+            Compare(second.Current, redis, load, mayRefuse: false);
+        }
+
+        using var client = first.Current.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "0"));
+        Assert.Equal("+OK", client.Text("SELECT", ComparedDatabase));
+        Assert.Equal(ThresholdLoad.StateOf(redis), ThresholdLoad.StateOf(client));
+        RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
+        for (var i = 0; i < slots.Length; i++)
+        {
+            Assert.Equal(ExitCodes.Success, slots[i].Current.Terminate());
+            release.AssertSound($"node{i + 1}");
+        }
+    });
 
     [Theory(Explicit = true)]
     [InlineData(First)]
@@ -88,6 +137,34 @@ public sealed class EarlierProgramTests
         using var client = node.Connect();
         Assert.Equal($":{Keys}", client.Text("DBSIZE"));
         Assert.Equal(ValueOf(Keys - 1), client.Call("GET", $"key:{Keys - 1:d7}").Text);
+    }
+
+    /// <param name="mayRefuse">Cluster level 1 refuses long names, and writes with a high estimate.</param>
+    private static void Compare(NodeProcess node, RespClient redis, ThresholdLoad load, bool mayRefuse)
+    {
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
+        Assert.Equal("+OK", client.Text("SELECT", ComparedDatabase));
+        for (var i = 0; i < 300; i++)
+        {
+            var command = i % 4 == 0 ? ThresholdLoad.ScriptOf([load.NextPlain()]) : load.Next();
+
+            // The recorded cluster has keys in other databases, which Redis lacks.
+            if (command.Contains("MOVE", StringComparer.Ordinal))
+            {
+                continue;
+            }
+
+            var found = ThresholdLoad.Call(client, command);
+            var isRefused = found.IsError && (found.Text.StartsWith("OOM", StringComparison.Ordinal)
+                || (mayRefuse && found.Text.StartsWith("ERR", StringComparison.Ordinal) && found.Text.Contains(" bytes", StringComparison.Ordinal)));
+            Assert.Equal(isRefused ? $"{found}" : $"{ThresholdLoad.Call(redis, ThresholdLoad.ForRedis(command))}", $"{found}");
+        }
+    }
+
+    private static long Info(NodeProcess node, string field)
+    {
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
+        return long.Parse(client.Call("INFO", "everything").Text.Split("\r\n").Single(line => line.StartsWith($"{field}:", StringComparison.Ordinal))[(field.Length + 1)..]);
     }
 
     private static string ValueOf(int number) => $"{number}".PadRight(500, 'v');
