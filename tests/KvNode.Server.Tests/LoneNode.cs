@@ -43,7 +43,7 @@ internal sealed class LoneNode : IDisposable
         _services = new SessionServices(
             CommandTable.Default, Store, _engine,
             new Proposer(_engine, new FailureReplies(CommandTable.Default, moved: false)),
-            executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store }, stats, new RespLimits(),
+            executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store, Stats = stats }, stats, new RespLimits(),
             new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero),
             new ChunkedReplies(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
     }
@@ -338,7 +338,7 @@ internal sealed class LoneNode : IDisposable
 
         public ConcurrentQueue<(byte[] Payload, long TimeMs)> Missed { get; } = [];
 
-        public NodeStatus Status => throw new NotSupportedException();
+        public NodeStatus Status => FakeNode.OfLeader;
 
         public EngineMetrics Metrics => default;
 

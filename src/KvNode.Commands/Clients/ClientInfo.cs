@@ -33,6 +33,9 @@ internal sealed class ClientInfo : IErrorCounter
 
     public bool NoTouch { get; set; }
 
+    /// <summary>It has said CLIENT CAPA redirect.</summary>
+    public bool TakesRedirects { get; set; }
+
     public bool IsMonitor { get; set; }
 
     /// <summary>Ends the connection after the replies that are due. Any thread.</summary>
@@ -72,6 +75,10 @@ internal sealed class ClientInfo : IErrorCounter
 
     public long LastActiveMs { get; set; }
 
+    public long AgeSeconds => Math.Max(0, Environment.TickCount64 - ConnectedAtMs) / 1000;
+
+    public long IdleSeconds => Math.Max(0, Environment.TickCount64 - LastActiveMs) / 1000;
+
     public long Commands { get; set; }
 
     /// <summary>Commands since MULTI; -1 without one.</summary>
@@ -95,13 +102,10 @@ internal sealed class ClientInfo : IErrorCounter
     public string Describe()
     {
         var text = new StringBuilder();
-        var now = Environment.TickCount64;
         var events = OutputBufferBytes > 0 ? "rw" : "r";
-        var age = Math.Max(0, now - ConnectedAtMs) / 1000;
-        var idle = Math.Max(0, now - LastActiveMs) / 1000;
         text.Append(CultureInfo.InvariantCulture, $"id={Id} addr={RemoteAddress} ");
         text.Append(CultureInfo.InvariantCulture, $"laddr={LocalAddress} fd={FileDescriptor} ");
-        text.Append(CultureInfo.InvariantCulture, $"name={Name} age={age} idle={idle} flags={Flags()} ");
+        text.Append(CultureInfo.InvariantCulture, $"name={Name} age={AgeSeconds} idle={IdleSeconds} flags={Flags()} ");
         text.Append(CultureInfo.InvariantCulture, $"db={Database} sub={Subscriptions?.Count(TopicKind.Channel) ?? 0} ");
         text.Append(CultureInfo.InvariantCulture, $"psub={Subscriptions?.Count(TopicKind.Pattern) ?? 0} ");
         text.Append(CultureInfo.InvariantCulture, $"ssub={Subscriptions?.Count(TopicKind.ShardChannel) ?? 0} multi={QueuedCommands} ");
@@ -114,7 +118,7 @@ internal sealed class ClientInfo : IErrorCounter
         return text.Append(CultureInfo.InvariantCulture, $"lib-ver={LibraryVersion}").ToString();
     }
 
-    private string Flags()
+    public string Flags()
     {
         var flags = (IsMonitor ? "O" : "")
             + (Replica is { IsReplica: true } ? "S" : "")

@@ -125,6 +125,13 @@ internal static class ScriptCommands
             HiddenFlags = CommandFlags.ReadOnly,
             Tips = ["request_policy:all_shards", "response_policy:agg_logical_and"],
         },
+        new ReadCommand("SCRIPT|SHOW", 3, KeySpec.None, CommandFlags.NoScript | CommandFlags.Stale, "scripting", "Returns the source that has a SHA-1.", Show)
+        {
+            Syntax = "sha1",
+            Since = "8.0.0",
+            Level = ClusterLevel.Second,
+            HiddenFlags = CommandFlags.ReadOnly,
+        },
         new WriteCommand("SCRIPT|FLUSH", -2, KeySpec.None, CommandFlags.NoScript | CommandFlags.AnyKey | CommandFlags.Slow, "scripting",
             "Forgets all scripts.", Flush)
         {
@@ -247,6 +254,19 @@ internal static class ScriptCommands
         for (var i = 2; i < cx.Args.Count; i++)
         {
             cx.Reply.Integer(TryParseName(cx.Args[i], out var name) && ScriptStore.TryFind(cx.Db, name, out _) ? 1 : 0);
+        }
+    }
+
+    private static void Show(ref ReadContext cx)
+    {
+        if (TryParseName(cx.Args[2], out var name) && ScriptStore.TryFind(cx.Db, name, out var source))
+        {
+            cx.Db.Meter.Read(source.Length);
+            cx.Reply.Bulk(source);
+        }
+        else
+        {
+            cx.Reply.Error("NOSCRIPT No matching script."u8);
         }
     }
 

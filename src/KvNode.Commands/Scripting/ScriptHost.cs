@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting.Level1;
 using KvNode.Commands.Table;
@@ -94,7 +93,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         {
             _reply.Error(refusal);
         }
-        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default))
+        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
         {
             if (_level < ClusterLevel.Second)
             {
@@ -112,7 +111,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     public bool? IsPermitted(ScriptCommand command)
     {
         var args = ArgumentsOf(command);
-        return !TryFind(args, out var spec) ? null
+        return !table.TryFindAtLevel(args, _level, out var spec) ? null
             : _restricted is null || (spec.ArityFits(args.Count) ? _restricted.Check(spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
     }
 
@@ -139,13 +138,10 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         return new CommandArgs(command.Raw, _ranges.AsSpan(0, command.Count));
     }
 
-    /// <summary>A script of a lower level does not know a newer command, as the nodes of that level do not.</summary>
-    private bool TryFind(CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec) => table.TryFindForClients(args, out spec) && spec.Level <= _level;
-
     /// <summary>Why a script may not run this command; empty when it may.</summary>
     private ReadOnlySpan<byte> Refusal(CommandArgs args, out CommandSpec? spec)
     {
-        if (!TryFind(args, out spec))
+        if (!table.TryFindAtLevel(args, _level, out spec))
         {
             return "ERR Unknown Redis command called from script"u8;
         }

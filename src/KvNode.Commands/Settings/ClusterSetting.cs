@@ -17,6 +17,9 @@ internal sealed record ClusterSetting(
     /// <summary>The first cluster level at which every node knows the setting.</summary>
     public int Level { get; init; } = ClusterLevel.First;
 
+    /// <summary>It is a second name of another setting, and the store keeps only that one.</summary>
+    public bool IsAlias { get; init; }
+
     public static ClusterSetting Number(
         string name, Bounds bounds, string meaning, Func<ClusterSettings, long> get, Func<ClusterSettings, long, ClusterSettings> set) =>
         Number(name, bounds.Min, bounds.Max, meaning, get, set);

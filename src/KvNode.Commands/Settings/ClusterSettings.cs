@@ -46,6 +46,24 @@ internal sealed record ClusterSettings
             "slowlog-max-len", 0, long.MaxValue, "Commands that `SLOWLOG` remembers on each node.",
             static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }),
         ClusterSetting.Number(
+            "commandlog-execution-slower-than", -1, long.MaxValue, "Valkey's name of `slowlog-log-slower-than`.",
+            static settings => settings.SlowLogMicroseconds, static (settings, value) => settings with { SlowLogMicroseconds = value }) with { Level = ClusterLevel.Second, IsAlias = true },
+        ClusterSetting.Number(
+            "commandlog-slow-execution-max-len", 0, long.MaxValue, "Valkey's name of `slowlog-max-len`.",
+            static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }) with { Level = ClusterLevel.Second, IsAlias = true },
+        ClusterSetting.Number(
+            "commandlog-request-larger-than", -1, long.MaxValue, "Bytes of a command from which `COMMANDLOG` shows it as `large-request`; -1 is never.",
+            static settings => settings.LargeRequestBytes, static (settings, value) => settings with { LargeRequestBytes = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
+            "commandlog-large-request-max-len", 0, long.MaxValue, "Large requests that `COMMANDLOG` remembers on each node.",
+            static settings => settings.LargeRequestsLength, static (settings, value) => settings with { LargeRequestsLength = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
+            "commandlog-reply-larger-than", -1, long.MaxValue, "Bytes of a reply from which `COMMANDLOG` shows its command as `large-reply`; -1 is never.",
+            static settings => settings.LargeReplyBytes, static (settings, value) => settings with { LargeReplyBytes = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
+            "commandlog-large-reply-max-len", 0, long.MaxValue, "Large replies that `COMMANDLOG` remembers on each node.",
+            static settings => settings.LargeRepliesLength, static (settings, value) => settings with { LargeRepliesLength = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
             "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` notes it; 0 is never.",
             static settings => settings.LatencyMilliseconds, static (settings, value) => settings with { LatencyMilliseconds = value }),
         ClusterSetting.Memory(
@@ -162,6 +180,14 @@ internal sealed record ClusterSettings
 
     public long SlowLogLength { get; private init; } = 128;
 
+    public long LargeRequestBytes { get; private init; } = 1024 * 1024;
+
+    public long LargeRequestsLength { get; private init; } = 128;
+
+    public long LargeReplyBytes { get; private init; } = 1024 * 1024;
+
+    public long LargeRepliesLength { get; private init; } = 128;
+
     public long LatencyMilliseconds { get; private init; }
 
     /// <summary>Null: the flag of each node decides.</summary>
@@ -214,7 +240,7 @@ internal sealed record ClusterSettings
         var text = new StringBuilder();
         foreach (var row in StoredRows)
         {
-            if (row.TextOf(this) is var value && value != row.TextOf(Default))
+            if (!row.IsAlias && row.TextOf(this) is var value && value != row.TextOf(Default))
             {
                 _ = text.Append(row.Name).Append(' ').Append(value).Append('\n');
             }

@@ -60,7 +60,11 @@ internal sealed class ServerStats
 
     public ErrorCounts Errors { get; } = new();
 
-    public SlowLog SlowLog { get; } = new();
+    public CommandLog SlowLog { get; } = new();
+
+    public CommandLog LargeRequests { get; } = new() { Threshold = ClusterSettings.Default.LargeRequestBytes };
+
+    public CommandLog LargeReplies { get; } = new() { Threshold = ClusterSettings.Default.LargeReplyBytes };
 
     public LatencyEvents Latency { get; } = new();
 
@@ -120,15 +124,17 @@ internal sealed class ServerStats
     /// <summary>Takes the thresholds of the cluster's settings over.</summary>
     public void Apply(ClusterSettings settings)
     {
-        if (settings.SlowLogMicroseconds != SlowLog.MicrosecondsMin)
+        if (settings.SlowLogMicroseconds != SlowLog.Threshold)
         {
             // A command in 64 is not enough to find one that is not even slow.
             CommandStats.TimesAll = settings.SlowLogMicroseconds is >= 0 and < 1000;
             LookCloser();
         }
 
-        SlowLog.MicrosecondsMin = settings.SlowLogMicroseconds;
+        SlowLog.Threshold = settings.SlowLogMicroseconds;
         SlowLog.LengthMax = settings.SlowLogLength;
+        (LargeRequests.Threshold, LargeRequests.LengthMax) = (settings.LargeRequestBytes, settings.LargeRequestsLength);
+        (LargeReplies.Threshold, LargeReplies.LengthMax) = (settings.LargeReplyBytes, settings.LargeRepliesLength);
         Latency.MillisecondsMin = settings.LatencyMilliseconds;
         var countsFrequency = settings.EvictionOrder == EvictionOrder.LeastFrequent;
         KeyUses = !countsFrequency && settings.EvictionOrder != EvictionOrder.LeastRecent ? null

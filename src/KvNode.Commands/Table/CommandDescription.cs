@@ -228,7 +228,7 @@ internal static class CommandDescription
         reply.MapHeader(3);
         reply.Pair("keynumidx"u8, 0);
         reply.Pair("firstkey"u8, 1);
-        reply.Pair("keystep"u8, 1);
+        reply.Pair("keystep"u8, row.KeyCountStep);
     }
 
     private static void BeginKeySpec(RespWriter reply, CommandSpec row, int index, KeyAccess access)

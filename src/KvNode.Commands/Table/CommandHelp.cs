@@ -7,10 +7,11 @@ namespace KvNode.Commands.Table;
 internal static class CommandHelp
 {
     /// <summary>The row of the subcommand. It stands behind the others.</summary>
-    public static LocalCommand Row(string container, string group, string since) =>
+    public static LocalCommand Row(string container, string group, string since, int level = ClusterLevel.First) =>
         new($"{container}|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, group, "Prints this help.", (ref cx) => Write(cx.Reply, container))
         {
             Since = since,
+            Level = level,
         };
 
     /// <summary>Redis's form: an array of lines, a head, then per subcommand its syntax and, indented, its summary.</summary>

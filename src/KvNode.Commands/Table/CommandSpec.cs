@@ -207,6 +207,9 @@ internal abstract class CommandSpec(
     /// <summary>The argument that says how many keys follow it; 0 for most commands, whose keys are at <see cref="Keys"/>.</summary>
     public int KeyCountAt { get; init; }
 
+    /// <summary>The distance between the counted keys: 2 where a value follows each.</summary>
+    public int KeyCountStep { get; init; } = 1;
+
     /// <summary>A write that the thread which serves the clients never applies: it runs or compiles a script, and nobody knows before how
     /// long that takes.</summary>
     public bool AppliesSlowly { get; init; }
@@ -259,8 +262,12 @@ internal abstract class CommandSpec(
     /// <summary>A client that subscribes may use it in RESP2 too.</summary>
     public bool IsForSubscribers { get; init; }
 
-    /// <summary>The cluster level at which a write command came. While a member's program is older, the gate refuses it.</summary>
+    /// <summary>The cluster level at which the command came. Scripts in entries of a lower level do not know it. The gate refuses such a write
+    /// while a member's program is older.</summary>
     public int Level { get; init; } = 1;
+
+    /// <summary>Whether a write has an option that came with cluster level 2, so that the gate refuses it at level 1. Null for most.</summary>
+    public Func<CommandArgs, bool>? HasSecondLevelOption { get; init; }
 
     /// <summary>Only nodes write it to the log. The row's table finds it out.</summary>
     public bool IsOfNodes { get; set; }
@@ -271,6 +278,9 @@ internal abstract class CommandSpec(
 
     /// <summary>Refuses bad options before anything is logged or read; false after it has written the error.</summary>
     public ArgumentCheck? Check { get; init; }
+
+    /// <summary>A script of cluster level 1 asks this instead of <see cref="Check"/>; null: the same.</summary>
+    public ArgumentCheck? Level1Check { get; init; }
 
     /// <summary>Makes the bytes that go into the log, or among the reads of a transaction, when they differ from those that the client
     /// sent; null for most.</summary>

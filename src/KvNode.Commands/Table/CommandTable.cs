@@ -70,6 +70,10 @@ internal sealed class CommandTable
     public bool TryFindForClients(CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec) =>
         _names.TryFind(args[0], out spec) && (spec.SubcommandNames is not { } subcommands || args.Count == 1 || subcommands.TryFind(args[1], out spec));
 
+    /// <summary>The same for a command within a log entry, which knows only the commands of its cluster level.</summary>
+    public bool TryFindAtLevel(CommandArgs args, int level, [NotNullWhen(true)] out CommandSpec? spec) =>
+        TryFindForClients(args, out spec) && spec.Level <= level;
+
     /// <summary>Finds a command or, by its full name (<c>config|get</c>), a subcommand.</summary>
     public bool TryFindFull(ReadOnlySpan<byte> name, [NotNullWhen(true)] out CommandSpec? spec)
     {
@@ -148,8 +152,9 @@ internal sealed class CommandTable
 
     /// <summary>The limits and the options of a command that was found; false after the error has been written.</summary>
     /// <inheritdoc cref="Admit"/>
-    public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax) =>
-        FitsLimits(spec, args, reply, valueBytesMax) && (spec.Check is not { } check || check(args, reply));
+    public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax, int level = ClusterLevel.OfThisProgram) =>
+        FitsLimits(spec, args, reply, valueBytesMax)
+        && ((level < ClusterLevel.Second ? spec.Level1Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
 
     /// <summary>A key that the store cannot keep would end every node.</summary>
     private static bool HasLongKey(CommandSpec spec, CommandArgs args)

@@ -19,7 +19,8 @@ internal struct KeyPositions
         _named = keys with { Last = Math.Min(keys.Last < 0 ? args.Count + keys.Last : keys.Last, args.Count - 1) };
         if (spec.KeyCountAt > 0 && spec.KeyCountAt < args.Count && CommandNumbers.TryParse(args[spec.KeyCountAt], out var count))
         {
-            _counted = new KeySpec(spec.KeyCountAt + 1, (int)Math.Clamp(spec.KeyCountAt + count, 0, args.Count - 1), 1);
+            var last = Math.Clamp(spec.KeyCountAt + (count * spec.KeyCountStep), 0, args.Count - 1);
+            _counted = new KeySpec(spec.KeyCountAt + 1, (int)last, spec.KeyCountStep);
         }
         else if (spec.KeyWordFrom > 0)
         {
@@ -78,9 +79,10 @@ internal struct KeyPositions
             }
 
             _isCounted = true;
-            Current = _counted.First - 1;
+            Current = _counted.First - _counted.Step;
         }
 
-        return ++Current <= _counted.Last && _counted.First > 0;
+        Current += _counted.Step;
+        return Current <= _counted.Last && _counted.First > 0;
     }
 }

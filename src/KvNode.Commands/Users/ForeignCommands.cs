@@ -7,17 +7,16 @@ namespace KvNode.Commands.Users;
 internal static class ForeignCommands
 {
     private static readonly FrozenSet<string> Commands = Names("""
-        failover pfdebug pfselftest clusterscan trimslots delifeq digest increx msetex
+        failover pfdebug pfselftest clusterscan trimslots
         xackdel xcfgset xdelex xidmprecord xnack
         vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
         arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
         """);
 
     private static readonly FrozenSet<string> WithSubcommands = Names("""
-        client|capa client|import-source command|getkeysandflags module|load module|loadex module|unload script|debug script|show
+        client|import-source command|getkeysandflags module|load module|loadex module|unload script|debug
         cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|myshardid
         cluster|slot-stats cluster|syncslots
-        commandlog commandlog|get commandlog|help commandlog|len commandlog|reset
         hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
         sentinel|config sentinel|debug sentinel|get-primary-addr-by-name sentinel|info-cache sentinel|is-master-down-by-addr
         sentinel|is-primary-down-by-addr sentinel|pending-scripts sentinel|primaries sentinel|primary sentinel|simulate-failure
@@ -28,7 +27,7 @@ internal static class ForeignCommands
     // The part before the dot, as in JSON.GET. KvNode has no command of these modules, so a mistyped one does no harm.
     private static readonly FrozenSet<string> Modules = Names("_ft bf cf cms ft json search tdigest timeseries topk ts");
 
-    /// <param name="name">A rule without its sign: <c>vadd</c>, <c>client|capa</c> or <c>@array</c>.</param>
+    /// <param name="name">A rule without its sign: <c>vadd</c>, <c>script|debug</c> or <c>@array</c>.</param>
     /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>
     public static bool Contains(string name, bool isAllowed)
     {

@@ -48,11 +48,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         var began = (Volatile.Read(ref command.Stats.Calls) & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
+        var replyAt = reply.Length;
         var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget };
         command.Run(ref cx);
 
         // A read whose reply is too long for here runs again elsewhere: that one counts.
         Note(command, cx);
+        Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (began != 0 || errors != reply.Errors)
         {
             var sent = RunAsCommands.SentBy(command, ref args);
@@ -81,7 +83,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// timed. Any thread.</summary>
     public void EndStretch(long milliseconds)
     {
-        if (milliseconds > 0 && Stats.SlowLog.MicrosecondsMin is >= 0 and var slow && milliseconds * 1000 >= slow)
+        if (milliseconds > 0 && Stats.SlowLog.Threshold is >= 0 and var slow && milliseconds * 1000 >= slow)
         {
             Stats.LookCloser();
         }
@@ -373,6 +375,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
         // The bytes that a client has sent are in memory anyway, and a sorted set stores each member twice.
         view.Meter.Allow(2L * args.Raw.Length);
+        var replyAt = reply.Length;
         reply.BeginWrite();
         view.IsWriting = true;
         command.RunAndNotify(ref cx);
@@ -386,6 +389,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             uses.NoteWrite(sent, sentArgs, view);
         }
 
+        Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (!reply.TryEndWrite())
         {
             replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {reply.BytesMax} bytes");

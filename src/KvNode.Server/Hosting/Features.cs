@@ -31,7 +31,7 @@ internal static class Features
         Feature.Of<UserDirectory>(),
         Feature.Of(ClientCommands.Table, ServerCommands.Table, ConfigCommands.Table, PersistenceCommands.Table, ReplicationCommands.Table),
         .. TransferFeatures.Replication,
-        Feature.Of(ModuleCommands.Table, SlowLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
+        Feature.Of(ModuleCommands.Table, CommandLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
         Feature.Of(RaftCommands.Table, MemberCommands.Table, ClusterCommands.Table, SentinelCommands.Table),
     ];
 }

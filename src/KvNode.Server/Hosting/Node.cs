@@ -288,7 +288,7 @@ internal sealed class Node : IAsyncDisposable
         await _users.BeginAsync(_engine, proposer);
         if (_options.Join is null && _engine.Status.Members.Count <= 1)
         {
-            await _settings.ApplyAsync(proposer);
+            await _settings.ApplyAsync(proposer, _engine.ClusterLevel);
         }
 
         EachFeature(feature => feature.Start(_control, TimeProvider.System));

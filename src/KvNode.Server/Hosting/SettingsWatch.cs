@@ -33,8 +33,9 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, Cluster
     private bool _isCompared;
 
     /// <summary>Puts the changes into the log. Only a node without other members calls it, before it serves clients.</summary>
+    /// <param name="level">The cluster's. At the first start after an upgrade it can still be too low for a setting, which then waits for the next start.</param>
     /// <exception cref="IOException">The log refused them, or the note cannot be written.</exception>
-    public async Task ApplyAsync(Proposer proposer)
+    public async Task ApplyAsync(Proposer proposer, int level)
     {
         if (wanted is not var (values, source))
         {
@@ -47,6 +48,7 @@ internal sealed class SettingsWatch(WantedSettings? wanted, Store store, Cluster
             throw new IOException("this program has no feature for the setting replicaof");
         }
 
+        values = values.Where(value => ClusterSettings.Find(Encoding.Latin1.GetBytes(value.Key))!.Level <= level).ToDictionary(StringComparer.Ordinal);
         var path = Path.Combine(dataDirectory, FileName);
         var taken = File.Exists(path) ? await File.ReadAllLinesAsync(path) : [];
         var changes = Changes(values, ClusterSettings.Of(store), taken);

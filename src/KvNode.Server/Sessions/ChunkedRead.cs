@@ -3,6 +3,7 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -17,6 +18,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
 
     // Set when nobody waits for the rest any more.
     private CancellationToken _gone;
+    private long _sentBytes;
 
     public async ValueTask RunAsync()
     {
@@ -39,6 +41,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
 
             var began = Stopwatch.GetTimestamp();
             var errors = reply.Errors;
+            _sentBytes = -reply.Length;
             _ = await connection.WithPatienceAsync(async gone =>
             {
                 _gone = gone;
@@ -52,6 +55,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
             // The time that the client took does not count.
             began += (long)(chunked.Waited.TotalSeconds * Stopwatch.Frequency);
             services.Executor.Account(command.Spec, command.Args, began, reply, errors);
+            services.Stats.NoteSizes(command.Spec, command.Args, reply, _sentBytes + reply.Length);
         }
         finally
         {
@@ -131,6 +135,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
     private async ValueTask DrainAsync(ChunkedReply chunked)
     {
         chunked.Sent(reply.Length);
+        _sentBytes += reply.Length;
         connection.Replies.Stream(reply.Written);
         reply.Reset();
         await connection.Output.WhenFlushedAsync();

@@ -199,9 +199,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return true;
     }
 
-    /// <summary>False: a member's program is too old for the command, or for a name or an offset in it.</summary>
+    /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec.Level <= 1 || spec.Level <= services.Engine.ClusterLevel || RefuseLevel(spec, reply))
+        (spec.Level <= 1 || spec.Level <= Level || spec is not WriteCommand || RefuseLevel(spec, "", spec.Level, reply))
+        && (spec.HasSecondLevelOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
+            || RefuseLevel(spec, "this option of ", ClusterLevel.Second, reply))
         && ((!ShortNames.MayRefuse(args) && spec.LengthAfter is null) || FitsLevel(spec, args, reply));
 
     private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
@@ -216,11 +218,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return false;
     }
 
-    private bool RefuseLevel(CommandSpec spec, RespWriter reply)
+    private bool RefuseLevel(CommandSpec spec, string part, int level, RespWriter reply)
     {
         Reject(spec);
         var status = services.Engine.Status;
         return reply.Refuse(Encoding.UTF8.GetBytes(
-            $"ERR '{spec.DisplayName}' needs cluster level {spec.Level}; {MemberCommands.OldestOf(status)} is at {status.Level}"));
+            $"ERR {part}'{spec.DisplayName}' needs cluster level {level}; {MemberCommands.OldestOf(status)} is at {status.Level}"));
     }
 }

@@ -15,7 +15,9 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         var began = (calls & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var cx = new LocalContext(args, reply, services.Node, client);
+        var replyAt = reply.Length;
         command.Run(ref cx);
+        services.Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (began != 0 || errors != reply.Errors)
         {
             services.Executor.Account(command, args, began, reply, errors);

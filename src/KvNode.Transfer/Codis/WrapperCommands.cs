@@ -49,7 +49,7 @@ internal static class WrapperCommands
     private static void Run(ref WriteContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Reply))
         {
             return;
         }
@@ -60,7 +60,7 @@ internal static class WrapperCommands
             // The proxy asks for the sake of a key. Commands about the node or its users do not belong here.
             cx.Reply.Error("ERR this command cannot run for a proxy"u8);
         }
-        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default)
+        else if (CommandTable.Fits(command, args, cx.Reply, (int)CommandLimits.ValueBytes.Default, cx.Level)
             && EstimateLimits.ArgumentsFit(command, args, cx.Level, cx.Reply) && ShortNames.Fit(command, args, cx.Level, cx.Reply)
             && WholeStrings.Fit(command, args, cx.Level, cx.Reply, (int)CommandLimits.ValueBytes.Default))
         {
@@ -73,7 +73,7 @@ internal static class WrapperCommands
     private static void Read(ref ReadContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Reply))
         {
             return;
         }
@@ -95,9 +95,9 @@ internal static class WrapperCommands
         }
     }
 
-    private static bool TryFind(CommandArgs args, RespWriter reply, [NotNullWhen(true)] out CommandSpec? spec)
+    private static bool TryFind(CommandArgs args, int level, RespWriter reply, [NotNullWhen(true)] out CommandSpec? spec)
     {
-        spec = Find(args);
+        spec = Find(args, level);
         if (spec is null)
         {
             Answer(reply, IsWrong);
@@ -114,8 +114,8 @@ internal static class WrapperCommands
     }
 
     /// <summary>Finds a command that a client may give. A wrapper within a wrapper could go on without end.</summary>
-    private static CommandSpec? Find(CommandArgs args) =>
-        CommandTable.Default.TryFindForClients(args, out var spec) && spec.Group.Name != "codis" ? spec : null;
+    private static CommandSpec? Find(CommandArgs args, int level = ClusterLevel.OfThisProgram) =>
+        CommandTable.Default.TryFindAtLevel(args, level, out var spec) && spec.Group.Name != "codis" ? spec : null;
 
     /// <summary>False after the answer has been written.</summary>
     private static bool IsHere(KeyspaceView view, ReadOnlySpan<byte> key, bool mayWrite, RespWriter reply)

@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 /// <summary>KvNode has the commands of a live redis-server, and some of its own.</summary>
@@ -11,14 +13,13 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
     // The commands of Codis.
     private const string OfCodis = "slot";
 
-    // Commands of later versions of Redis, and of its Sentinel, stand here too.
+    // Neither Redis 8 nor Valkey 9 has them, except as a Sentinel.
     private const string Own =
-        "client|no-touch client|setinfo delex delif getrev pdel raft raftaddpeer raftleader raftpeers raftremovepeer raftshrinklog "
+        "delif getrev pdel raft raftaddpeer raftleader raftpeers raftremovepeer raftshrinklog "
         + "raftsnapshot raftstate raftstats raft|compact raft|follow raft|help raft|info raft|mirror raft|server raft|snapshot raft|transfer "
         + "raft|unfollow sentinel sentinel|ckquorum "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters "
-        + "sentinel|monitor sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set sentinel|slaves "
-        + "waitaof";
+        + "sentinel|monitor sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set sentinel|slaves";
 
     [Fact]
     public void EveryCommandOfRedisIsThereExceptThese()
@@ -28,6 +29,9 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
         var ours = node.Call("COMMAND", "LIST").Texts().ToArray();
         var theirs = redis.Call("COMMAND", "LIST").Texts().ToArray();
         Assert.Equal(Missing.Split(' '), theirs.Except(ours).Order(StringComparer.Ordinal));
+        using var redis8 = fixture.Server(Oracle.Redis8).Connect();
+        using var valkey = fixture.Server(Oracle.Valkey9).Connect();
+        theirs = [.. theirs, .. redis8.Call("COMMAND", "LIST").Texts(), .. valkey.Call("COMMAND", "LIST").Texts()];
         Assert.Equal(Own.Split(' '), ours.Except(theirs).Where(static name => !name.StartsWith(OfCodis, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
     }
 }

@@ -38,6 +38,11 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
         MessageFamily.Family,
         OperationsFamily.Family,
         UserFamily.Family,
+        NewerFamilies.MultiSet,
+        NewerFamilies.Counters,
+        NewerFamilies.Digests,
+        NewerFamilies.Algebra,
+        NewerFamilies.OfValkey,
     ];
 
     /// <summary>The servers to compare with: the scripts and the random commands run beside each, in RESP2 and RESP3.</summary>

@@ -58,7 +58,7 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     public void RandomCommandsHaveTheEventsOfRedis(string family) =>
         Seeds.Run($"{nameof(RandomCommandsHaveTheEventsOfRedis)}({family})", random =>
         {
-            using var redis = new Listener(fixture.Redis.Port);
+            using var redis = new Listener(fixture.Server(Family.All.Single(one => one.Name == family).Oracles[0]).Port);
             using var node = new Listener(fixture.Node.Port);
             var forms = Family.All.Single(one => one.Name == family).Random;
             for (var i = 0; i < 60; i++)

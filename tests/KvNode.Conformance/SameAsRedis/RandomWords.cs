@@ -41,6 +41,7 @@ internal static class RandomWords
         ["score"] = static random => $"{random.Next(1, 9) * 0.5m}",
         ["longitude"] = static random => $"{(random.Next(3) == 0 ? random.Next(-179, 180) : 13 + random.Next(4))}.{random.Next(1, 1000):D3}",
         ["latitude"] = static random => $"{(random.Next(3) == 0 ? random.Next(-84, 85) : 36 + random.Next(4))}.{random.Next(1, 1000):D3}",
+        ["place near"] = static random => $"{13 + random.Next(4)}.{random.Next(1000):D3} {36 + random.Next(4)}.{random.Next(1000):D3}",
         ["distance"] = static random => $"{(int)Math.Pow(20_000, random.NextDouble())}",
         ["int"] = static random => $"{random.Next(-9, 10)}",
         ["glob"] = static random => random.Next(3) switch { 0 => "*", 1 => "k1*", _ => "k[0-5]" },

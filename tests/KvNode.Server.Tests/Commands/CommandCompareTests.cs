@@ -28,9 +28,9 @@ public class CommandCompareTests
     [InlineData("DELEX a IFEQ other", ":0\r\n", "old")]
     [InlineData("DELEX a IFNE other", ":1\r\n", null)]
     [InlineData("DELEX a IFREV 0", ":0\r\n", "old")]
-    [InlineData("DELEX a IFEQ", "-ERR syntax error\r\n", "old")]
-    [InlineData("DELEX a NX", "-ERR syntax error\r\n", "old")]
-    [InlineData("DELEX a IFEQ old x", "-ERR syntax error\r\n", "old")]
+    [InlineData("DELEX a IFEQ", "-ERR wrong number of arguments for 'delex' command\r\n", "old")]
+    [InlineData("DELEX a NX 1", "-ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE\r\n", "old")]
+    [InlineData("DELEX a IFEQ old x", "-ERR wrong number of arguments for 'delex' command\r\n", "old")]
     public void AKeyIsChangedOnlyIfTheConditionHolds(string line, string reply, string? stored)
     {
         using var runner = new CommandRunner();
@@ -60,7 +60,7 @@ public class CommandCompareTests
         using var runner = new CommandRunner();
         runner.Store.PutHash("h");
         Assert.Equal(WrongType, runner.Run("SET h 1 IFNE x"));
-        Assert.Equal(WrongType, runner.Run("DELEX h IFEQ x"));
+        Assert.Equal("-ERR Key should be of string type if conditions are specified\r\n", runner.Run("DELEX h IFEQ x"));
         Assert.Equal("*2\r\n$-1\r\n", runner.Run("GETREV h")[..9]);
         Assert.Equal(":1\r\n", runner.Run($"DELEX h IFREV {Revision(runner, "h")}"));
     }

@@ -164,6 +164,11 @@ public class CommandConnectionTests
     [InlineData("CLIENT LIST TYPE master", "")]
     [InlineData("CLIENT LIST ID 9 7 9 100", "7,9")]
     [InlineData("CLIENT LIST id 1", "")]
+    [InlineData("CLIENT LIST ID 7 8 NOT-ID 8 9 TYPE normal", "7")]
+    [InlineData("CLIENT LIST SKIPME yes not-type pubsub DB 0 FLAGS N NOT-CAPA r", "8,9")]
+    [InlineData("CLIENT LIST NOT-FLAGS N", "")]
+    [InlineData("CLIENT LIST IP 127.0.0.1 NOT-NAME x NOT-LIB-VER 1 USER default", "7,8,9")]
+    [InlineData("CLIENT LIST IP 127.0.0", "")]
     public void ClientListShowsTheConnectionsAskedFor(string line, string ids)
     {
         foreach (var protocol in (int[])[2, 3])
@@ -197,6 +202,8 @@ public class CommandConnectionTests
 
     [Theory]
     [InlineData("CLIENT KILL ID 8", ":1\r\n", "8")]
+    [InlineData("CLIENT KILL ID 7 8 9 NOT-ID 9", ":1\r\n", "8")]
+    [InlineData("CLIENT KILL MAXAGE 9223372036854775807", ":0\r\n", "")]
     [InlineData("CLIENT KILL ID 7", ":0\r\n", "")]
     [InlineData("CLIENT KILL TYPE normal", ":2\r\n", "8,9")]
     [InlineData("CLIENT KILL TYPE pubsub SKIPME no", ":0\r\n", "")]

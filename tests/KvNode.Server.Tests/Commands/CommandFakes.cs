@@ -103,7 +103,7 @@ internal sealed class FakeClient : IClientControl, ISubscriber, ITrackingOutput
 /// <summary>A node with settable facts.</summary>
 internal sealed class FakeNode : INodeControl
 {
-    public NodeStatus Status { get; set; } = new()
+    public static NodeStatus OfLeader { get; } = new()
     {
         NodeId = 1,
         Role = RaftRole.Leader,
@@ -121,6 +121,8 @@ internal sealed class FakeNode : INodeControl
         LogBytes = 67_108_864,
         WriteRefusal = null,
     };
+
+    public NodeStatus Status { get; set; } = OfLeader;
 
     public EngineMetrics Metrics { get; set; } = new(122, 40, 30, 3_000, 900, 5_000_000);
 
@@ -150,7 +152,7 @@ internal sealed class FakeNode : INodeControl
         Readers = 2,
     };
 
-    public ServerStats Stats { get; } = new();
+    public ServerStats Stats { get; init; } = new();
 
     public List<ClientInfo> ClientList { get; } = [];
 

@@ -20,6 +20,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "SUBSTR string 0 1; SETRANGE string {mid} v; APPEND string v; INCR string3; DECR string3; INCRBY string3 2; DECRBY string3 2",
         "INCRBYFLOAT string3 2; SETBIT string {mid} 1; GETBIT string {mid}; BITCOUNT string 0 9; BITPOS string 1; BITFIELD string INCRBY u8 {mid} 1",
         "BITFIELD_RO string GET u8 {mid}; PFADD hll a; PFCOUNT hll; PFCOUNT hll hll3; PFMERGE new hll hll3; SET string v IFEQ a",
+        "MSETEX 2 string v hash v XX KEEPTTL; INCREX string3 UBOUND 9 EX 9; DELIFEQ string a; GEOSEARCH geo BYPOLYGON 3 1 -0.01 1.01 0.01 0.99 0.01",
         "HSET hash a 1; HMSET hash {name} 2; HSETNX hash a 1; HINCRBY hash {name} 1; HINCRBYFLOAT hash {name} 1; HDEL hash {name}; HGET hash {name}",
         "HMGET hash {name} a; HEXISTS hash {name}; HLEN hash; HSTRLEN hash {name}; HRANDFIELD hash; HRANDFIELD hash -1 WITHVALUES; HSCAN hash 0",
         "HGETALL hash3; HKEYS hash3; HVALS hash3; HRANDFIELD hash3; HSCAN hash3 0",
@@ -60,6 +61,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
     /// <summary>O(N) or O(N log N) in Redis.</summary>
     private static readonly string[] Linear = Lines(
         "GET string; GETSET string v; GETDEL string; GETRANGE string 0 -1; LCS string string3; BITCOUNT string; BITOP XOR new string string3; DELIF b string",
+        "DIGEST string; SET string v IFDNE 0123456789abcdef; BITOP ONE new string string3; BITOP DIFF new string3 string; ZUNION 2 zset set AGGREGATE COUNT",
         "HGETALL hash; HKEYS hash; HVALS hash; HRANDFIELD hash {mid}; HSCAN hash 0 COUNT {n}; SMEMBERS set; SPOP set {mid}; SRANDMEMBER set -{n}",
         "SINTER set set; SUNION set set3; SDIFF set set3; SUNIONSTORE new set set; SINTERSTORE new set set; SDIFFSTORE new set set3",
         "LRANGE list 0 -1; LPOP list {mid}; LTRIM list {mid} -1; LPOS list a COUNT 0",

@@ -29,7 +29,7 @@ public class CommandIntrospectionTests
     }
 
     [Theory]
-    [InlineData("COMMAND LIST FILTERBY PATTERN mse*", "mset,msetnx")]
+    [InlineData("COMMAND LIST FILTERBY PATTERN mse*", "mset,msetnx,msetex")]
     [InlineData("command list filterby pattern CONFIG|*", "config|get,config|set,config|resetstat,config|rewrite,config|help")]
     [InlineData("COMMAND LIST FILTERBY ACLCAT hyperloglog", "pfadd,pfcount,pfmerge")]
     [InlineData("COMMAND LIST FILTERBY ACLCAT geo", "geoadd,geodist,geohash,geopos,georadius,georadiusbymember,georadius_ro,georadiusbymember_ro,geosearch,geosearchstore")]
@@ -70,9 +70,10 @@ public class CommandIntrospectionTests
         const string Set = """
             {"set":{"summary":"Sets the string value of a key, replacing whatever it held.","since":"1.0.0",
             "group":"string","complexity":"O(1)","arguments":[{"name":"key","type":"key","key_spec_index":0},
-            {"name":"value","type":"string"},{"name":"nx_xx_old-value_old-value_revision","type":"oneof","flags":["optional"],
+            {"name":"value","type":"string"},{"name":"nx_xx_old-value_old-value_digest_digest_revision","type":"oneof","flags":["optional"],
             "arguments":[{"name":"nx","type":"pure-token","token":"NX"},{"name":"xx","type":"pure-token","token":"XX"},
             {"name":"old-value","type":"string","token":"IFEQ"},{"name":"old-value","type":"string","token":"IFNE"},
+            {"name":"digest","type":"string","token":"IFDEQ"},{"name":"digest","type":"string","token":"IFDNE"},
             {"name":"revision","type":"string","token":"IFREV"}]},
             {"name":"get","type":"pure-token","token":"GET","flags":["optional"]},
             {"name":"seconds_milliseconds_unix-time-seconds_unix-time-milliseconds_keepttl","type":"oneof","flags":["optional"],

@@ -44,6 +44,7 @@ public class CommandRedisTests
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
         "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
+        "msetex", "digest", "increx", "delifeq", "script|show", "client|capa", "commandlog", "commandlog|get", "commandlog|len", "commandlog|reset", "commandlog|help",
     ];
 
     [Fact]

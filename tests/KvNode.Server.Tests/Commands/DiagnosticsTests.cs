@@ -45,7 +45,7 @@ public sealed class DiagnosticsTests
     [InlineData("AS me EVAL return 0", "AS me EVAL return 0")]
     public void NobodySeesAPassword(string command, string shown)
     {
-        var log = new SlowLog { MicrosecondsMin = 0 };
+        var log = new CommandLog { Threshold = 0 };
         Offer(log, 1, command.Split(' '));
         Assert.Equal(shown, string.Join(' ', log.Newest(1)[0].Words.Select(static word => Wire.Text(word))));
     }
@@ -127,7 +127,7 @@ public sealed class DiagnosticsTests
         Assert.Equal(shown, Wire.Text(Monitors.Describe(get!, new CommandArgs(raw, ranges))));
     }
 
-    private static void Offer(SlowLog log, long microseconds, params string[] words)
+    private static void Offer(CommandLog log, long microseconds, params string[] words)
     {
         var (raw, ranges) = Wire.Encode([.. words.Select(Wire.Bytes)]);
         var args = new CommandArgs(raw, ranges);

@@ -50,6 +50,30 @@ public sealed class WorkBudgetTests : IDisposable
     public void ATransactionWalksTheKeysTwice() =>
         Assert.EndsWith("*3\r\n*0\r\n*0\r\n+OK\r\n", Ask("MULTI", "KEYS a*", "KEYS b*", "SET a 1", "EXEC"), StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("MSETEX 1 a 1", "SET a IFDEQ")]
+    [InlineData("SET a 1 IFDEQ 0123456789abcdef", "SET a 1 IFEQ IFDEQ")]
+    [InlineData("DELEX a IFDNE 0123456789abcdef", "DIGEST a")]
+    [InlineData("BITOP ONE d a", "BITOP OR ONE ONE")]
+    [InlineData("ZUNIONSTORE d 1 z AGGREGATE COUNT", "ZUNIONSTORE d 2 AGGREGATE COUNT")]
+    [InlineData("GEOSEARCHSTORE d z BYPOLYGON 3 0 0 4 0 4 4", "GEOSEARCHSTORE d z FROMMEMBER BYPOLYGON BYRADIUS 1 m")]
+    public void Level1RefusesNewWritesAndOptionsByName(string newer, string similar)
+    {
+        _node.Level = ClusterLevel.First;
+        Assert.Contains("needs cluster level 2", Ask(newer), StringComparison.Ordinal);
+        Assert.NotEqual('-', Ask(similar)[0]);
+    }
+
+    [Fact]
+    public void CommandLogHasLargeRequestsAndReplies()
+    {
+        _ = _client.Ask("SET", "small", new string('a', 1_000_000));
+        _ = _client.Ask("SET", "large", new string('a', 3_000_000));
+        _ = Ask("GET small", "GET large", "GETDEL large");
+        Assert.Matches(@"^\*1\r\n\*6\r\n:0\r\n:\d+\r\n:3000036\r\n\*3\r\n\$3\r\nSET\r\n\$5\r\nlarge\r\n", Ask("COMMANDLOG GET -1 large-request"));
+        Assert.Matches(@"(?s)^\*2\r\n.*:3000012\r\n.*GETDEL.*:3000012\r\n.*GET\r", Ask("COMMANDLOG GET -1 large-reply"));
+    }
+
     [Fact]
     public void OnlyLevel1LimitsTheArgumentsOfWrites()
     {

@@ -127,7 +127,7 @@ public sealed class SupervisionTests : IAsyncLifetime
     {
         using var client = Connect();
         Assert.Equal("+OK", client.Text("CLIENT", "SETNAME", "me"));
-        _services!.Stats.SlowLog.MicrosecondsMin = 0;
+        _services!.Stats.SlowLog.Threshold = 0;
         _services.Executor.Stats.LookCloser();
         Assert.Equal("+OK", client.Text("SET", "a", "1"));
         Assert.Equal("\"1\"", client.Text("GET", "a"));

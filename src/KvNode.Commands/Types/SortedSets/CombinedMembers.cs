@@ -118,11 +118,14 @@ internal sealed class CombinedMembers : IDisposable
 /// <summary>A set or a sorted set, and the factor of its scores.</summary>
 internal readonly record struct WeightedSet(ItemsOfKey Items, double Weight)
 {
+    /// <summary>Each member counts as 1, as those of a set do.</summary>
+    public bool IgnoresScores { get; init; }
+
     public long Count => SetCost.CountOf(Items);
 
     /// <summary>Infinity less infinity is no number; Redis takes it for 0.</summary>
     public static double OrZero(double score) => double.IsNaN(score) ? 0 : score;
 
     /// <param name="value">Of the member's item; a set has none.</param>
-    public double ScoreOf(ReadOnlySpan<byte> value) => OrZero(Weight * (value.IsEmpty ? 1 : ScoreBytes.Read(value)));
+    public double ScoreOf(ReadOnlySpan<byte> value) => OrZero(Weight * (value.IsEmpty || IgnoresScores ? 1 : ScoreBytes.Read(value)));
 }

@@ -7,10 +7,12 @@ namespace KvNode.Commands.Types.SortedSets;
 
 /// <summary>Sets and sorted sets that a command combines, each with its weight.</summary>
 /// <param name="hasScores">WITHSCORES is allowed.</param>
-internal sealed class MemberSources(SetOperation operation, bool hasScores)
+/// <param name="level">The cluster level whose options are known.</param>
+internal sealed class MemberSources(SetOperation operation, bool hasScores, int level)
 {
     private WeightedSet[] _sources = [];
     private Func<double, double, double> _aggregate = Add;
+    private bool _ignoresScores;
     private long _limit;
 
     /// <summary>Only the number of members is wanted.</summary>
@@ -53,6 +55,11 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
         }
 
         var error = ReadOptions(args, countAt + 1 + _sources.Length);
+        for (var i = 0; _ignoresScores && i < _sources.Length; i++)
+        {
+            _sources[i] = _sources[i] with { IgnoresScores = true };
+        }
+
         return error.IsEmpty || reply.Refuse(error);
     }
 
@@ -115,12 +122,13 @@ internal sealed class MemberSources(SetOperation operation, bool hasScores)
 
     private bool TryReadAggregate(ReadOnlySpan<byte> word)
     {
+        var counts = level >= ClusterLevel.Second && Ascii.EqualsIgnoreCase(word, "COUNT"u8);
         Func<double, double, double>? found =
-            Ascii.EqualsIgnoreCase(word, "SUM"u8) ? Add
+            counts || Ascii.EqualsIgnoreCase(word, "SUM"u8) ? Add
             : Ascii.EqualsIgnoreCase(word, "MIN"u8) ? Math.Min
             : Ascii.EqualsIgnoreCase(word, "MAX"u8) ? Math.Max
             : null;
-        _aggregate = found ?? _aggregate;
+        (_aggregate, _ignoresScores) = (found ?? _aggregate, counts);
         return found is not null;
     }
 }

@@ -12,7 +12,7 @@ namespace KvNode.Commands.Types.SortedSets;
 internal static class SortedSetAlgebraCommands
 {
     private const string Group = "sorted-set";
-    private const string Weights = "[WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]";
+    private const string Weights = "[WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]";
 
     public static CommandSpec[] Table { get; } =
     [
@@ -60,6 +60,7 @@ internal static class SortedSetAlgebraCommands
             LeavesItems = true,
             Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
             Level1Work = WholeSets.OfStore,
+            HasSecondLevelOption = operation == SetOperation.Difference ? null : static args => args.HasWord(3 + SetCost.KeysAt(args, countAt: 2), "COUNT"u8),
             Event = KeyEvent.Plain(name),
         };
 
@@ -68,7 +69,7 @@ internal static class SortedSetAlgebraCommands
 
     private static IEnumerator<Pause>? Return(ref ReadContext cx, SetOperation operation)
     {
-        var sources = new MemberSources(operation, hasScores: true);
+        var sources = new MemberSources(operation, hasScores: true, cx.Level);
         if (!sources.TryRead(cx.Args, countAt: 1, cx.Db, cx.Reply))
         {
             return null;
@@ -102,7 +103,7 @@ internal static class SortedSetAlgebraCommands
 
     private static void Store(ref WriteContext cx, SetOperation operation)
     {
-        var sources = new MemberSources(operation, hasScores: false);
+        var sources = new MemberSources(operation, hasScores: false, cx.Level);
         if (!sources.TryRead(cx.Args, countAt: 2, cx.Db, cx.Reply))
         {
             return;
@@ -129,7 +130,7 @@ internal static class SortedSetAlgebraCommands
 
     private static void CountCommon(ref ReadContext cx)
     {
-        var sources = new MemberSources(SetOperation.Intersection, hasScores: false) { IsCounted = true };
+        var sources = new MemberSources(SetOperation.Intersection, hasScores: false, cx.Level) { IsCounted = true };
         if (sources.TryRead(cx.Args, countAt: 1, cx.Db, cx.Reply))
         {
             cx.Reply.Integer(sources.CountCommon(cx.Db.Meter));

@@ -4,21 +4,42 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Strings;
 
-/// <summary>Compare and delete, and the revisions to compare with. SET compares too, see <see cref="StringSetCommands"/>.</summary>
+/// <summary>Compare and delete, and the revisions and digests to compare with. SET compares too, see <see cref="StringSetCommands"/>.</summary>
 internal static class CompareCommands
 {
     public static CommandSpec[] Table { get; } =
     [
         new WriteCommand("DELEX", -2, KeySpec.At(1), CommandFlags.Fast, "string",
-            "Deletes a key if it has a value, another value, or a revision; returns 1 if it did.", Delete)
+            "Deletes a key if it has a value, another value, a digest or a revision; returns 1 if it did.", Delete)
         {
-            Syntax = "key [IFEQ value | IFNE value | IFREV revision]",
+            Syntax = "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest | IFREV revision]",
             Complexity = "O(N) where N is the length of the value.",
             Since = "8.4.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
             Check = ConditionFits,
+            Level1Check = FirstConditionFits,
+            HasSecondLevelOption = static args => TryReadCondition(args, out var condition) && condition.IsOfDigest,
             Event = KeyEvent.Deleted,
             AccessWith = static args => KeyCondition.Compares(args, 2) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
+        },
+        new WriteCommand("DELIFEQ", 3, KeySpec.At(1), CommandFlags.Fast, "string", "Deletes a key if it has a value; returns 1 if it did.",
+            static (ref cx) => Delete(ref cx, new KeyCondition(KeyConditionKind.HasValue, OperandAt: 2), RespError.WrongType))
+        {
+            Syntax = "key value",
+            Complexity = "O(N) where N is the length of the value.",
+            Since = "9.0.0",
+            Level = ClusterLevel.Second,
+            KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
+            Event = KeyEvent.Deleted,
+            AccessWith = static _ => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
+        },
+        new ReadCommand("DIGEST", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", Digest)
+        {
+            Syntax = "key",
+            Complexity = "O(N) where N is the length of the value.",
+            Since = "8.4.0",
+            Level = ClusterLevel.Second,
+            Work = StoredStrings.LengthOf,
         },
         new ReadCommand("GETREV", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key and the key's revision, or null and 0.", GetWithRevision)
@@ -31,16 +52,32 @@ internal static class CompareCommands
 
     private static void Delete(ref WriteContext cx)
     {
-        if (!TryReadCondition(cx.Args, out var condition))
+        var isFirstLevel = cx.Level < ClusterLevel.Second;
+        if ((isFirstLevel ? FirstConditionFits(cx.Args, cx.Reply) : ConditionFits(cx.Args, cx.Reply)) && TryReadCondition(cx.Args, out var condition))
         {
-            cx.Reply.Error(RespError.Syntax);
-            return;
+            Delete(ref cx, condition, isFirstLevel ? RespError.WrongType : "ERR Key should be of string type if conditions are specified"u8);
         }
+    }
 
+    /// <param name="wrongType">The error for a key that has no value to compare.</param>
+    private static void Delete(ref WriteContext cx, KeyCondition condition, ReadOnlySpan<byte> wrongType)
+    {
         var exists = cx.Db.TryGet(cx.Args[1], out var value, out var kind);
-        if (condition.TryTest(ref cx, exists, value, kind, out var holds))
+        if (exists && kind != ValueKind.String && condition.IsOfValue)
+        {
+            cx.Reply.Error(wrongType);
+        }
+        else if (condition.TryTest(ref cx, exists, value, kind, out var holds))
         {
             cx.Reply.Integer(holds && cx.Db.Remove(cx.Args[1]) ? 1 : 0);
+        }
+    }
+
+    private static void Digest(ref ReadContext cx)
+    {
+        if (StoredStrings.TryGet(ref cx, out var exists, out var text))
+        {
+            cx.Reply.BulkOrNull(exists, StringDigest.Of(text, cx.Db.Meter, stackalloc byte[StringDigest.Digits]));
         }
     }
 
@@ -78,8 +115,11 @@ internal static class CompareCommands
         reply.Integer(revision);
     }
 
-    private static bool ConditionFits(CommandArgs args, RespWriter reply) =>
-        TryReadCondition(args, out _) || reply.Refuse(RespError.Syntax);
+    private static bool ConditionFits(CommandArgs args, RespWriter reply) => TryReadCondition(args, out _)
+        || (args.Count == 4 ? reply.Refuse("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"u8) : RespError.WrongArity(reply, "DELEX"));
+
+    private static bool FirstConditionFits(CommandArgs args, RespWriter reply) =>
+        (TryReadCondition(args, out var condition) && !condition.IsOfDigest) || reply.Refuse(RespError.Syntax);
 
     private static bool TryReadCondition(CommandArgs args, out KeyCondition condition)
     {

@@ -37,6 +37,15 @@ internal readonly record struct ExtendedFloat
         return Nearest((a.Mantissa << (a.Exponent - exponent)) + (b.Mantissa << (b.Exponent - exponent)), BigInteger.One, exponent);
     }
 
+    public static ExtendedFloat operator -(ExtendedFloat a, ExtendedFloat b) => a + (b with { Mantissa = -b.Mantissa });
+
+    /// <summary>Both must be finite.</summary>
+    public bool IsBelow(ExtendedFloat other)
+    {
+        var exponent = Math.Min(Exponent, other.Exponent);
+        return Mantissa << (Exponent - exponent) < other.Mantissa << (other.Exponent - exponent);
+    }
+
     /// <summary>Reads a decimal number, with or without an exponent, or <c>inf</c>.</summary>
     public static bool TryParse(ReadOnlySpan<byte> text, out ExtendedFloat number)
     {

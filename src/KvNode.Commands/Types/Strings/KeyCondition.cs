@@ -13,14 +13,22 @@ internal enum KeyConditionKind : byte
     HasValue,
     HasOtherValue,
     HasRevision,
+    HasDigest,
+    HasOtherDigest,
 }
 
 /// <summary>A condition on a key, without which a command does not change it.</summary>
 /// <param name="OperandAt">The argument that the key is compared with; 0 for none.</param>
 internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandAt)
 {
-    /// <summary>Reads <c>NX</c>, <c>XX</c>, <c>IFEQ value</c>, <c>IFNE value</c> or <c>IFREV revision</c>. False for other words, and
-    /// where the operand is missing.</summary>
+    /// <summary>These came with cluster level 2.</summary>
+    public bool IsOfDigest => Kind is KeyConditionKind.HasDigest or KeyConditionKind.HasOtherDigest;
+
+    /// <summary>It fits only a string.</summary>
+    public bool IsOfValue => IsOfDigest || Kind is KeyConditionKind.HasValue or KeyConditionKind.HasOtherValue;
+
+    /// <summary>Reads <c>NX</c>, <c>XX</c>, <c>IFEQ value</c>, <c>IFNE value</c>, <c>IFDEQ digest</c>, <c>IFDNE digest</c> or
+    /// <c>IFREV revision</c>. False for other words, and where the operand is missing.</summary>
     /// <param name="at">Position of the word; afterwards, of its last argument.</param>
     public static bool TryRead(CommandArgs args, ref int at, out KeyCondition condition)
     {
@@ -53,10 +61,26 @@ internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandA
                 var isSame = exists && value.SequenceEqual(cx.Args[OperandAt]);
                 holds = isSame == (Kind == KeyConditionKind.HasValue);
                 return !exists || valueKind == ValueKind.String || cx.Reply.Refuse(RespError.WrongType);
+            case KeyConditionKind.HasDigest or KeyConditionKind.HasOtherDigest:
+                holds = Kind == KeyConditionKind.HasOtherDigest;
+                return !exists || (valueKind == ValueKind.String ? TryTestDigest(ref cx, value, out holds) : cx.Reply.Refuse(RespError.WrongType));
             default:
                 holds = true;
                 return true;
         }
+    }
+
+    private bool TryTestDigest(ref WriteContext cx, StringValue value, out bool holds)
+    {
+        holds = false;
+        if (cx.Args[OperandAt].Length != StringDigest.Digits)
+        {
+            return cx.Reply.Refuse("ERR must be exactly 16 hexadecimal characters"u8);
+        }
+
+        var digest = StringDigest.Of(value, cx.Db.Meter, stackalloc byte[StringDigest.Digits]);
+        holds = Ascii.EqualsIgnoreCase(digest, cx.Args[OperandAt]) == (Kind == KeyConditionKind.HasDigest);
+        return true;
     }
 
     private bool TryTestRevision(ref WriteContext cx, out bool holds)
@@ -71,11 +95,15 @@ internal readonly record struct KeyCondition(KeyConditionKind Kind, int OperandA
     private static KeyConditionKind KindOf(ReadOnlySpan<byte> word) =>
         Ascii.EqualsIgnoreCase(word, "NX"u8) ? KeyConditionKind.IsMissing
         : Ascii.EqualsIgnoreCase(word, "XX"u8) ? KeyConditionKind.Exists
+        : word.Length < 4 ? KeyConditionKind.None
         : Ascii.EqualsIgnoreCase(word, "IFEQ"u8) ? KeyConditionKind.HasValue
         : Ascii.EqualsIgnoreCase(word, "IFNE"u8) ? KeyConditionKind.HasOtherValue
         : Ascii.EqualsIgnoreCase(word, "IFREV"u8) ? KeyConditionKind.HasRevision
+        : Ascii.EqualsIgnoreCase(word, "IFDEQ"u8) ? KeyConditionKind.HasDigest
+        : Ascii.EqualsIgnoreCase(word, "IFDNE"u8) ? KeyConditionKind.HasOtherDigest
         : KeyConditionKind.None;
 
     /// <summary>The options compare the key's value, so the reply reveals it.</summary>
-    public static bool Compares(CommandArgs args, int from) => args.HasWord(from, "IFEQ"u8) || args.HasWord(from, "IFNE"u8);
+    public static bool Compares(CommandArgs args, int from) =>
+        args.HasWord(from, "IFEQ"u8) || args.HasWord(from, "IFNE"u8) || args.HasWord(from, "IFDEQ"u8) || args.HasWord(from, "IFDNE"u8);
 }

@@ -1,5 +1,6 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -26,6 +27,22 @@ internal static class StringCommands
         },
         SetRow("MSET", KeyAccess.Update, "all_succeeded", "Sets several keys to their values in one atomic step.", MultiSet),
         SetRow("MSETNX", KeyAccess.Insert, "agg_min", "Sets several keys to their values in one atomic step, if none of them exists.", MultiSetMissing),
+        new WriteCommand("MSETEX", -4, KeySpec.None, CommandFlags.DenyOutOfSpace | CommandFlags.MovableKeys, "string",
+            "Sets several keys with one expiry in one atomic step, perhaps only if all or none of them exist.", MultiSetExpiring)
+        {
+            Syntax = "numkeys key value [key value ...] [NX | XX] " +
+                "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+            Complexity = "O(N) where N is the number of keys.",
+            Since = "8.4.0",
+            Level = ClusterLevel.Second,
+            KeyCountAt = 1,
+            KeyCountStep = 2,
+            KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
+            IsBlind = static args => ReadCounted(args, out _, out var options).IsEmpty && options.IsBlind,
+            Tips = ["request_policy:multi_shard", "response_policy:all_succeeded"],
+            Check = static (args, reply) => ReadCounted(args, out _, out _) is var error && (error.IsEmpty || reply.Refuse(error)),
+            Event = NotifyCounted,
+        },
         new ReadCommand("STRLEN", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the length of a key's string value in bytes.", StringLength)
         {
@@ -45,7 +62,7 @@ internal static class StringCommands
             IsBlind = _ => access == KeyAccess.Update,
             Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
             Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
-            Event = NotifyEach,
+            Event = static (in events) => NotifyEach(events, first: 1, events.Args.Count, hasTime: false),
         };
 
     private static void Get(ref ReadContext cx)
@@ -164,15 +181,77 @@ internal static class StringCommands
         cx.Reply.Integer(1);
     }
 
+    private static void MultiSetExpiring(ref WriteContext cx)
+    {
+        if (ReadCounted(cx.Args, out var end, out var options) is { IsEmpty: false } error)
+        {
+            cx.Reply.Error(error);
+            return;
+        }
+
+        if (!options.TryGetTime(ref cx, "msetex", out var expireAtMs))
+        {
+            return;
+        }
+
+        for (var i = 2; i < end && options.Condition.Kind != KeyConditionKind.None; i += 2)
+        {
+            if (cx.Db.Exists(cx.Args[i]) != (options.Condition.Kind == KeyConditionKind.Exists))
+            {
+                cx.Reply.Integer(0);
+                return;
+            }
+        }
+
+        for (var i = 2; i < end; i += 2)
+        {
+            var keptMs = options.Expiry == ExpiryUnit.Unchanged && cx.Db.TryGetInfo(cx.Args[i], out var info) ? info.ExpireAtMs : 0;
+            cx.Db.SetString(cx.Args[i], cx.Args[i + 1], options.HasTime ? expireAtMs : keptMs);
+        }
+
+        cx.Reply.Integer(1);
+    }
+
+    /// <summary>Reads the arguments of MSETEX.</summary>
+    /// <param name="end">The position behind the last value.</param>
+    /// <returns>The error, or nothing.</returns>
+    private static ReadOnlySpan<byte> ReadCounted(CommandArgs args, out int end, out SetOptions options)
+    {
+        (end, options) = (0, default);
+        if (!CommandNumbers.TryParse(args[1], out var count) || count is < 1 or > int.MaxValue)
+        {
+            return "ERR invalid numkeys value"u8;
+        }
+
+        if (count > (args.Count - 2) / 2)
+        {
+            return "ERR wrong number of key-value pairs"u8;
+        }
+
+        end = 2 + (2 * (int)count);
+        return SetOptions.TryParse(args, out options, from: end) && !options.AnswersOld && options.Condition.OperandAt == 0 ? default : RespError.Syntax;
+    }
+
+    private static void NotifyCounted(in CommandEvents events)
+    {
+        _ = ReadCounted(events.Args, out var end, out var options);
+        NotifyEach(events, first: 2, end, options.HasTime);
+    }
+
     /// <summary>A key that is named twice is set twice. The changed keys are in the order of the arguments, perhaps without the second time.</summary>
-    private static void NotifyEach(in CommandEvents events)
+    private static void NotifyEach(in CommandEvents events, int first, int end, bool hasTime)
     {
         var changed = 0;
-        for (var i = 1; events.Changed.Count > 0 && i < events.Args.Count; i += 2)
+        for (var i = first; events.Changed.Count > 0 && i < end; i += 2)
         {
             if (changed < events.Changed.Count && events.Args[i].SequenceEqual(events.Changed[changed].Key) && !events.Changed[changed++].Existed)
             {
                 events.Publish(KeyEventKinds.New, "new"u8, i);
+            }
+
+            if (hasTime)
+            {
+                events.Publish(KeyEventKinds.Generic, "expire"u8, i);
             }
 
             events.Publish(KeyEventKinds.String, "set"u8, i);

@@ -14,11 +14,13 @@ internal static class StringSetCommands
         new WriteCommand("SET", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "string",
             "Sets the string value of a key, replacing whatever it held.", Set)
         {
-            Syntax = "key value [NX | XX | IFEQ old-value | IFNE old-value | IFREV revision] [GET] " +
+            Syntax = "key value [NX | XX | IFEQ old-value | IFNE old-value | IFDEQ digest | IFDNE digest | IFREV revision] [GET] " +
                 "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
             KeyNotes = "RW and ACCESS due to the optional `GET` argument",
             Check = OptionsFit,
+            Level1Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)),
+            HasSecondLevelOption = HasDigest,
             IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
             Event = NotifySet,
             AccessWith = static args => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3) ? null : KeyAccess.Overwrite | KeyAccess.Update,
@@ -85,13 +87,13 @@ internal static class StringSetCommands
 
     private static void SetWithOptions(ref WriteContext cx)
     {
-        if (!SetOptions.TryParse(cx.Args, out var options))
+        if (!SetOptions.TryParse(cx.Args, out var options) || (options.Condition.IsOfDigest && cx.Level < ClusterLevel.Second))
         {
             cx.Reply.Error(RespError.Syntax);
             return;
         }
 
-        if (!TryExpiry(ref cx, options.Expiry, options.ExpiryAt, "set", out var expireAtMs))
+        if (!options.TryGetTime(ref cx, "set", out var expireAtMs))
         {
             return;
         }
@@ -155,7 +157,8 @@ internal static class StringSetCommands
 
     private static void SetExpiring(ref WriteContext cx, ExpiryUnit unit)
     {
-        if (TryExpiry(ref cx, unit, 2, unit == ExpiryUnit.Seconds ? "setex" : "psetex", out var expireAtMs))
+        var options = new SetOptions { Expiry = unit, ExpiryAt = 2 };
+        if (options.TryGetTime(ref cx, unit == ExpiryUnit.Seconds ? "setex" : "psetex", out var expireAtMs))
         {
             cx.Db.SetString(cx.Args[1], cx.Args[3], expireAtMs);
             cx.Reply.Ok();
@@ -191,7 +194,7 @@ internal static class StringSetCommands
         // As in Redis, a wrong amount is an error only where there is a key.
         var expireAtMs = 0L;
         if (!StoredStrings.TryGet(ref cx, out var exists, out var old)
-            || (exists && !TryExpiry(ref cx, options.Expiry, options.ExpiryAt, "getex", out expireAtMs)))
+            || (exists && !options.TryGetTime(ref cx, "getex", out expireAtMs)))
         {
             return;
         }
@@ -203,25 +206,10 @@ internal static class StringSetCommands
         }
     }
 
-    /// <summary>When the key is to expire; 0 = never. False after the error has been written.</summary>
-    private static bool TryExpiry(ref WriteContext cx, ExpiryUnit unit, int amountAt, string command, out long expireAtMs)
-    {
-        expireAtMs = 0;
-        if (unit is ExpiryUnit.None or ExpiryUnit.Unchanged or ExpiryUnit.Never)
-        {
-            return true;
-        }
-
-        if (!CommandNumbers.TryParse(cx.Args[amountAt], out var amount))
-        {
-            return cx.Reply.Refuse(RespError.NotInteger);
-        }
-
-        return (amount > 0 && ExpiryOptions.TryMoment(amount, unit, cx.NowMs, out expireAtMs)) || ExpiryOptions.Refuse(cx.Reply, command);
-    }
-
     private static bool OptionsFit(CommandArgs args, RespWriter reply) =>
         args.Count == 3 || SetOptions.TryParse(args, out _) || reply.Refuse(RespError.Syntax);
+
+    private static bool HasDigest(CommandArgs args) => SetOptions.TryParse(args, out var options) && options.Condition.IsOfDigest;
 
     private static bool ExpiryFits(CommandArgs args, RespWriter reply) =>
         args.Count == 2 || SetOptions.TryParseExpiry(args, out _) || reply.Refuse(RespError.Syntax);

@@ -26,6 +26,7 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
         .. CompareCommands.Table,
         .. RangeCommands.Table,
         .. CounterCommands.Table,
+        .. BoundedCounterCommands.Table,
         .. LcsCommands.Table,
         .. BitCommands.Table,
         .. BitFieldCommands.Table,

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -42,8 +43,15 @@ internal static class ClientCommands
         Row("GETNAME", 2, "", "2.6.9", "Returns this connection's name.", GetName),
         Row("SETNAME", 3, "connection-name", "2.6.9", "Names this connection.", SetName),
         Row("SETINFO", 4, "<LIB-NAME libname | LIB-VER libver>", "7.2.0", "Notes the name or the version of this connection's client library.", SetInfo),
-        Row("LIST", -2, "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]", "2.4.0", "Lists the connections.", List,
+        Row("LIST", -2, ClientFilter.Syntax, "2.4.0", "Lists the connections that pass all filters. NOT- before one of ID to CAPA negates it.", List,
             CommandFlags.Admin, OfAllConnections, ["nondeterministic_output"]),
+        new LocalCommand("CLIENT|CAPA", -3, CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.AllowBusy, "connection",
+            "Notes what this connection's client can do, for the filter CAPA. No reply depends on it.", NoteCapabilities)
+        {
+            Syntax = "capability [capability ...]",
+            Since = "8.0.0",
+            Level = ClusterLevel.Second,
+        },
         Row("INFO", 2, "", "6.2.0", "Describes this connection.", Info, tips: ["nondeterministic_output"]),
         Row("NO-EVICT", 3, "<ON | OFF>", "7.0.0", "Notes that this connection should not be closed to save memory.",
             static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoEvict = isOn), CommandFlags.Admin),
@@ -95,6 +103,13 @@ internal static class ClientCommands
         cx.Reply.Ok();
     }
 
+    /// <summary>As in Valkey, an unknown capability is no error.</summary>
+    private static void NoteCapabilities(ref LocalContext cx)
+    {
+        cx.Client.Info.TakesRedirects |= cx.Args.HasWord(2, "REDIRECT"u8);
+        cx.Reply.Ok();
+    }
+
     /// <summary>Reads ON or OFF.</summary>
     public static void Switch(ref LocalContext cx, Action<ClientInfo, bool> set)
     {
@@ -113,7 +128,7 @@ internal static class ClientCommands
 
     private static void List(ref LocalContext cx)
     {
-        if (ClientFilter.ReadList(ref cx) is not { } filter)
+        if (ClientFilter.Read(ref cx, isKill: false) is not { } filter)
         {
             return;
         }

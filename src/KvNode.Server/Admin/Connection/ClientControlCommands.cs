@@ -11,7 +11,8 @@ internal static class ClientControlCommands
 {
     public static CommandSpec[] Subcommands { get; } =
     [
-        Row("KILL", -3, "address-or-filter [value [value ...]]", "2.4.0", "Closes connections.", Kill, CommandFlags.Admin, OfAllConnections),
+        Row("KILL", -3, "address-or-filter [value [value ...]]", "2.4.0", "Closes the connection with an address, or all that pass the filters of CLIENT LIST.",
+            Kill, CommandFlags.Admin, OfAllConnections),
         Row("NO-TOUCH", 3, "<ON | OFF>", "7.2.0", "Keeps this connection's reads from counting as a use for eviction, except TOUCH.",
             static (ref cx) => Switch(ref cx, static (client, isOn) => client.NoTouch = isOn)),
         Row("PAUSE", -3, "timeout [WRITE | ALL]", "3.0.0", "Lets this node's clients wait with their writes, or with all commands, for some milliseconds.",
@@ -29,7 +30,7 @@ internal static class ClientControlCommands
             return;
         }
 
-        if (ClientFilter.ReadKill(ref cx) is not { } filter)
+        if (ClientFilter.Read(ref cx, isKill: true) is not { } filter)
         {
             return;
         }
@@ -37,7 +38,7 @@ internal static class ClientControlCommands
         var killed = 0;
         foreach (var client in cx.Control.Clients)
         {
-            if (filter.Includes(client) && !(filter.SkipsCaller && client.Id == cx.Client.Info.Id))
+            if (filter.Includes(client))
             {
                 killed += TryKill(ref cx, client) ? 1 : 0;
             }

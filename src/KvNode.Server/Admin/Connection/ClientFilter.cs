@@ -3,162 +3,172 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>The connections that CLIENT LIST shows or CLIENT KILL closes.</summary>
+/// <summary>The connections that CLIENT LIST shows or CLIENT KILL closes: those that pass all filters.</summary>
 internal sealed class ClientFilter
 {
-    private enum ClientType
-    {
-        Any,
-        Normal,
-        PubSub,
-        Replica,
+    private const string Negation = "NOT-";
 
-        /// <summary>One that no connection here has.</summary>
-        None,
-    }
+    // Valkey's letters. No connection here has some of them.
+    private const string KnownFlags = "AbBcdeEiIMNOPrRStTuUx";
 
-    private ClientType _type;
+    private static readonly string[] Negatable = ["ID", "TYPE", "USER", "ADDR", "LADDR", "IP", "NAME", "LIB-NAME", "LIB-VER", "DB", "FLAGS", "CAPA"];
+    private static readonly string[] Names = [.. Negatable, "MAXAGE", "IDLE", "SKIPME", .. Array.ConvertAll(Negatable, static name => Negation + name)];
 
-    /// <summary>The connections asked for; null for all.</summary>
-    private HashSet<long>? _ids;
-    private string? _address;
-    private string? _localAddress;
-    private string? _user;
+    // By name: of a filter that stands twice, the last one counts.
+    private readonly Dictionary<string, Predicate<ClientInfo>> _filters = [];
 
-    /// <summary>CLIENT KILL leaves the connection out that says it.</summary>
-    public bool SkipsCaller { get; private set; } = true;
+    /// <summary>For COMMAND DOCS.</summary>
+    public static string Syntax => "[ID client-id [client-id ...]] [TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [USER username] [ADDR address] [LADDR address] "
+        + "[IP ip] [NAME name] [LIB-NAME libname] [LIB-VER libver] [DB index] [FLAGS flags] [CAPA capa] [MAXAGE seconds] [IDLE seconds] [SKIPME <YES | NO>]";
 
-    public bool Includes(ClientInfo client) =>
-        (_type == ClientType.Any || _type == TypeOf(client))
-        && (_ids is null || _ids.Contains(client.Id))
-        && (_address is null || client.RemoteAddress == _address)
-        && (_localAddress is null || client.LocalAddress == _localAddress)
-        && (_user is null || client.User == _user);
+    public bool Includes(ClientInfo client) => _filters.Values.All(filter => filter(client));
 
-    private static ClientType TypeOf(ClientInfo client) => client.Replica is { IsReplica: true } ? ClientType.Replica
-        : client.Subscriptions is { Total: > 0 } ? ClientType.PubSub
-        : ClientType.Normal;
-
-    /// <summary>Reads <c>[TYPE type] [ID id ...]</c>; one of them, as in Redis.</summary>
+    /// <summary>Reads the filters behind the subcommand.</summary>
+    /// <param name="isKill">CLIENT KILL leaves its own connection out by default, and has other errors for an id.</param>
     /// <returns>Null after the error has been written.</returns>
-    public static ClientFilter? ReadList(ref LocalContext cx)
+    public static ClientFilter? Read(ref LocalContext cx, bool isKill)
     {
-        var filter = new ClientFilter();
-        if (cx.Args.Count == 2)
+        var result = new ClientFilter();
+        if (isKill)
         {
-            return filter;
+            result._filters["SKIPME"] = OthersThan(cx.Client.Info);
         }
 
-        if (cx.Args.Count == 4 && Ascii.EqualsIgnoreCase(cx.Args[2], "TYPE"u8))
+        for (var at = 2; at < cx.Args.Count; at++)
         {
-            return filter.TryReadType(ref cx, cx.Args[3]) ? filter : null;
-        }
-
-        if (cx.Args.Count == 3 || !Ascii.EqualsIgnoreCase(cx.Args[2], "ID"u8))
-        {
-            cx.Reply.Error(RespError.Syntax);
-            return null;
-        }
-
-        filter._ids = [];
-        for (var i = 3; i < cx.Args.Count; i++)
-        {
-            if (!CommandNumbers.TryParse(cx.Args[i], out var id))
-            {
-                cx.Reply.Error(RespError.ClientId);
-                return null;
-            }
-
-            _ = filter._ids.Add(id);
-        }
-
-        return filter;
-    }
-
-    /// <summary>Reads pairs of a name and a value.</summary>
-    /// <inheritdoc cref="ReadList"/>
-    public static ClientFilter? ReadKill(ref LocalContext cx)
-    {
-        var filter = new ClientFilter();
-        for (var i = 2; i < cx.Args.Count; i += 2)
-        {
-            if (i + 1 == cx.Args.Count)
+            if (NameOf(cx.Args[at]) is not { } name || ++at == cx.Args.Count)
             {
                 cx.Reply.Error(RespError.Syntax);
                 return null;
             }
 
-            if (!filter.TryRead(ref cx, cx.Args[i], cx.Args[i + 1]))
+            var isNegated = name.StartsWith(Negation, StringComparison.Ordinal);
+            var subject = isNegated ? name[Negation.Length..] : name;
+            if ((subject == "ID" ? ReadIds(ref cx, ref at, isKill) : ReadValue(ref cx, name, subject, cx.Args[at])) is not { } filter)
             {
                 return null;
             }
+
+            result._filters[name] = isNegated ? client => !filter(client) : filter;
         }
 
-        return filter;
+        return result;
     }
 
-    private bool TryRead(ref LocalContext cx, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    private static string? NameOf(ReadOnlySpan<byte> word)
     {
-        if (Ascii.EqualsIgnoreCase(name, "TYPE"u8))
+        foreach (var name in Names)
         {
-            return TryReadType(ref cx, value);
-        }
-
-        if (Ascii.EqualsIgnoreCase(name, "ID"u8))
-        {
-            if (!CommandNumbers.TryParse(value, out var id) || id < 1)
+            if (Ascii.EqualsIgnoreCase(word, name))
             {
-                return cx.Reply.Refuse("ERR client-id should be greater than 0"u8);
+                return name;
             }
-
-            _ids = [id];
-        }
-        else if (Ascii.EqualsIgnoreCase(name, "ADDR"u8))
-        {
-            _address = Encoding.UTF8.GetString(value);
-        }
-        else if (Ascii.EqualsIgnoreCase(name, "LADDR"u8))
-        {
-            _localAddress = Encoding.UTF8.GetString(value);
-        }
-        else if (Ascii.EqualsIgnoreCase(name, "USER"u8))
-        {
-            if (cx.Node.Users.Find(value) is null)
-            {
-                RespError.Quoting(cx.Reply, "ERR No such user '"u8, value);
-                return false;
-            }
-
-            _user = Encoding.UTF8.GetString(value);
-        }
-        else if (Ascii.EqualsIgnoreCase(name, "SKIPME"u8) && (Ascii.EqualsIgnoreCase(value, "YES"u8) || Ascii.EqualsIgnoreCase(value, "NO"u8)))
-        {
-            SkipsCaller = Ascii.EqualsIgnoreCase(value, "YES"u8);
-        }
-        else
-        {
-            return cx.Reply.Refuse(RespError.Syntax);
         }
 
-        return true;
+        return null;
     }
 
-    private bool TryReadType(ref LocalContext cx, ReadOnlySpan<byte> name)
+    /// <param name="at">The first id; afterwards, the last.</param>
+    private static Predicate<ClientInfo>? ReadIds(ref LocalContext cx, ref int at, bool isKill)
     {
-        _type = Ascii.EqualsIgnoreCase(name, "NORMAL"u8) ? ClientType.Normal
-            : Ascii.EqualsIgnoreCase(name, "PUBSUB"u8) ? ClientType.PubSub
-            : Ascii.EqualsIgnoreCase(name, "REPLICA"u8) || Ascii.EqualsIgnoreCase(name, "SLAVE"u8) ? ClientType.Replica
-            : Ascii.EqualsIgnoreCase(name, "MASTER"u8) ? ClientType.None
-            : ClientType.Any;
-        if (_type != ClientType.Any)
+        var ids = new HashSet<long>();
+        while (true)
         {
-            return true;
-        }
+            if (!CommandNumbers.TryParse(cx.Args[at], out var id) || (isKill && id < 1))
+            {
+                return Refuse(cx.Reply, isKill ? "ERR client-id should be greater than 0"u8 : RespError.ClientId);
+            }
 
-        RespError.UnknownClientType(cx.Reply, name);
-        return false;
+            _ = ids.Add(id);
+            if (at + 1 == cx.Args.Count || (isKill ? !CommandNumbers.TryParse(cx.Args[at + 1], out _) : NameOf(cx.Args[at + 1]) is not null))
+            {
+                return client => ids.Contains(client.Id);
+            }
+
+            at++;
+        }
+    }
+
+    /// <param name="subject">The filter's name without its negation.</param>
+    private static Predicate<ClientInfo>? ReadValue(ref LocalContext cx, string name, string subject, ReadOnlySpan<byte> value)
+    {
+        var text = Encoding.UTF8.GetString(value);
+        return subject switch
+        {
+            "TYPE" => ReadType(cx.Reply, value),
+            "USER" when cx.Node.Users.Find(value) is null => RefuseUser(cx.Reply, value),
+            "USER" => client => client.User == text,
+            "ADDR" => client => client.RemoteAddress == text,
+            "LADDR" => client => client.LocalAddress == text,
+            "IP" => client => IpOf(client.RemoteAddress) == text,
+            "NAME" => client => text.Length > 0 && client.Name == text,
+            "LIB-NAME" => client => text.Length > 0 && client.LibraryName == text,
+            "LIB-VER" => client => text.Length > 0 && client.LibraryVersion == text,
+            "FLAGS" when !text.All(KnownFlags.Contains) => RefuseLetters(cx.Reply, name, "flags", text),
+            "FLAGS" => HasFlags([.. text.Distinct()]),
+            "CAPA" when text.AsSpan().ContainsAnyExcept('r') => RefuseLetters(cx.Reply, name, "capa", text),
+            "CAPA" => client => text.Length == 0 || client.TakesRedirects,
+            "DB" => ReadDatabase(cx.Reply, name, value),
+            "MAXAGE" => ReadSeconds(cx.Reply, "maxage", value, static client => client.AgeSeconds),
+            "IDLE" => ReadSeconds(cx.Reply, "idle", value, static client => client.IdleSeconds),
+            _ => Ascii.EqualsIgnoreCase(value, "YES"u8) ? OthersThan(cx.Client.Info)
+                : Ascii.EqualsIgnoreCase(value, "NO"u8) ? static _ => true
+                : Refuse(cx.Reply, RespError.Syntax),
+        };
+    }
+
+    private static Predicate<ClientInfo> OthersThan(ClientInfo caller) => client => client.Id != caller.Id;
+
+    private static Predicate<ClientInfo> HasFlags(char[] letters) => client => letters.All(client.Flags().Contains);
+
+    /// <returns>Null for a Unix socket.</returns>
+    private static string? IpOf(string address) => address.LastIndexOf(':') is > 0 and var colon && address[0] != '/' ? address[..colon].Trim('[', ']') : null;
+
+    private static Predicate<ClientInfo>? ReadType(RespWriter reply, ReadOnlySpan<byte> type)
+    {
+        switch (Encoding.Latin1.GetString(type).ToUpperInvariant())
+        {
+            case "NORMAL":
+                return static client => client is { Replica: not { IsReplica: true }, Subscriptions: not { Total: > 0 } };
+            case "PUBSUB":
+                return static client => client is { Replica: not { IsReplica: true }, Subscriptions.Total: > 0 };
+            case "REPLICA" or "SLAVE":
+                return static client => client.Replica is { IsReplica: true };
+            case "MASTER" or "PRIMARY":
+                // The link to a followed server is no client here.
+                return static _ => false;
+            default:
+                RespError.UnknownClientType(reply, type);
+                return null;
+        }
+    }
+
+    private static Predicate<ClientInfo>? ReadDatabase(RespWriter reply, string name, ReadOnlySpan<byte> value) =>
+        !CommandNumbers.TryParse(value, out var database) ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} is not an integer or out of range"))
+        : database is < 0 or >= StoreLimits.Databases ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} number should be between 0 and {StoreLimits.Databases - 1}"))
+        : client => client.Database == database;
+
+    private static Predicate<ClientInfo>? ReadSeconds(RespWriter reply, string name, ReadOnlySpan<byte> value, Func<ClientInfo, long> secondsOf) =>
+        !CommandNumbers.TryParse(value, out var seconds) ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} is not an integer or out of range"))
+        : seconds < 1 ? Refuse(reply, Encoding.ASCII.GetBytes($"ERR {name} should be greater than 0"))
+        : client => secondsOf(client) >= seconds;
+
+    private static Predicate<ClientInfo>? RefuseLetters(RespWriter reply, string name, string kind, string letters) => Refuse(reply, Encoding.UTF8.GetBytes(
+        $"ERR Unknown {kind} found in the {(name.StartsWith(Negation, StringComparison.Ordinal) ? name : "provided")} filter: {letters}".ReplaceLineEndings(" ")));
+
+    private static Predicate<ClientInfo>? RefuseUser(RespWriter reply, ReadOnlySpan<byte> name)
+    {
+        RespError.Quoting(reply, "ERR No such user '"u8, name);
+        return null;
+    }
+
+    private static Predicate<ClientInfo>? Refuse(RespWriter reply, ReadOnlySpan<byte> error)
+    {
+        reply.Error(error);
+        return null;
     }
 }

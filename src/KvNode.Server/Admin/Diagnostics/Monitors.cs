@@ -59,7 +59,7 @@ internal sealed class Monitors
         for (var i = 0; i < Math.Min(args.Count, ArgumentsMax); i++)
         {
             text.Raw(" \""u8);
-            Quote(text, command.IsSecret?.Invoke(args, i) == true ? SlowLog.Redacted : args[i]);
+            Quote(text, command.IsSecret?.Invoke(args, i) == true ? CommandLog.Redacted : args[i]);
             text.Raw("\""u8);
         }
 

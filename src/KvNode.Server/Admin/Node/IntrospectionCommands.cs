@@ -175,7 +175,7 @@ internal static class IntrospectionCommands
 
         var countAt = row.KeyCountAt;
         return countAt == 0
-            || (command.Count > countAt && CommandNumbers.TryParse(command[countAt], out var count) && count >= 0 && count < command.Count - countAt)
+            || (command.Count > countAt && CommandNumbers.TryParse(command[countAt], out var count) && count >= 0 && count <= (command.Count - countAt - 1) / row.KeyCountStep)
             || reply.Refuse(hasFixedKey ? "ERR Invalid arguments specified for command"u8 : RespError.GetKeysArity);
     }
 }

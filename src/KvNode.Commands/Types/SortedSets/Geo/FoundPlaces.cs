@@ -16,13 +16,14 @@ internal sealed class FoundPlaces
     private FoundPlaces(in SortedSetValue set, in GeoRequest request, int bytesMax, WorkMeter meter)
     {
         _members = new MemberList(bytesMax, meter);
+        meter.Compute((long)request.Vertices * GeoPolygon.VertexSteps);
         var area = request.Area;
         foreach (var cell in set.Exists ? area.FindCells() : [])
         {
             using var members = set.Scan(cell.Scores);
             while (!(request.IsAny && _members.Count >= request.Count) && members.MoveNext())
             {
-                meter.Compute(MemberSteps);
+                meter.Compute(MemberSteps + request.Vertices);
                 if (area.Contains(GeoCell.PointOf(members.Score), out var distance))
                 {
                     _members.Add(members.Member, members.Score);

@@ -1,6 +1,6 @@
 namespace KvNode.Commands.Types.SortedSets.Geo;
 
-/// <summary>A circle, or a rectangle whose sides go north and east, around a place.</summary>
+/// <summary>A circle, a polygon, or a rectangle whose sides go north and east, around a place.</summary>
 /// <param name="Width">Of the rectangle, in meters; for a circle its radius.</param>
 /// <param name="Height">0 for a circle.</param>
 internal readonly record struct GeoArea(GeoPoint Center, double Width, double Height, bool IsCircle)
@@ -8,12 +8,23 @@ internal readonly record struct GeoArea(GeoPoint Center, double Width, double He
     // Half of the equator on Mercator's map, in meters.
     private const double MapRadius = 20037726.37;
 
+    /// <summary>The area is only this part of the circle; null for most.</summary>
+    public GeoPolygon? Polygon { get; init; }
+
     private double Radius => IsCircle ? Width : Math.Sqrt((Width / 2 * (Width / 2)) + (Height / 2 * (Height / 2)));
 
     /// <summary>Tells whether a place is in the area, and how many meters it is from the center.</summary>
     public bool Contains(GeoPoint point, out double distance)
     {
         distance = 0;
+        if (Polygon is not null)
+        {
+            var isInside = Polygon.Contains(point);
+
+            // The formula gives no number for some points that lie opposite each other on the globe.
+            distance = isInside ? double.MinNumber(Center.DistanceTo(point), GeoPoint.DistanceMax) : 0;
+            return isInside;
+        }
 
         // On a globe the corner of a large rectangle is farther away than on a map, yet no farther than the way along two sides.
         if (!Center.MayBeWithin(IsCircle ? Width : (Width + Height) / 2, point))
@@ -35,10 +46,15 @@ internal readonly record struct GeoArea(GeoPoint Center, double Width, double He
     /// <remarks>Their order is that of Redis, as it is the order of results that nobody asked to sort.</remarks>
     public List<GeoCell> FindCells()
     {
-        var (west, south, east, north) = FindBounds();
+        var (west, south, east, north) = Polygon?.Bounds ?? FindBounds();
         var cell = GeoCell.Of(Center, EstimateSteps());
         if (cell.Steps > 1 && (cell.Move(1, 0).North < north || cell.Move(-1, 0).South > south
             || cell.Move(0, 1).East < east || cell.Move(0, -1).West > west))
+        {
+            cell = GeoCell.Of(Center, cell.Steps - 1);
+        }
+
+        while (Polygon is not null && !CoversWithNeighbors(cell = cell.Move(0, 0), Polygon))
         {
             cell = GeoCell.Of(Center, cell.Steps - 1);
         }
@@ -58,6 +74,14 @@ internal readonly record struct GeoArea(GeoPoint Center, double Width, double He
         }
 
         return cells;
+    }
+
+    /// <summary>The center of a wide polygon may be far from its middle on the map, or beyond the map's edge.</summary>
+    private static bool CoversWithNeighbors(GeoCell cell, GeoPolygon polygon)
+    {
+        var (west, south, east, north) = polygon.Bounds;
+        var (width, height) = (cell.East - cell.West, cell.North - cell.South);
+        return cell.Steps == 1 || (cell.West - width <= west && cell.East + width >= east && cell.South - height <= south && cell.North + height >= north);
     }
 
     private (double West, double South, double East, double North) FindBounds()

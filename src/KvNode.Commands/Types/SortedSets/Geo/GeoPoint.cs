@@ -9,6 +9,9 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
     /// <summary>Redis's map ends there, as that of Mercator does.</summary>
     public const double LatitudeMax = 85.05112878;
 
+    /// <summary>Half of the way around the earth, in meters.</summary>
+    public const double DistanceMax = Math.PI * EarthRadius;
+
     // Redis's value, in meters.
     private const double EarthRadius = 6372797.560856;
     private const double Radian = Math.PI / 180;
@@ -22,6 +25,22 @@ internal readonly record struct GeoPoint(double Longitude, double Latitude)
     public static double DegreesOf(double meters) => meters / EarthRadius / Radian;
 
     public static double Cosine(double degrees) => PortableMath.Cos(degrees * Radian);
+
+    /// <summary>The place above the points' center of gravity.</summary>
+    public static GeoPoint MeanOf(ReadOnlySpan<GeoPoint> points)
+    {
+        var (x, y, z) = (0.0, 0.0, 0.0);
+        foreach (var (longitude, latitude) in points)
+        {
+            var fromAxis = Cosine(latitude);
+            x += fromAxis * Cosine(longitude);
+            y += fromAxis * PortableMath.Sin(longitude * Radian);
+            z += PortableMath.Sin(latitude * Radian);
+        }
+
+        (x, y, z) = (x / points.Length, y / points.Length, z / points.Length);
+        return new GeoPoint(PortableMath.Atan2(y, x) / Radian, PortableMath.Atan2(z, Math.Sqrt((x * x) + (y * y))) / Radian);
+    }
 
     /// <summary>The distance in meters.</summary>
     public double DistanceTo(GeoPoint other)

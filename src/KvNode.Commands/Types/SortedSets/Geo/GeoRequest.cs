@@ -21,7 +21,8 @@ internal enum GeoForm
 
 /// <summary>A client's search: the area, and the form of the reply.</summary>
 /// <param name="mayStore">The options STORE and STOREDIST are allowed.</param>
-internal struct GeoRequest(GeoForm form, bool mayStore)
+/// <param name="level">The cluster level whose options are known.</param>
+internal struct GeoRequest(GeoForm form, bool mayStore, int level)
 {
     private GeoPoint _center;
     private bool _isFromMember;
@@ -30,6 +31,7 @@ internal struct GeoRequest(GeoForm form, bool mayStore)
     private double _height;
     private bool _isCircle;
     private bool _isBox;
+    private GeoPolygon? _polygon;
     private double _unit = 1;
 
     public bool WithDistance { get; private set; }
@@ -56,7 +58,10 @@ internal struct GeoRequest(GeoForm form, bool mayStore)
     /// <summary>Any members will do, if there are more than wanted.</summary>
     public bool IsAny { get; private set; }
 
-    public readonly GeoArea Area => new(_center, _width * _unit, _height * _unit, _isCircle);
+    public readonly GeoArea Area => _polygon?.FindArea() ?? new(_center, _width * _unit, _height * _unit, _isCircle);
+
+    /// <summary>Of the polygon; 0 for other shapes.</summary>
+    public readonly int Vertices => _polygon?.Count ?? 0;
 
     public readonly int KeyAt => form == GeoForm.SearchAndStore ? 2 : 1;
 
@@ -175,6 +180,19 @@ internal struct GeoRequest(GeoForm form, bool mayStore)
     private bool TryReadSearch(CommandArgs args, ref int at, int operands, in SortedSetValue set, RespWriter reply)
     {
         var word = args[at];
+        var hasOtherArea = _isFromPlace || _isFromMember || _isCircle || _isBox;
+        if (!hasOtherArea && operands >= 2 && level >= ClusterLevel.Second && Ascii.EqualsIgnoreCase(word, "BYPOLYGON"u8))
+        {
+            at++;
+            _polygon = GeoPolygon.Read(args, ref at, reply);
+            return _polygon is not null;
+        }
+
+        if (_polygon is not null)
+        {
+            return true;
+        }
+
         if (!_isFromPlace && operands >= 1 && Ascii.EqualsIgnoreCase(word, "FROMMEMBER"u8))
         {
             _isFromMember = true;
@@ -250,8 +268,8 @@ internal struct GeoRequest(GeoForm form, bool mayStore)
         var command = Encoding.ASCII.GetString(args[0]);
         return TargetAt > 0 && (WithDistance || WithHash || WithPlace)
                 ? $"ERR {(form == GeoForm.SearchAndStore ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS")} is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
-            : IsSearch && !_isFromMember && !_isFromPlace ? $"ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for {command}"
-            : IsSearch && !_isCircle && !_isBox ? $"ERR exactly one of BYRADIUS and BYBOX can be specified for {command}"
+            : IsSearch && _polygon is null && !_isFromMember && !_isFromPlace ? $"ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for {command}"
+            : IsSearch && _polygon is null && !_isCircle && !_isBox ? $"ERR exactly one of BYRADIUS and BYBOX can be specified for {command}"
             : IsAny && Count == 0 ? "ERR the ANY argument requires COUNT argument"
             : "";
     }

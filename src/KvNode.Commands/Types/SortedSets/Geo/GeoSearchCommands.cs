@@ -13,6 +13,7 @@ internal static class GeoSearchCommands
     private const string Stores = "[STORE store-key | STOREDIST store-key]";
     private const string From = "<FROMMEMBER member | FROMLONLAT longitude latitude>";
     private const string By = $"<BYRADIUS radius {Units} | BYBOX width height {Units}>";
+    private const string Area = $"<{From} {By} | BYPOLYGON num-vertices longitude latitude longitude latitude longitude latitude [longitude latitude ...]>";
     private const string Cost = "O(N+M*log(M)) where N is the number of members in the cells around the area and M that of members found.";
 
     // To look at a member costs as much as so many bytes of a value, and to compute its distance as well.
@@ -27,18 +28,22 @@ internal static class GeoSearchCommands
         Write("GEORADIUSBYMEMBER", -5, $"key member radius {Units} {Options} {Stores}", "Returns or stores the members in a circle around a member.", GeoForm.Member),
         Read("GEORADIUS_RO", -6, $"key longitude latitude radius {Units} {Options}", "Returns the members in a circle around a place.", "3.2.10", GeoForm.Place),
         Read("GEORADIUSBYMEMBER_RO", -5, $"key member radius {Units} {Options}", "Returns the members in a circle around a member.", "3.2.10", GeoForm.Member),
-        Read("GEOSEARCH", -7, $"key {From} {By} [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
-            "Returns the members in a circle or a rectangle.", "6.2.0", GeoForm.Search),
+        Read("GEOSEARCH", -7, $"key {Area} [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
+            "Returns the members in a circle, a rectangle or a polygon.", "6.2.0", GeoForm.Search),
         new WriteCommand("GEOSEARCHSTORE", -8, new KeySpec(1, 2, 1), CommandFlags.DenyOutOfSpace, "geo",
-            "Stores the members in a circle or a rectangle; returns how many that are.", static (ref cx) => Store(ref cx, GeoForm.SearchAndStore))
+            "Stores the members in a circle, a rectangle or a polygon; returns how many that are.", static (ref cx) => Store(ref cx, GeoForm.SearchAndStore))
         {
-            Syntax = $"destination source {From} {By} [ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
+            Syntax = $"destination source {Area} [ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
             Complexity = Cost,
             Since = "6.2.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             LeavesItems = true,
             Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore),
+            Level1Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First),
+
+            // A member can have any name.
+            HasSecondLevelOption = static args => args.HasWord(3, "BYPOLYGON"u8) && !args.HasWord(3, "FROMMEMBER"u8),
             Event = KeyEvent.Plain("geosearchstore"),
         },
     ];
@@ -51,6 +56,7 @@ internal static class GeoSearchCommands
             Since = since,
             LeavesItems = true,
             Work = (args, db) => Estimate(args, db, form),
+            Level1Work = (args, db) => Estimate(args, db, form, ClusterLevel.First),
         };
 
     /// <summary>The option STORE makes writes of them.</summary>
@@ -68,9 +74,9 @@ internal static class GeoSearchCommands
             Event = KeyEvent.Plain("georadiusstore"),
         };
 
-    private static long Estimate(CommandArgs args, KeyspaceView db, GeoForm form)
+    private static long Estimate(CommandArgs args, KeyspaceView db, GeoForm form, int level = ClusterLevel.OfThisProgram)
     {
-        var request = new GeoRequest(form, mayStore: true);
+        var request = new GeoRequest(form, mayStore: true, level);
         using var error = new RespWriter();
         using var set = db.SortedSet(args[request.KeyAt]);
         if (set.IsWrongType || !set.Exists || !request.TryRead(args, set, error))
@@ -88,12 +94,12 @@ internal static class GeoSearchCommands
             }
         }
 
-        return (count < CountedMax ? count : set.Count) * MemberCost;
+        return (count < CountedMax ? count : set.Count) * (MemberCost + request.Vertices);
     }
 
     private static IEnumerator<Pause>? Return(ref ReadContext cx, GeoForm form)
     {
-        var request = new GeoRequest(form, mayStore: false);
+        var request = new GeoRequest(form, mayStore: false, cx.Level);
         using var set = cx.SortedSet(cx.Args[request.KeyAt]);
         return set.IsWrongType || !request.TryRead(cx.Args, set, cx.Reply) ? null
             : Answer(cx.Reply, request, FoundPlaces.Find(set, request, cx.Reply.BytesMax, cx.Db.Meter));
@@ -101,7 +107,7 @@ internal static class GeoSearchCommands
 
     private static void Store(ref WriteContext cx, GeoForm form)
     {
-        var request = new GeoRequest(form, mayStore: true);
+        var request = new GeoRequest(form, mayStore: true, cx.Level);
         using var source = cx.SortedSet(cx.Args[request.KeyAt]);
         if (source.IsWrongType || !request.TryRead(cx.Args, source, cx.Reply))
         {

@@ -49,11 +49,12 @@ internal static class BitCommands
         new WriteCommand("BITOP", -4, KeySpec.From(2), CommandFlags.DenyOutOfSpace, "bitmap",
             "Combines the bits of strings, and stores the result as a string.", BitOperation.Run)
         {
-            Syntax = "<AND | OR | XOR | NOT> destkey key [key ...]",
+            Syntax = "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
             Complexity = "O(N) where N is the length of all strings.",
             Since = "2.6.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
+            HasSecondLevelOption = BitOperation.IsOfSecondLevel,
             Event = KeyEvent.Plain("set"),
         },
     ];

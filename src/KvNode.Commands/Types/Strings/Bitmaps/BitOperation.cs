@@ -16,12 +16,26 @@ internal static class BitOperation
         Or,
         Xor,
         Not,
+
+        /// <summary>In the first source and in none of the others.</summary>
+        Diff,
+
+        /// <summary>In one of the others and not in the first.</summary>
+        Diff1,
+
+        /// <summary>In the first and in one of the others.</summary>
+        AndOr,
+
+        /// <summary>In exactly one source.</summary>
+        One,
     }
+
+    public static bool IsOfSecondLevel(CommandArgs args) => KindOf(args[1]) > Kind.Not;
 
     public static void Run(ref WriteContext cx)
     {
         var kind = KindOf(cx.Args[1]);
-        if (kind == Kind.None)
+        if (kind == Kind.None || (kind > Kind.Not && cx.Level < ClusterLevel.Second))
         {
             cx.Reply.Error(RespError.Syntax);
             return;
@@ -33,6 +47,12 @@ internal static class BitOperation
             return;
         }
 
+        if (SetsFirstApart(kind) && cx.Args.Count < 5)
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes($"ERR BITOP {kind.ToString().ToUpperInvariant()} must be called with at least two source keys."));
+            return;
+        }
+
         var sources = new StringValue[cx.Args.Count - 3];
         if (!TryFindSources(ref cx, sources))
         {
@@ -40,15 +60,16 @@ internal static class BitOperation
         }
 
         // The order changes no result. So each piece looks only at the sources that reach it.
-        sources.AsSpan().Sort(static (left, right) => right.Length.CompareTo(left.Length));
-        var length = sources[0].Length;
+        var alike = sources.AsSpan(SetsFirstApart(kind) ? 1 : 0);
+        alike.Sort(static (left, right) => right.Length.CompareTo(left.Length));
+        var length = Math.Max(sources[0].Length, alike[0].Length);
         if (length == 0)
         {
             _ = cx.Db.Remove(cx.Args[2]);
         }
         else
         {
-            Store(cx.Db, cx.Args[2], kind, sources);
+            Store(cx.Db, cx.Args[2], kind, sources, length);
         }
 
         cx.Reply.Integer(length);
@@ -59,7 +80,13 @@ internal static class BitOperation
         : Ascii.EqualsIgnoreCase(word, "OR"u8) ? Kind.Or
         : Ascii.EqualsIgnoreCase(word, "XOR"u8) ? Kind.Xor
         : Ascii.EqualsIgnoreCase(word, "NOT"u8) ? Kind.Not
+        : Ascii.EqualsIgnoreCase(word, "DIFF"u8) ? Kind.Diff
+        : Ascii.EqualsIgnoreCase(word, "DIFF1"u8) ? Kind.Diff1
+        : Ascii.EqualsIgnoreCase(word, "ANDOR"u8) ? Kind.AndOr
+        : Ascii.EqualsIgnoreCase(word, "ONE"u8) ? Kind.One
         : Kind.None;
+
+    private static bool SetsFirstApart(Kind kind) => kind is Kind.Diff or Kind.Diff1 or Kind.AndOr;
 
     /// <summary>False after the error has been written: one is no string.</summary>
     private static bool TryFindSources(ref WriteContext cx, StringValue[] sources)
@@ -78,10 +105,9 @@ internal static class BitOperation
     }
 
     /// <summary>A long result is made piece by piece, and its zeros take no room.</summary>
-    /// <param name="sources">The longest is the first.</param>
-    private static void Store(WriteView db, ReadOnlySpan<byte> key, Kind kind, ReadOnlySpan<StringValue> sources)
+    /// <param name="sources">The longer ones come first, except one that is set apart.</param>
+    private static void Store(WriteView db, ReadOnlySpan<byte> key, Kind kind, ReadOnlySpan<StringValue> sources, int length)
     {
-        var length = sources[0].Length;
         var buffer = BufferPool.Rent<byte>(db.CopiesInChunks(length) ? CommandLimits.StringPieceBytes : length);
         try
         {
@@ -111,7 +137,25 @@ internal static class BitOperation
     /// <summary>Makes the piece of the result that begins at an offset.</summary>
     private static void Combine(Kind kind, ReadOnlySpan<StringValue> sources, int offset, Span<byte> piece)
     {
+        if (SetsFirstApart(kind))
+        {
+            Combine(Kind.Or, sources[1..], offset, piece);
+            if (kind == Kind.Diff)
+            {
+                Invert(piece);
+            }
+
+            Combine(kind == Kind.Diff1 ? kind : Kind.And, sources[0], offset, piece);
+            return;
+        }
+
         sources[0].CopyTo(offset, piece);
+        if (kind == Kind.One)
+        {
+            KeepSingleBits(sources[1..], offset, piece);
+            return;
+        }
+
         if (kind == Kind.Not)
         {
             Invert(piece);
@@ -127,6 +171,48 @@ internal static class BitOperation
         for (var i = 1; i < sources.Length && sources[i].Length > offset; i++)
         {
             Combine(kind, sources[i], offset, piece);
+        }
+    }
+
+    /// <param name="piece">It has the bits of the first source.</param>
+    private static void KeepSingleBits(ReadOnlySpan<StringValue> others, int offset, Span<byte> piece)
+    {
+        var buffer = BufferPool.Rent<byte>(piece.Length);
+        try
+        {
+            var repeated = buffer.AsSpan(0, piece.Length);
+            repeated.Clear();
+            for (var i = 0; i < others.Length && others[i].Length > offset; i++)
+            {
+                using var parts = others[i].Walk(offset, piece.Length);
+                while (parts.MoveNext())
+                {
+                    NoteRepeated(repeated[(parts.Offset - offset)..], piece[(parts.Offset - offset)..], parts.Bytes);
+                    Combine(Kind.Or, piece[(parts.Offset - offset)..], parts.Bytes);
+                }
+            }
+
+            Combine(Kind.Xor, piece, repeated);
+        }
+        finally
+        {
+            BufferPool.Return(buffer);
+        }
+    }
+
+    private static void NoteRepeated(Span<byte> repeated, ReadOnlySpan<byte> seen, ReadOnlySpan<byte> source)
+    {
+        var words = MemoryMarshal.Cast<byte, ulong>(repeated[..source.Length]);
+        var seenWords = MemoryMarshal.Cast<byte, ulong>(seen);
+        var sourceWords = MemoryMarshal.Cast<byte, ulong>(source);
+        for (var i = 0; i < words.Length; i++)
+        {
+            words[i] |= seenWords[i] & sourceWords[i];
+        }
+
+        for (var i = words.Length * sizeof(ulong); i < source.Length; i++)
+        {
+            repeated[i] |= (byte)(seen[i] & source[i]);
         }
     }
 
@@ -172,6 +258,7 @@ internal static class BitOperation
     {
         Kind.And => a & b,
         Kind.Or => a | b,
+        Kind.Diff1 => a & ~b,
         _ => a ^ b,
     };
 

@@ -20,8 +20,8 @@ internal static class RedisNames
         cluster-ping-interval cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover cluster-replica-validity-factor
         cluster-require-full-coverage cluster-slave-no-failover cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes
         cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout
-        cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled commandlog-large-reply-max-len commandlog-large-request-max-len
-        commandlog-reply-larger-than commandlog-request-larger-than crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
+        cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled
+        crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
         debug-context disable-thp dual-channel-replication-enabled enable-debug-assert enable-module-command enable-protected-configs
         events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode io-threads
         io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms latency-tracking-info-percentiles

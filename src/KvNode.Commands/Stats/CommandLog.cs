@@ -2,9 +2,9 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Stats;
 
-/// <summary>The newest commands that took long to run on this node. The time that a write waits for the log does not count.</summary>
-/// <remarks>Any thread.</remarks>
-internal sealed class SlowLog
+/// <summary>The newest commands on this node that took long to run, or had a large request or reply.</summary>
+/// <remarks>Any thread. The time that a write waits for the log does not count.</remarks>
+internal sealed class CommandLog
 {
     private const int ArgumentsMax = 32;
     private const int ArgumentBytesMax = 128;
@@ -17,8 +17,8 @@ internal sealed class SlowLog
     /// <summary>Stands in the place of a password.</summary>
     public static ReadOnlySpan<byte> Redacted => "(redacted)"u8;
 
-    /// <summary>Commands that take at least so long are noted; below 0 none.</summary>
-    public long MicrosecondsMin { get; set; } = 10_000;
+    /// <summary>Commands with at least so many microseconds, or bytes, are noted; below 0 none.</summary>
+    public long Threshold { get; set; } = 10_000;
 
     public long LengthMax
     {
@@ -44,11 +44,14 @@ internal sealed class SlowLog
         }
     }
 
-    /// <summary>Notes a command if it took long enough.</summary>
+    /// <summary>As an unsigned number, a threshold below 0 is beyond every amount.</summary>
+    public bool Takes(long amount) => (ulong)amount >= (ulong)Threshold;
+
+    /// <summary>Notes a command if it reaches the threshold.</summary>
     /// <param name="isSecret">Finds the passwords among the arguments; null: there are none.</param>
-    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long microseconds, string clientAddress, string clientName)
+    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, string clientAddress, string clientName)
     {
-        if (MicrosecondsMin < 0 || microseconds < MicrosecondsMin)
+        if (!Takes(Math.Max(amount, 0)))
         {
             return;
         }
@@ -57,7 +60,7 @@ internal sealed class SlowLog
         lock (_lock)
         {
             var time = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
-            _newestFirst.AddFirst(new Entry(++_lastId, time, microseconds, words, clientAddress, clientName));
+            _newestFirst.AddFirst(new Entry(++_lastId, time, amount, words, clientAddress, clientName));
             Shorten();
         }
     }
@@ -104,5 +107,6 @@ internal sealed class SlowLog
     }
 
     /// <param name="Time">Seconds since 1970.</param>
-    public sealed record Entry(long Id, long Time, long Microseconds, byte[][] Words, string Address, string Name);
+    /// <param name="Amount">Microseconds, or bytes.</param>
+    public sealed record Entry(long Id, long Time, long Amount, byte[][] Words, string Address, string Name);
 }
