@@ -56,6 +56,18 @@ internal static class TransferLimits
     /// <summary>Single keys that <c>kvnode sync</c> reads anew at its source in one step.</summary>
     public const int SyncRepairKeys = 100;
 
+    /// <summary>Keys that <c>kvnode compare</c> and a copy by SCAN ask for at a time.</summary>
+    public const int ScanPageKeys = 250;
+
+    /// <summary>They read a larger value by commands, in pages of about this size. So a server holds 64 MiB of replies for them.</summary>
+    public const int ScanValueBytes = 256 * KiB;
+
+    /// <summary>Elements of such a page.</summary>
+    public const int ScanPageElements = 1_000;
+
+    /// <summary>Databases that they try at a server that forbids INFO.</summary>
+    public const int ScanDatabasesMax = 65_536;
+
     /// <summary>Keys of an append-only file that <c>kvnode sync</c> remembers as deleted at the target. Beyond, it may delete one again.</summary>
     public const int SyncDeletedKeysMax = 1_000_000;
 

@@ -11,12 +11,12 @@ public sealed class ReadmeTests : IDisposable
     private readonly (string Written, string Used)[] _ports =
         [("4920", $"{Ports.Free()}"), ("4921", $"{Ports.Free()}"), ("4922", $"{Ports.Free()}")];
 
-    /// <summary>The documents that have transcripts.</summary>
+    /// <summary>The documents that have transcripts, except the one whose transcripts need other servers.</summary>
     public static TheoryData<string> Documents =>
     [
         .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md")
             .Append(Path.Combine(Repository.Root, "README.md"))
-            .Where(static file => ReadTranscripts(file).Count > 0)
+            .Where(static file => ReadTranscripts(file).Count > 0 && file != RecipeTests.Page)
             .Select(static file => Path.GetRelativePath(Repository.Root, file))
             .Order(StringComparer.Ordinal),
     ];

@@ -253,7 +253,7 @@ public sealed class SourceTests : IDisposable
         using var redis = Start("--databases", "20");
         using var source = redis.Connect();
         using var client = _node.Connect();
-        Assert.Equal("+OK", source.Text("ACL", "SETUSER", "some", "on", ">secret", "~*", "+@all", "-dump"));
+        Assert.Equal("+OK", source.Text("ACL", "SETUSER", "some", "on", ">secret", "~*", "+@all", "-scan"));
         Assert.Equal("+OK", source.Text("SET", "k", "1"));
         Assert.Equal("+OK", client.Text("SET", "k", "2"));
         var address = $"redis://some:secret@127.0.0.1:{redis.Port}";

@@ -41,12 +41,7 @@ internal sealed class RespClient : IDisposable
     public bool IsReady => _start == _end && !_socket.Poll(0, SelectMode.SelectRead);
 
     /// <summary>Connects and logs in, with the timeout and the limits of a tool.</summary>
-    /// <param name="address"><c>host:port</c>, or <c>redis://user:password@host:port</c>.</param>
     /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
-    public static RespClient Open(string address) =>
-        Open(ServerAddress.Parse(address) ?? throw new IOException($"'{address}' is no address of a server: host:port or redis://user:password@host:port"));
-
-    /// <inheritdoc cref="Open(string)"/>
     public static RespClient Open(ServerAddress address)
     {
         RespClient? client = null;

@@ -36,6 +36,10 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
         };
     }
 
+    /// <exception cref="IOException">It is no address.</exception>
+    public static ServerAddress Require(string text) =>
+        Parse(text) ?? throw new IOException($"'{text}' is no address of a server: host:port or redis://user:password@host:port");
+
     /// <summary>Without the login: it is shown to people.</summary>
     public override string ToString() => $"{Host}:{Port}";
 }

@@ -26,7 +26,7 @@ internal static class TransferFeatures
         Feature.Of<MirrorsFeature>(),
     ];
 
-    public static Invocation Compare(string first, string second) => new Invocation.Tool(() => CompareTool.Run(first, second, Console.Out));
+    public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out));
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new SyncCommand(environment).Read(words) switch
     {
@@ -44,7 +44,7 @@ internal sealed class TransferFeatures : IFeature
 
     public static Feature[] Replication => [Feature.Of<TransferFeatures>()];
 
-    public static Invocation Compare(string first, string second) => new Invocation.Refuse(Missing);
+    public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Refuse(Missing);
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
 

@@ -13,6 +13,9 @@ internal sealed class PsyncConnection : IDisposable
     private const string ValkeyVersion = "9.0.0";
     private const string Silent = "it has been silent for too long";
 
+    // Redis says the first. Proxies before a server have words of their own.
+    private static readonly string[] Prohibitions = ["unknown", "unsupported", "not supported", "not allowed", "disabled"];
+
     private readonly ServerAddress _address;
     private readonly RespClient _source;
     private readonly Spool _spool;
@@ -112,7 +115,8 @@ internal sealed class PsyncConnection : IDisposable
             ["+CONTINUE", var newId, ..] => (false, newId, offset),
             ["+CONTINUE"] => (false, id!, offset),
             ["+FULLRESYNC", var newId, var text] when long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var start) => (true, newId, start),
-            ["-NOPERM", ..] or ["-ERR", "unknown", ..] => throw new PsyncForbiddenException($"it forbids PSYNC: {answer[1..]}"),
+            [var code, ..] when code == "-NOPERM" || (code == "-ERR" && Array.Exists(Prohibitions, words => answer.Contains(words, StringComparison.OrdinalIgnoreCase))) =>
+                throw new PsyncForbiddenException($"it forbids PSYNC: {answer[1..]}"),
             _ => throw new IOException($"it does not accept a replica now: {answer}"),
         };
     }

@@ -31,14 +31,25 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     {
         _holds = holds;
         file.Open();
+        Begin(flushes);
+        AddAll(file);
+        return Finish();
+    }
 
+    /// <summary>The first step of <see cref="Run"/>, for a caller that has several files.</summary>
+    public void Begin(bool flushes)
+    {
         // From here on the target does not go on where an earlier sync was.
         Commit();
         if (flushes)
         {
             target.AddForAll(0, "*1\r\n$8\r\nFLUSHALL\r\n"u8);
         }
+    }
 
+    /// <summary>Reads an open file to its end.</summary>
+    public void AddAll(RdbFile file)
+    {
         while (file.MoveNext())
         {
             Add(file);
@@ -50,22 +61,26 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         {
             progress.Say($"the module {module} has data that belongs to no key, and no command brings it to the target");
         }
+    }
 
+    /// <returns>The checkpoint of the last step.</returns>
+    public SyncCheckpoint Finish()
+    {
         Commit();
         target.Wait();
         copied();
         return _checkpoint;
     }
 
-    private void Commit() => target.Commit(_checkpoint = _checkpoint with { Offset = _checkpoint.Offset + 1 });
-
-    private void CommitIfFull()
+    public void CommitIfFull()
     {
         if (target.Bytes >= TransferLimits.SyncBatchBytes || target.Count >= TransferLimits.SyncBatchCommands)
         {
             Commit();
         }
     }
+
+    private void Commit() => target.Commit(_checkpoint = _checkpoint with { Offset = _checkpoint.Offset + 1 });
 
     private void Add(RdbFile file)
     {

@@ -39,6 +39,9 @@ internal sealed class SyncProgress(Action<string> say, CancellationToken stoppin
     /// <summary>Keys of the full sync that were sent.</summary>
     public long Keys { get; set; }
 
+    /// <summary>The keys that a copy by SCAN expects; 0: it is another kind of copy.</summary>
+    public long KeysInAll { get; set; }
+
     /// <summary>Keys of the full sync that no rule wanted.</summary>
     public long KeysLeftOut { get; set; }
 

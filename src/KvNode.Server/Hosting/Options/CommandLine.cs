@@ -300,8 +300,9 @@ internal sealed class CommandLine
         _root.Options.Add(_help);
         _root.Options.Add(_version);
         Subcommand(new Command("check") { new Argument<string>("DIR") }, Check);
-        Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B") },
-            static result => TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B")));
+        var oneMaster = new Option<bool>("--one-master");
+        Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B"), oneMaster },
+            result => TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue(oneMaster)));
         Subcommand(new Command("recover") { _forceNewCluster }, Recover);
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
         Subcommand(new Command("sync") { TreatUnmatchedTokensAsErrors = false }, result => TransferFeatures.Sync([.. result.UnmatchedTokens], _environment));

@@ -20,7 +20,7 @@ internal static class HelpText
               kvnode [flags]                    run a node until SHUTDOWN, SIGTERM or SIGINT
               kvnode --parse-snapshot FILE      write a snapshot as commands, for redis-cli --pipe
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
-              kvnode compare A B                find keys that differ between two running servers, KvNode or Redis;
+              kvnode compare A B [--one-master] find keys that differ between two running servers, KvNode or Redis;
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode recover --force-new-cluster [--data DIR] [--log-dir DIR] [--advertise HOST:PORT]
                                                 make a stopped node a cluster of its own, when most of the others

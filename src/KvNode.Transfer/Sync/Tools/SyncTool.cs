@@ -2,7 +2,9 @@ using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands;
 using KvNode.Protocol.Rdb;
+using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Sync.Files;
+using KvNode.Transfer.Sync.Scans;
 
 namespace KvNode.Transfer.Sync.Tools;
 
@@ -19,6 +21,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private readonly SyncRefusals _refusals = new(options.Pair.SkipsUnknown);
     private readonly CancellationTokenSource _stopping = new();
     private SyncProgress? _progress;
+    private ScanSync? _scan;
     private TimeSpan _copyBegan;
     private SyncPhase _phase;
     private long _bytesAtBegin;
@@ -44,7 +47,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         {
             if (file is null)
             {
-                new SyncJob(options, Path.GetTempPath(), _progress, _refusals).Run();
+                CopyServer(_progress);
             }
             else
             {
@@ -52,19 +55,39 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             }
 
             Report();
-            var result = file is { IsOneOfSeveral: true } ? "the target has this one file of the directory" : "the target has everything";
+            var result = file is { IsOneOfSeveral: true } ? "the target has this one file of the directory"
+                : _scan is not null ? "the target has each key as it was read"
+                : "the target has everything";
             Say(_refusals.HasAny ? $"{result} except what was left out: {_refusals.Text}" : result);
             return ExitCodes.Ok;
         }
         catch (Exception e) when (Explain(e) is { } failure)
         {
             Say(failure.Message);
-            if (file is not null)
+            if ((file?.HasWritten ?? _scan?.HasWritten) is { } hasWritten)
             {
-                Say(file.HasWritten ? "the target may have a part of the data" : "nothing was written to the target");
+                Say(hasWritten ? "the target may have a part of the data" : "nothing was written to the target");
             }
 
             return failure.ExitCode;
+        }
+    }
+
+    private void CopyServer(SyncProgress progress)
+    {
+        try
+        {
+            new SyncJob(options, Path.GetTempPath(), progress, _refusals).Run();
+        }
+        catch (PsyncForbiddenException e) when (!options.Pair.IsOnce)
+        {
+            throw new SyncException($"the source: {e.Message}\nno program can follow its writes. Allow PSYNC, or stop the writers and add --once, which copies by SCAN");
+        }
+        catch (PsyncForbiddenException)
+        {
+            Say("the source forbids PSYNC, so its keys are copied by SCAN. Its writers must rest until the end");
+            _scan = new ScanSync(options, progress, _refusals);
+            _scan.Run();
         }
     }
 
@@ -137,6 +160,11 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private string CopyText(SyncProgress progress, TimeSpan time)
     {
         var text = $"copy: {progress.Keys} keys, {(options.File is not null && progress.Commands > 0 ? $"{progress.Commands} commands, " : "")}{Size(progress.Bytes)}";
+        if (progress.KeysInAll > 0)
+        {
+            return $"{text}, {Math.Min(100, 100 * (progress.Keys + progress.KeysLeftOut) / progress.KeysInAll)} % of {progress.KeysInAll} keys";
+        }
+
         if (progress.BytesInAll == 0 || progress.Bytes == 0)
         {
             return text;

@@ -1,0 +1,75 @@
+using System.Globalization;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Client;
+
+namespace KvNode.Transfer.Sync.Scans;
+
+/// <summary>Compares two streams: entries, last id, settings, and of each group its last id, its consumers, and who has which pending entry.</summary>
+/// <remarks>Idle times and the counters of deliveries and reads do not count. Redis's own replicas differ from their master in these.</remarks>
+internal sealed class StreamComparison(KeyComparison servers, string key)
+{
+    // A field counts if both servers have it.
+    private static readonly string[] StreamFields = ["last-generated-id", "idmp-duration", "idmp-maxsize"];
+
+    public async Task<bool> IsSameAsync()
+    {
+        var (one, other) = await servers.AskBothAsync("XINFO", "STREAM", key);
+        if (Array.Exists(StreamFields, name => FieldOf(one, name) is { } value && (FieldOf(other, name) ?? value) != value)
+            || !await HasSameRangeAsync((from, count) => ["XRANGE", key, from, "+", "COUNT", count]))
+        {
+            return false;
+        }
+
+        if (await ListAsync(["XINFO", "GROUPS", key], "last-delivered-id") is not { } groups)
+        {
+            return false;
+        }
+
+        foreach (var group in groups)
+        {
+            if (await ListAsync(["XINFO", "CONSUMERS", key, group], "pending") is null || !await HasSameRangeAsync((from, count) => ["XPENDING", key, group, from, "+", count]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static string? FieldOf(ServerReply map, string name) => map.Items.Chunk(2).FirstOrDefault(pair => pair[0].ToString() == name)?[^1].ToString();
+
+    private static StreamId IdOf(ServerReply entry)
+    {
+        var numbers = entry.Items[0].ToString().Split('-');
+        return new StreamId(ulong.Parse(numbers[0], CultureInfo.InvariantCulture), ulong.Parse(numbers[1], CultureInfo.InvariantCulture));
+    }
+
+    /// <returns>The names of the groups or consumers; null: they differ, or one of them does in the field.</returns>
+    private async Task<string[]?> ListAsync(string[] command, string field)
+    {
+        var (one, other) = await servers.AskBothAsync(command);
+        var rows = Rows(one);
+        return rows.SequenceEqual(Rows(other)) ? Array.ConvertAll(rows, static row => row.Name) : null;
+
+        (string Name, string? Value)[] Rows(ServerReply list) =>
+            [.. list.Items.Select(map => (Name: FieldOf(map, "name") ?? "", FieldOf(map, field))).OrderBy(static row => row.Name, StringComparer.Ordinal)];
+    }
+
+    /// <summary>Compares the first two parts of each row: an id, and the entry's fields or its consumer.</summary>
+    private async Task<bool> HasSameRangeAsync(Func<string, string, string[]> command)
+    {
+        // Redis before 6.2 takes no range that begins behind an id.
+        for (var (from, count) = (default(StreamId), ValuePages.FirstCount); ;)
+        {
+            var (one, other) = await servers.AskBothAsync(command($"{from.Ms}-{from.Number}", $"{count}"));
+            var isSame = one.Items.Length == other.Items.Length && one.Items.Zip(other.Items).All(static rows =>
+                rows.First.Items.Zip(rows.Second.Items).Take(2).All(static parts => KeyComparison.AreEqual(parts.First, parts.Second)));
+            if (!isSame || one.Items.Length < count || IdOf(one.Items[^1]) == StreamId.Last)
+            {
+                return isSame;
+            }
+
+            (from, count) = (IdOf(one.Items[^1]).Next, ValuePages.CountAfter(count, one));
+        }
+    }
+}

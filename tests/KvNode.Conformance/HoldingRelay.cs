@@ -1,0 +1,54 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+
+namespace KvNode.Conformance;
+
+/// <summary>Stands before a server, and holds the first request back that has a word.</summary>
+internal sealed class HoldingRelay : IDisposable
+{
+    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+    private readonly TaskCompletionSource _held = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public HoldingRelay(int serverPort, string word)
+    {
+        _listener.Start();
+        _ = Task.Run(async () =>
+        {
+            while (true)
+            {
+                _ = RelayAsync(await _listener.AcceptTcpClientAsync(), serverPort, Encoding.ASCII.GetBytes(word));
+            }
+        });
+    }
+
+    public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
+
+    public void Dispose() => _listener.Dispose();
+
+    public void WhileHeld(Action action)
+    {
+        RedisServers.Until(() => _held.Task.IsCompleted);
+        action();
+        _released.SetResult();
+    }
+
+    private async Task RelayAsync(TcpClient accepted, int serverPort, byte[] word)
+    {
+        using var client = accepted;
+        using var server = new TcpClient();
+        await server.ConnectAsync(IPAddress.Loopback, serverPort);
+        _ = server.GetStream().CopyToAsync(client.GetStream());
+        var buffer = new byte[64 * 1024];
+        while (await client.GetStream().ReadAsync(buffer) is > 0 and var count)
+        {
+            if (buffer.AsSpan(0, count).IndexOf(word) >= 0 && _held.TrySetResult())
+            {
+                await _released.Task;
+            }
+
+            await server.GetStream().WriteAsync(buffer.AsMemory(0, count));
+        }
+    }
+}
