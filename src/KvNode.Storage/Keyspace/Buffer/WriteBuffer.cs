@@ -37,6 +37,7 @@ internal sealed unsafe class WriteBuffer
     private const int TagShift = 48;
     private const ulong AddressMask = (1UL << TagShift) - 1;
     private const int InitialSlots = 4096;
+    private const int SlotsAhead = 32;
 
     // A node of the sorted set, and the head of an array.
     private const int ExpiringKeyBytes = 80;
@@ -80,7 +81,7 @@ internal sealed unsafe class WriteBuffer
     // Keys written since Mark, so that UndoTo finds them; null when there is no mark.
     private List<nint>? _marked;
 
-    // The new items since BeginFill, which are in no skip list yet.
+    // The new items since BeginFill, which are neither in the hash table nor in a skip list yet.
     private List<nint>? _filled;
     private bool _isFilling;
     private List<nint> _spareMarked = [];
@@ -211,7 +212,7 @@ internal sealed unsafe class WriteBuffer
     {
         Put(sequence, Tables.Items, name, Hash(Tables.Items, name), value);
         var key = _pendingKey;
-        if (_pendingSlot != null && isNew)
+        if (_isPendingNew && isNew)
         {
             key->Place = ItemPlace.Fresh;
         }
@@ -239,6 +240,7 @@ internal sealed unsafe class WriteBuffer
             return;
         }
 
+        InsertAll(keys);
         if (!KeySorter.IsSorted(keys))
         {
             KeySorter.Sort(keys, new ulong[keys.Length]);
@@ -471,19 +473,23 @@ internal sealed unsafe class WriteBuffer
     // Prepared by Add, made visible by Publish once the value's bytes are in place.
     private BufferKey* _pendingKey;
     private BufferVersion* _pendingVersion;
+    private bool _isPendingNew;
+
+    // Of a new key; null within a fill.
     private ulong* _pendingSlot;
     private ulong _pendingHash;
 
     private Span<byte> Add(ulong sequence, byte table, ReadOnlySpan<byte> key, ulong hash, int length)
     {
-        var found = _table.Find(table, key, hash, out var slot);
+        ulong* slot = null;
+        var found = _isFilling && table == Tables.Items ? null : _table.Find(table, key, hash, out slot);
+        _isPendingNew = found == null;
         var valueBytes = Math.Max(length, 0);
         BufferVersion* version;
         if (found != null)
         {
             version = (BufferVersion*)_arena.Allocate(sizeof(BufferVersion) + (long)valueBytes);
             version->Older = (BufferVersion*)found->Newest;
-            _pendingSlot = null;
         }
         else
         {
@@ -536,20 +542,22 @@ internal sealed unsafe class WriteBuffer
     {
         Volatile.Write(ref _pendingKey->Newest, (nint)_pendingVersion);
         _marked?.Add((nint)_pendingKey);
-        if (_pendingSlot == null)
+        if (!_isPendingNew)
         {
             return;
         }
 
         var key = _pendingKey;
+        if (_pendingSlot == null)
+        {
+            (_filled ??= []).Add((nint)key);
+            return;
+        }
+
         Insert(_pendingSlot, _pendingHash, key);
         if (key->Table != Tables.Items)
         {
             _order.Add(key);
-        }
-        else if (_isFilling)
-        {
-            (_filled ??= []).Add((nint)key);
         }
         else
         {
@@ -564,6 +572,28 @@ internal sealed unsafe class WriteBuffer
         if (_table.Count > _table.Capacity / 2)
         {
             Grow();
+        }
+    }
+
+    // Each slot is a cache miss, so the slots of several items are fetched together.
+    private void InsertAll(ReadOnlySpan<nint> items)
+    {
+        Span<ulong> hashes = stackalloc ulong[SlotsAhead];
+        for (; !items.IsEmpty; items = items[hashes.Length..])
+        {
+            hashes = hashes[..Math.Min(items.Length, SlotsAhead)];
+            for (var i = 0; i < hashes.Length; i++)
+            {
+                hashes[i] = Hash(Tables.Items, BufferKey.Bytes((BufferKey*)items[i]));
+                PrefetchSlot(hashes[i]);
+            }
+
+            for (var i = 0; i < hashes.Length; i++)
+            {
+                var item = (BufferKey*)items[i];
+                Invariant.Check(_table.Find(Tables.Items, BufferKey.Bytes(item), hashes[i], out var slot) == null, "a fill adds each item once");
+                Insert(slot, hashes[i], item);
+            }
         }
     }
 
@@ -591,7 +621,6 @@ internal sealed unsafe class WriteBuffer
 
     private void Grow()
     {
-        const int SlotsAhead = 32;
         var old = _table;
         var larger = new Table(old.Capacity * 2);
         for (var i = 0; i < old.Capacity; i++)

@@ -359,8 +359,8 @@ public sealed partial class WriteView : KeyspaceView
         return true;
     }
 
-    /// <summary>Until the result is disposed, the caller only adds items to one new collection, and does not walk it. The buffer then puts them
-    /// in order together, which is several times as fast.</summary>
+    /// <summary>Until the result is disposed, the caller only adds items to one new collection, each once. No lookup or walk finds them before.
+    /// The buffer then indexes them together, which is several times as fast.</summary>
     public ItemFill Fill() => new(Layers.Top);
 
     /// <summary>From here on the writes of the present command can be taken back.</summary>
