@@ -24,6 +24,7 @@ internal readonly ref struct CommandArgs(ReadOnlySpan<byte> raw, ReadOnlySpan<Ar
     /// <summary>Argument <paramref name="index"/>; 0 is the command's name as the client typed it.</summary>
     public ReadOnlySpan<byte> this[int index]
     {
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
         get
         {
             var range = _ranges[index];

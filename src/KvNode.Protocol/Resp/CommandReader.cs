@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Protocol.Resp;
 
@@ -305,6 +306,7 @@ internal sealed partial class CommandReader(RespLimits limits) : IDisposable
 
     /// <summary>Reads <c>type digits CRLF</c>, at most nine digits, without sign and without leading zero.</summary>
     /// <returns>The line's end; 0 when there is no such line.</returns>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int ReadLine(ReadOnlySpan<byte> input, int at, byte type, out int value)
     {
         value = 0;

@@ -37,6 +37,7 @@ internal unsafe struct BufferKey
     public static ReadOnlySpan<byte> Bytes(BufferKey* key) => new((byte*)key + sizeof(BufferKey), key->Length);
 
     /// <summary>Table and key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ReadOnlySpan<byte> Sorted(BufferKey* key) => new(&key->Table, key->Length + 1);
 
     /// <summary>Order of a key against one that stands elsewhere.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Storage;
 
@@ -104,6 +105,7 @@ internal static unsafe class KeySorter
         }
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ReadOnlySpan<byte> Key(nint key) => BufferKey.Sorted((BufferKey*)key);
 
     private static int SharedPrefix(ReadOnlySpan<nint> keys)

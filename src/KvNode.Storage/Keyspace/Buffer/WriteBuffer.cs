@@ -312,6 +312,7 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>Begins to fetch the slot of a key from memory. Called for many keys, each step then finds in the cache what
     /// the one before it has fetched: slot, key, newest version. Any thread.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void PrefetchSlot(ulong hash) => CacheLine.Prefetch(Volatile.Read(ref _table).FirstSlot(hash));
 
     public void PrefetchKey(ulong hash) => CacheLine.Prefetch(Volatile.Read(ref _table).FirstKey(hash));
