@@ -24,6 +24,9 @@ public sealed class EqualWorkTests : IDisposable
     private const int EntriesPerRound = 400;
     private const int LargeItems = 4500;
 
+    // So many bytes of BITCOUNT use up the least budget.
+    private const int PaddingBytes = 1_000_000 * WorkMeter.BytesPerUnit;
+
     private static readonly string[] Keys = ["hash", "set", "zset", "list", "stream", "text", "small", "few", "a", "b"];
 
     private readonly TempDirectory _directory = new("equal-work");
@@ -108,7 +111,7 @@ public sealed class EqualWorkTests : IDisposable
         {
             // The nodes put the entries into other batches, and a meter shows only the last of a batch.
             var commands = Enumerable.Range(0, random.Next(1, 4)).Select(_ => Next(fuzz, random)).ToArray();
-            byte[][] entries = [.. commands.Select(static step => Transaction([.. step.Select(static words => Wire.Encode(words).Raw)]))];
+            byte[][] entries = [.. commands.Select(step => Transaction([.. Padding(random), .. step.Select(static words => Wire.Encode(words).Raw)]))];
             Array.ForEach(entries, entry => nodes[0].Apply([entry]));
             foreach (var node in nodes[1..])
             {
@@ -125,6 +128,10 @@ public sealed class EqualWorkTests : IDisposable
             }
         }
     }
+
+    /// <summary>Often a write that leaves little of the least budget. So the meter also throws in the middle of small commands.</summary>
+    private static byte[][] Padding(Random random) => random.Next(2) == 0 ? []
+        : [Words($"EVAL redis.call('BITCOUNT','padding',0,ARGV[1]) 0 {PaddingBytes - random.Next(4000, 24_000)}")];
 
     private static bool IsAboutData(CommandSpec row) =>
         row is WriteCommand or ReadCommand or ChunkedCommand && !row.Flags.HasFlag(CommandFlags.Admin) && row.Group.Name is not ("server" or "codis")
@@ -164,7 +171,7 @@ public sealed class EqualWorkTests : IDisposable
         [
             Words($"DEL {string.Join(' ', Keys)}"), Words($"HSET hash {pairs}"), Words($"SADD set {numbers}"), Words($"ZADD zset {pairs}"),
             Words($"RPUSH list {numbers}"), Words("XADD stream 1-1 f v"), Words("XGROUP CREATE stream a 0"), Words($"SET text {new string('t', 100_000)}"),
-            Words("HSET small 1 1 2 2 a b"), Words("ZADD few 1 1 2 2 3 a"),
+            Words("HSET small 1 1 2 2 a b"), Words("ZADD few 1 1 2 2 3 a"), Words($"SETRANGE padding {PaddingBytes} x"),
         ];
     }
 
