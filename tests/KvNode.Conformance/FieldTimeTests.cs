@@ -99,6 +99,57 @@ public sealed class FieldTimeTests : IDisposable
         Assert.Contains("sync_full:3", _client.Call("INFO").Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void RandomWritesReachANewReplica(Oracle oracle) => Seeds.Run($"{nameof(RandomWritesReachANewReplica)}({oracle})", random =>
+    {
+        string[] families = ["field times", "field times", "hashes", "moves"];
+        RandomWrites.Send(_client, random, commands: 300, families);
+        var server = _servers.Start(oracle, "--replicaof", "127.0.0.1", $"{_node.Port}");
+        WaitForLink(server);
+        for (var round = 0; round < 10; round++)
+        {
+            // The commands of a pipeline share an entry, and so a transaction at the replica.
+            RandomWrites.Send(_client, random, commands: 100, families);
+            Assert.Equal(":1", Run($"WAIT 1 {Patience.TotalMilliseconds}"));
+            foreach (var key in Enumerable.Range(0, 12).Select(static number => $"k{number}").Where(key => Run($"TYPE {key}") is "+hash" or "+none"))
+            {
+                foreach (var read in (string[])[$"HMGET {key} f0 f1 f2 f3 f4", $"HPEXPIRETIME {key} FIELDS 5 f0 f1 f2 f3 f4", $"PEXPIRETIME {key}"])
+                {
+                    Assert.Equal((read, Run(read)), (read, Do(server, read)));
+                }
+            }
+        }
+    });
+
+    [Fact]
+    public void AMoveOrASyncKeepsTheTimesOrSaysWhyNot()
+    {
+        var times = Run("HSET h a 1 b 2", $"HPEXPIREAT h {Later} FIELDS 1 a", Times);
+        var old = _servers.Start();
+        Assert.Contains("payload version", Run($"MIGRATE 127.0.0.1 {old.Port} h 0 60000"), StringComparison.Ordinal);
+        Assert.Contains("HPEXPIREAT", Sync($"127.0.0.1:{_node.Port}", old, exitCode: 74), StringComparison.OrdinalIgnoreCase);
+
+        // Neither server reads the other's payloads.
+        var (redis, valkey) = (_servers.Start(Oracle.Redis8), _servers.Start(Oracle.Valkey9));
+        _ = Sync($"127.0.0.1:{_node.Port}", redis) + Sync(Address(redis), valkey);
+        Assert.Equal(times, Do(valkey, Times));
+        Assert.Contains("HPEXPIREAT", Sync(Address(valkey), _servers.Start(), exitCode: 74), StringComparison.OrdinalIgnoreCase);
+
+        using var other = NodeProcess.Start(_directory.Sub("other"));
+        using var target = other.Connect();
+        Assert.DoesNotContain("ERR", Run($"SLOTSMGRTONE-ASYNC 127.0.0.1 {other.Port} 60000 1 1 h"), StringComparison.Ordinal);
+        Assert.Equal((times, ":0"), (target.Text("HPEXPIRETIME", "h", "FIELDS", "3", "a", "b", "c"), Run("EXISTS h")));
+
+        static string Sync(string source, RedisProcess target, int exitCode = 0)
+        {
+            var result = Tool.Run(Repository.NodeBinary, ["sync", source, Address(target), "--once"], timeout: Patience);
+            Assert.True(exitCode == result.ExitCode, $"{result.ExitCode}: {result.Text}{result.Errors}");
+            return result.Text + result.Errors;
+        }
+    }
+
     /// <summary>Redis writes type 25 for a small hash and 24 for a large one. Valkey writes 22.</summary>
     [Theory]
     [InlineData(Oracle.Redis8, 1)]

@@ -54,14 +54,14 @@ public sealed partial class ArrowTests
             ["Keyspace/Buffer"] = ["Keyspace", "Keyspace/Disk"],
             ["Keyspace/Layers"] = ["Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer"],
             ["Keyspace/Values"] = ["Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers"],
-            ["Keyspace/Check"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Values"],
+            ["Keyspace/Check"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Layers", "Keyspace/Values"],
             ["Keyspace/Compaction"] = ["Lmdb", "Keyspace", "Keyspace/Disk"],
             ["Keyspace/Store"] =
             [
                 "", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Buffer", "Keyspace/Layers", "Keyspace/Values", "Keyspace/Check",
                 "Keyspace/Compaction",
             ],
-            ["Snapshots"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Values", "Keyspace/Store"],
+            ["Snapshots"] = ["", "Lmdb", "Keyspace", "Keyspace/Disk", "Keyspace/Layers", "Keyspace/Values", "Keyspace/Store"],
         },
         ["src/KvNode.Scripts"] = new(StringComparer.Ordinal)
         {

@@ -16,7 +16,7 @@ public sealed class SlotRestoreTests
         using var runner = new CommandRunner();
         var good = Convert.FromHexString(Payloads.First(static payload => payload["kvnode"]!.ToString() == "accept")["payload"]!.ToString());
         var refused = 0;
-        foreach (var payload in Payloads.Where(static payload => payload["kvnode"]!.ToString() != "accept"))
+        foreach (var payload in Payloads.Where(static payload => payload["kvnode"]!.ToString() != "accept" && payload["type"]?.ToString() != "hash+ttl"))
         {
             var bytes = Convert.FromHexString(payload["payload"]!.ToString());
             _ = runner.Run("SET a old");

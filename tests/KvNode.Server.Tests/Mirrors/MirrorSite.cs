@@ -20,6 +20,9 @@ internal sealed class MirrorSite(string directory, string name) : IDisposable
 
     public long ClockMs { get; set; } = 1_700_000_000_000;
 
+    /// <summary>The cluster level of its entries.</summary>
+    public int Level { get; init; } = 1;
+
     /// <summary>What the other side has, as it said the last time.</summary>
     public long Confirmed { get; private set; }
 
@@ -40,7 +43,7 @@ internal sealed class MirrorSite(string directory, string name) : IDisposable
         var reply = new Reply();
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch.AddWrite(reply, Wire.Encode(words).Raw);
-        _node.Machine.Apply([new CommittedEntry(new EntryId(_term, ++_index), EntryKind.Normal, batch.Close(), batch, new EntryStamp(1, ClockMs))], "state"u8);
+        _node.Machine.Apply([new CommittedEntry(new EntryId(_term, ++_index), EntryKind.Normal, batch.Close(), batch, new EntryStamp(Level, ClockMs))], "state"u8);
         batch.Complete(new ProposalOutcome(ProposalStatus.Committed));
         return reply.Text;
     }

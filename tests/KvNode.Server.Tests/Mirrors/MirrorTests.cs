@@ -15,6 +15,27 @@ public sealed class MirrorTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
+    /// <summary>The removal is later than the other site's write, and would win if it were a change.</summary>
+    [Fact]
+    public void BothSitesLetAFieldExpireByThemselves()
+    {
+        using var a = new MirrorSite(_directory.Sub("a"), "site-a") { Level = 2 };
+        using var b = new MirrorSite(_directory.Sub("b"), "site-b") { Level = 2 };
+        MirrorSite.Join(a, b);
+        _ = a.Run("HSET", "m:h", "keep", "1") + a.Run("HSETEX", "m:h", "PX", "5000", "FIELDS", "1", "short", "1");
+        Settle(a, b);
+        _ = b.Run("HSET", "m:h", "new", "1");
+        a.ClockMs += 10_000;
+        _ = a.Run("FIELDS.EXPIRE", "0", "m:h");
+        Settle(a, b);
+        Assert.Equal("keep new", Fields(a));
+        Assert.Equal("keep new short", Fields(b));
+        b.ClockMs += 10_000;
+        Assert.Equal("keep new", Fields(b));
+
+        static string Fields(MirrorSite site) => site.Run("EVAL", "return table.concat(redis.call('HKEYS', 'm:h'), ' ')", "0").Split("\r\n")[1];
+    }
+
     [Theory]
     [InlineData("both", "later")]
     [InlineData("both", "here")]

@@ -28,13 +28,14 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
 
     public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key)
     {
-        var hash = db.Hash(key);
-        if (hash.Count > PackedFieldsMax)
+        // Due fields count, because the walk would pass them.
+        var hash = db.ItemsOf(key);
+        if (hash.CountWithoutTimes > PackedFieldsMax)
         {
             return "hashtable"u8;
         }
 
-        using var fields = hash.Scan();
+        using var fields = hash.Members();
         while (fields.MoveNext())
         {
             if (fields.Name.Length > PackedBytesMax || fields.Value.Length > PackedBytesMax)
