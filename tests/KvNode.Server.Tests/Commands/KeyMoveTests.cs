@@ -115,7 +115,7 @@ public sealed class KeyMoveTests : IAsyncLifetime
     [Fact]
     public async Task AMoveSaysThatAValueIsTooLong()
     {
-        using var target = Protocol.Client.RespClient.Open(_listener!.Address);
+        using var target = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(_listener!.Address));
         using var stop = new CancellationTokenSource();
         using var writer = new RespWriter { BytesMax = 100_000 };
         var messages = Enumerable.Range(0, 1).Select(_ =>

@@ -24,7 +24,7 @@ public sealed class RespClientTests
     public void AnAnswerThatMakesNoSenseIsAnError(string answer)
     {
         using var server = new Server(_ => answer, isBrief: true);
-        _ = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
+        _ = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address)).Dispose());
     }
 
     [Theory]
@@ -36,7 +36,7 @@ public sealed class RespClientTests
     public void AnAnswerBeyondALimitIsRefusedWithoutWaitingForMore(string part, int times, string end)
     {
         using var server = new Server(_ => string.Concat(Enumerable.Repeat(part, times)) + end, isBrief: true);
-        var refusal = Assert.Throws<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
+        var refusal = Assert.Throws<IOException>(() => Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address)).Dispose());
         _ = Assert.IsType<ReplyFormatException>(refusal.InnerException);
     }
 
@@ -46,7 +46,7 @@ public sealed class RespClientTests
         string[] texts = [.. ((int[])[0, 65_000, 1000, 3_000_000, 1, 70_000, 300_000, 5]).Select(static (length, i) => new string((char)('a' + i), length))];
         var replies = string.Concat(texts.Select(static text => $"${text.Length}\r\n{text}\r\n"));
         using var server = new Server(command => command.Contains("PING", StringComparison.Ordinal) ? "+PONG\r\n" : replies + replies);
-        using var client = Protocol.Client.RespClient.Open(server.Address);
+        using var client = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address));
         client.Send("GET");
         Assert.All(texts, text => Assert.Equal(text, client.Read().ToString()));
         foreach (var text in texts)
@@ -61,7 +61,7 @@ public sealed class RespClientTests
         const int Length = 8_000_000;
         var reply = $"${Length}\r\n{new string('a', Length)}\r\n";
         using var server = new Server(command => command.Contains("PING", StringComparison.Ordinal) ? "+PONG\r\n" : reply);
-        using var client = Protocol.Client.RespClient.Open(server.Address);
+        using var client = Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address));
         var before = GC.GetAllocatedBytesForCurrentThread();
         Assert.Equal(Length, client.Ask("DUMP").Text!.Length);
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, Length, Length * 3 / 2);
@@ -72,7 +72,7 @@ public sealed class RespClientTests
     public void ThePartsOfAnAnswerShareOneLimit()
     {
         using var server = new Server(static _ => $"*2\r\n$100\r\n{new string('a', 100)}\r\n${ProtocolLimits.ReplyBytesMax - 99}\r\n", isBrief: true);
-        var refusal = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(server.Address).Dispose());
+        var refusal = Assert.ThrowsAny<IOException>(() => Protocol.Client.RespClient.Open(Protocol.Client.ServerAddress.Require(server.Address)).Dispose());
         Assert.Contains("its reply is longer", refusal.Message, StringComparison.Ordinal);
     }
 
