@@ -9,7 +9,7 @@ public static class NumberFormatter
     /// <summary>Lua 5.1 shows a number with this many digits.</summary>
     public const int LuaDigits = 14;
 
-    /// <summary>So many digits tell any two numbers apart. Arguments of commands have them.</summary>
+    /// <summary>So many digits tell any two numbers apart. Redis 7.0 writes a double with them.</summary>
     public const int ExactDigits = 17;
 
     /// <summary>As many as <c>string.format</c> may ask for.</summary>
@@ -73,7 +73,7 @@ public static class NumberFormatter
     }
 
     /// <summary><c>d.ddde+XX</c></summary>
-    public static int WriteScientific(ReadOnlySpan<byte> digits, int exponent, Span<byte> target)
+    public static int WriteScientific(ReadOnlySpan<byte> digits, int exponent, Span<byte> target, byte exponentDigits = 2)
     {
         target[0] = digits[0];
         var at = 1;
@@ -86,7 +86,7 @@ public static class NumberFormatter
 
         target[at++] = (byte)'e';
         target[at++] = (byte)(exponent < 0 ? '-' : '+');
-        _ = Utf8Formatter.TryFormat(Math.Abs(exponent), target[at..], out var length, new System.Buffers.StandardFormat('D', 2));
+        _ = Utf8Formatter.TryFormat(Math.Abs(exponent), target[at..], out var length, new System.Buffers.StandardFormat('D', exponentDigits));
         return at + length;
     }
 
@@ -106,7 +106,8 @@ public static class NumberFormatter
         return text[mark + 1] == '-' ? -exponent : exponent;
     }
 
-    private static int WriteFixed(ReadOnlySpan<byte> digits, int exponent, Span<byte> target)
+    /// <summary><c>ddd.ddd</c>; the exponent is that of the first digit.</summary>
+    internal static int WriteFixed(ReadOnlySpan<byte> digits, int exponent, Span<byte> target)
     {
         if (exponent < 0)
         {

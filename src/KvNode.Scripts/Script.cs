@@ -12,9 +12,13 @@ public sealed class Script : IRunnable
 {
     private readonly Closure _main;
 
-    private Script(Closure main, string sha1)
+    // The parser looks the globals up, so other globals need another tree.
+    private readonly Lazy<Closure> _mainOfRedis70;
+
+    private Script(byte[] body, string sha1)
     {
-        _main = main;
+        _main = Parse(body, Environments.Current);
+        _mainOfRedis70 = new(() => Parse(body, Environments.Redis70), LazyThreadSafetyMode.PublicationOnly);
         Sha1 = sha1;
     }
 
@@ -32,6 +36,10 @@ public sealed class Script : IRunnable
     public static string NameOf(ReadOnlySpan<byte> source) => Convert.ToHexStringLower(SHA1.HashData(source));
 #pragma warning restore CA5350
 
+    /// <summary>The flags of a source that need not be compiled yet; none if its first line is wrong.</summary>
+    public static ScriptFlags FlagsOf(ReadOnlySpan<byte> source) =>
+        ScriptHeader.IsPresent(source) && ReadHeader(source, out var flags) is null ? flags : ScriptFlags.None;
+
     /// <param name="source">The text of the script.</param>
     /// <param name="script">Null when the text is wrong.</param>
     /// <param name="error">The error in the words of an error reply, without <c>-</c> and line end.</param>
@@ -46,8 +54,7 @@ public sealed class Script : IRunnable
         {
             try
             {
-                var main = new Closure(Parser.Parse(BodyOf(source), "@user_script", Environments.Scripts), []);
-                script = new Script(main, NameOf(source)) { HasHeader = hasHeader, Flags = flags };
+                script = new Script(BodyOf(source), NameOf(source)) { HasHeader = hasHeader, Flags = flags };
             }
             catch (SyntaxException e)
             {
@@ -63,8 +70,9 @@ public sealed class Script : IRunnable
     public ScriptOutcome Run(
         IScriptHost host, ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments, in ScriptSettings settings)
     {
-        using var run = new ScriptRun(Environments.Scripts, host, settings, Sha1);
-        return run.Execute(_main, keys, arguments);
+        var (globals, main) = settings.FollowsRedis70 ? (Environments.Redis70, _mainOfRedis70.Value) : (Environments.Current, _main);
+        using var run = new ScriptRun(globals.Scripts, host, settings, Sha1);
+        return run.Execute(main, keys, arguments);
     }
 
     /// <summary>An error text as a reply: one line.</summary>
@@ -73,6 +81,8 @@ public sealed class Script : IRunnable
     /// <summary>The source without the header. The empty line stays, so that errors name the right lines.</summary>
     internal static byte[] BodyOf(ReadOnlySpan<byte> source) =>
         (ScriptHeader.IsPresent(source) ? source[source.IndexOf((byte)'\n')..] : source).ToArray();
+
+    private static Closure Parse(byte[] body, Environments globals) => new(Parser.Parse(body, "@user_script", globals.Scripts), []);
 
     /// <summary>Returns what is wrong with it, or null.</summary>
     private static string? ReadHeader(ReadOnlySpan<byte> source, out ScriptFlags flags)

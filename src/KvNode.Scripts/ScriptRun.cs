@@ -78,6 +78,7 @@ internal readonly ref struct ScriptRun
     public string? Load(Closure library, out Exception? defect)
     {
         defect = null;
+        Machine.IsLoading = true;
         try
         {
             _ = library.Call(Machine, []);

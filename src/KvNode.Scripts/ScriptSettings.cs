@@ -18,6 +18,9 @@ public readonly record struct ScriptSettings
     /// <summary>As at cluster level 1: <c>^</c>, <c>pow</c>, <c>asin</c>, <c>atan</c> and <c>atan2</c> are wrong for extreme numbers.</summary>
     public bool HasUnguardedMath { get; init; }
 
+    /// <summary>As at cluster level 1: doubles have 17 digits, and the globals are those of Redis 7.0. A library keeps the globals of its load.</summary>
+    public bool FollowsRedis70 { get; init; }
+
     /// <summary>The protocol of the reply: 2 or 3.</summary>
     public int Protocol { get; init; }
 }

@@ -17,7 +17,7 @@ public sealed class UserTests
             using var client = Harness.Cluster.Connect(node);
             Assert.Equal("+OK", client.Text("AUTH", "app", "pw"));
             Assert.Equal(":1", client.Text("EVAL", "return redis.call('HSET', 'app:h', ARGV[1], '1')", "0", $"{node.Index}"));
-            Assert.StartsWith("-ERR The user executing the script", client.Text("EVAL", "return redis.call('SET', 'x', '1')", "0"), StringComparison.Ordinal);
+            Assert.StartsWith("-ERR ACL failure in script", client.Text("EVAL", "return redis.call('SET', 'x', '1')", "0"), StringComparison.Ordinal);
         }
 
         leader.Kill9();

@@ -32,7 +32,7 @@ public sealed class DumpTests(NodeFixture fixture) : IClassFixture<NodeFixture>
     {
         "+string" => client.Text("GET", key),
         "+set" => string.Join('|', client.Call("SMEMBERS", key).Texts().Order(StringComparer.Ordinal)),
-        "+zset" => client.Text("ZRANGE", key, "0", "-1", "WITHSCORES"),
+        "+zset" => string.Join('|', client.Call("ZRANGE", key, "0", "-1", "WITHSCORES").ScoredTexts()),
         _ => Fields(client, key),
     };
 

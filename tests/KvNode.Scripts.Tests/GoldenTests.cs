@@ -4,7 +4,7 @@ using Xunit;
 
 namespace KvNode.Scripts.Tests;
 
-/// <summary>The scripts of <c>testdata</c> answer as on a real redis-server, byte for byte.</summary>
+/// <summary>The scripts of <c>testdata</c> answer as on a real Redis 7.0, byte for byte, with the settings that follow it.</summary>
 public sealed class GoldenTests : IDisposable
 {
     private static readonly byte[][] Keys = ["{k}1"u8.ToArray(), "{k}2"u8.ToArray()];
@@ -58,7 +58,7 @@ public sealed class GoldenTests : IDisposable
             return [.. "-"u8, .. error, .. "\r\n"u8];
         }
 
-        var outcome = script.Run(host, Keys, Arguments, Budgets.Default with { Protocol = protocol });
+        var outcome = script.Run(host, Keys, Arguments, Budgets.Default with { FollowsRedis70 = true, Protocol = protocol });
         Assert.Null(outcome.Defect);
         return outcome.Reply;
     }

@@ -8,8 +8,6 @@ namespace KvNode.Server.Tests;
 /// <summary>A user's rights, by all ways on which a command can come.</summary>
 public sealed class AccessTests
 {
-    private const string Denied = "-NOPERM this user has no permissions to ";
-
     /// <summary>Functions that run any command for their caller.</summary>
     private const string Library =
         "#!lua name=any\nlocal function run(keys, args) return redis.call(unpack(args)) end\n"
@@ -36,14 +34,14 @@ public sealed class AccessTests
         foreach (var row in Rows().Where(static row => !row.Flags.HasFlag(CommandFlags.NoAuth) && row.Name != "EXEC"))
         {
             var words = WordsOf(row, "secret");
-            Assert.Equal($"{Denied}run the '{row.DisplayName}' command\r\n", nobody.Say(words));
+            Assert.Equal(Denied("nobody", row.DisplayName), nobody.Say(words));
             if (row.AllCategories.HasFlag(AclCategories.Scripting) || row.AllCategories.HasFlag(AclCategories.Transaction))
             {
                 continue;
             }
 
             Assert.Equal(
-                $"+OK\r\n{Denied}run the '{row.DisplayName}' command\r\n-EXECABORT Transaction discarded because of previous errors.\r\n",
+                $"+OK\r\n{Denied("scripts", row.DisplayName)}-EXECABORT Transaction discarded because of previous errors.\r\n",
                 scripts.Say(Raw("MULTI"), Raw(words), Raw("EXEC")));
             foreach (var script in (string[])["EVAL", "EVAL_RO"])
             {
@@ -124,7 +122,7 @@ public sealed class AccessTests
         Assert.Equal(mayDelete, IsAllowed(proxy.Ask("SLOTSMGRT-EXEC-WRAPPER", "k", "DEL", "k")));
         Assert.Equal(mayDelete ? ":0\r\n" : ":1\r\n", admin.Ask("EXISTS", "k"));
 
-        static bool IsAllowed(string reply) => !reply.StartsWith(Denied, StringComparison.Ordinal);
+        static bool IsAllowed(string reply) => !reply.StartsWith("-NOPERM ", StringComparison.Ordinal);
     }
 
     [Theory]
@@ -152,10 +150,10 @@ public sealed class AccessTests
         string[][] refused = [["PSUBSCRIBE", "*"], ["PSUBSCRIBE", "mine:a*"], ["SUBSCRIBE", "mine:a", "secret"], ["SSUBSCRIBE", "secret"], ["SUBSCRIBE", "+switch-master"]];
         foreach (var command in refused)
         {
-            Assert.Equal($"{Denied}access one of the channels used as arguments\r\n", guest.Ask(command));
+            Assert.Equal("-NOPERM No permissions to access a channel\r\n", guest.Ask(command));
         }
 
-        Assert.Equal($"{Denied}run the 'monitor' command\r\n", guest.Ask("MONITOR"));
+        Assert.Equal(Denied("guest", "monitor"), guest.Ask("MONITOR"));
         Assert.Contains("psubscribe", guest.Ask("PSUBSCRIBE", "mine:*"), StringComparison.Ordinal);
         Assert.Equal(":0\r\n", admin.Ask("PUBLISH", "secret", "treasure"));
         Assert.Equal(":1\r\n", admin.Ask("PUBLISH", "mine:a", "hello"));
@@ -172,11 +170,11 @@ public sealed class AccessTests
         Assert.Equal("+OK\r\n", client.Ask("AUTH", "app", "pw"));
         Assert.Equal("+OK\r\n", admin.Ask("ACL", "SETUSER", "default", "-set"));
         Assert.Equal("+OK\r\n", client.Ask("EVAL", "return redis.call('SET', 'app:1', '1')", "0"));
-        Assert.Contains("can't access at least one of the keys", client.Ask("EVAL", "return redis.call('SET', 'other', '1')", "0"), StringComparison.Ordinal);
-        Assert.Contains("can't run this command", admin.Ask("EVAL", "return redis.call('SET', 'app:1', '1')", "0"), StringComparison.Ordinal);
+        Assert.Contains("No permissions to access a key", client.Ask("EVAL", "return redis.call('SET', 'other', '1')", "0"), StringComparison.Ordinal);
+        Assert.Contains("has no permissions to run", admin.Ask("EVAL", "return redis.call('SET', 'app:1', '1')", "0"), StringComparison.Ordinal);
         string[][] transaction =
             [["MULTI"], ["EVAL", "return redis.call('SET', 'app:2', '2')", "0"], ["EVAL_RO", "return redis.pcall('GET', 'other')", "0"], ["EXEC"]];
-        Assert.Contains("*2\r\n+OK\r\n-ERR The user executing the script", client.Ask([.. transaction.Select(Raw)]), StringComparison.Ordinal);
+        Assert.Contains("*2\r\n+OK\r\n-ERR ACL failure in script", client.Ask([.. transaction.Select(Raw)]), StringComparison.Ordinal);
         Assert.Equal("$1\r\n2\r\n", client.Ask("GET", "app:2"));
     }
 
@@ -211,7 +209,7 @@ public sealed class AccessTests
         string[][] transaction =
             [["MULTI"], ["ACL", "SETUSER", user, "-@all"], ["ACL", "SETUSER", user, "+@all"], ["ACL", "DELUSER", "bob"], ["CONFIG", "SET", "script-steps", "5000"], ["EXEC"]];
         Assert.EndsWith(
-            $"*4\r\n+OK\r\n{Denied}run the 'acl|setuser' command\r\n{Denied}run the 'acl|deluser' command\r\n{Denied}run the 'config|set' command\r\n",
+            $"*4\r\n+OK\r\n{Denied(user, "acl|setuser")}{Denied(user, "acl|deluser")}{Denied(user, "config|set")}",
             client.Ask([.. transaction.Select(Raw)]), StringComparison.Ordinal);
     }
 
@@ -243,7 +241,7 @@ public sealed class AccessTests
         Assert.Equal("+OK\r\n", client.AskUntil("+QUEUED\r\n", Raw("MULTI"), Raw("SET", "k", "1")));
         Assert.Equal("+OK\r\n", admin.Ask("ACL", "SETUSER", "u", "-get", "resetchannels", "&other"));
         Assert.Equal("-EXECABORT Transaction discarded because the rights of its user have changed\r\n", client.Say("EXEC"));
-        Assert.Equal($"{Denied}run the 'get' command\r\n", client.Ask("GET", "k"));
+        Assert.Equal(Denied("u", "get"), client.Ask("GET", "k"));
         Assert.Equal(":1\r\n", admin.Ask("ACL", "DELUSER", "u"));
         Assert.True(SpinWait.SpinUntil(() => !listener.IsOpen && !client.IsOpen, TimeSpan.FromMinutes(1)), "the connections end");
     }
@@ -304,7 +302,7 @@ public sealed class AccessTests
         Assert.Equal("+OK\r\n", ann.Say("AUTH", "ann", "x"));
         Assert.Equal("+OK\r\n", ann.Say("ACL", "LOAD"));
         Assert.Equal("*3\r\n$3\r\nann\r\n$7\r\ndefault\r\n$3\r\nzoe\r\n", admin.Ask("ACL", "USERS"));
-        Assert.StartsWith(Denied, ann.Say("ACL", "USERS"), StringComparison.Ordinal);
+        Assert.StartsWith("-NOPERM ", ann.Say("ACL", "USERS"), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -350,8 +348,10 @@ public sealed class AccessTests
         Raw("MGET", "secret"), Raw("HGETALL", "secret:h"), Raw("LRANGE", "secret:l", "0", "-1"), Raw("SMEMBERS", "secret:s"),
         Raw("ZRANGE", "secret:z", "0", "-1"), Raw("XRANGE", "secret:x", "-", "+"), Raw("ZRANGE", "secret:g", "0", "-1"));
 
+    private static string Denied(string user, string command) => $"-NOPERM User {user} has no permissions to run the '{command}' command\r\n";
+
     private static bool IsRefusal(string reply) =>
-        reply.Contains("can't run this command", StringComparison.Ordinal) || reply.Contains("not allowed from script", StringComparison.Ordinal);
+        reply.Contains("has no permissions to run", StringComparison.Ordinal) || reply.Contains("not allowed from script", StringComparison.Ordinal);
 
     private static byte[] Raw(params string[] words) => Wire.Encode([.. words.Select(Wire.Bytes)]).Raw;
 

@@ -50,6 +50,13 @@ public sealed class RespValue(char type, byte[]? bytes, RespValue[]? items)
     /// <summary>The texts of an array's elements.</summary>
     public string[] Texts() => (Items ?? []).Select(static item => item.Text).ToArray();
 
+    /// <summary>Members and their scores. Equal doubles have equal texts here, with however many digits the server wrote them.</summary>
+    public string[] ScoredTexts() =>
+    [
+        .. (Items ?? []).SelectMany(static item => item.Items ?? [item]).Select(static (item, at) =>
+            at % 2 == 1 && double.TryParse(item.Text, CultureInfo.InvariantCulture, out var score) ? score.ToString("R", CultureInfo.InvariantCulture) : item.ToString()),
+    ];
+
     public override string ToString()
     {
         var text = new StringBuilder();

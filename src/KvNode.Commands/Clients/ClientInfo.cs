@@ -47,6 +47,11 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>The command that waits, if CLIENT UNBLOCK may end it.</summary>
     public ClientWait? Wait { get; set; }
 
+    /// <summary>Its next command waits for the end of CLIENT PAUSE.</summary>
+    public bool IsPaused { get; set; }
+
+    public bool IsBlocked => Wait is not null || IsPaused;
+
     /// <summary>All that it listens to; null: it never did.</summary>
     public Subscriptions? Subscriptions { get; set; }
 
@@ -122,7 +127,7 @@ internal sealed class ClientInfo : IErrorCounter
     {
         var flags = (IsMonitor ? "O" : "")
             + (Replica is { IsReplica: true } ? "S" : "")
-            + (Wait is not null ? "b" : "")
+            + (IsBlocked ? "b" : "")
             + (QueuedCommands >= 0 ? "x" : "")
             + (Subscriptions is { Total: > 0 } ? "P" : "")
             + (Tracking is { IsOn: true } ? "t" : "")

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Level1;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -74,7 +75,8 @@ internal static class ObjectCommands
     {
         if (TryFind(ref cx, out _, out var kind))
         {
-            cx.Reply.Bulk(DataType.Of(kind).Encoding(cx.Db, cx.Args[2]));
+            var encoding = DataType.Of(kind).Encoding(cx.Db, cx.Args[2]);
+            cx.Reply.Bulk(cx.Level < ClusterLevel.Second ? FirstEncodings.Of(kind, encoding) : encoding);
         }
     }
 

@@ -8,6 +8,11 @@ internal interface ISubscriber
     /// <summary>Sends messages, in their order. The dispatcher's thread; must not block.</summary>
     void Push(ReadOnlySpan<Delivery> deliveries);
 
+    /// <summary>A command of this client has published a message. The client gets its reply before any further message. Apply thread.</summary>
+    void AnswerFirst()
+    {
+    }
+
     /// <summary>Ends the connection at once. Any thread.</summary>
     void CutOff(string reason);
 }

@@ -12,7 +12,7 @@ namespace KvNode.Commands.Scripting;
 /// <code>
 /// 'f' library                -> source
 /// 'm' library                -> of each function: flags 1, length 4, name, length 4 (-1: none), description
-/// 'n' function, lower case   -> SHA-1 of the source 20, library
+/// 'n' function, lower case   -> SHA-1 of the source 20, cluster level of the load 1 (absent for level 1; no name begins with such a byte), library
 /// 'g'                        -> libraries 4, functions 4, bytes 8
 /// </code></remarks>
 internal static class FunctionStore
@@ -27,9 +27,10 @@ internal static class FunctionStore
 
     /// <summary>Finds the library of a function, whose name may be in any letter case.</summary>
     /// <param name="sha1">The name of its source.</param>
-    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library)
+    /// <param name="followsRedis70">See <see cref="FunctionLibrary.FollowsRedis70"/>.</param>
+    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> function, out string sha1, out string library, out bool followsRedis70)
     {
-        (sha1, library) = ("", "");
+        (sha1, library, followsRedis70) = ("", "", false);
         if (function.Length > CommandLimits.FunctionNameBytesMax)
         {
             return false;
@@ -42,8 +43,21 @@ internal static class FunctionStore
         }
 
         sha1 = Convert.ToHexStringLower(stored[..ScriptStore.NameBytes]);
-        library = Encoding.Latin1.GetString(stored[ScriptStore.NameBytes..]);
+        followsRedis70 = stored[ScriptStore.NameBytes] != ClusterLevel.Second;
+        library = Encoding.Latin1.GetString(stored[(ScriptStore.NameBytes + (followsRedis70 ? 0 : 1))..]);
         return true;
+    }
+
+    /// <summary>The flags of a function; none if there is no such function.</summary>
+    public static ScriptFlags FlagsOf(KeyspaceView view, ReadOnlySpan<byte> function)
+    {
+        if (!TryFind(view, function, out _, out var library, out _))
+        {
+            return ScriptFlags.None;
+        }
+
+        var name = Encoding.Latin1.GetString(function);
+        return FunctionsOf(view, library).Find(one => one.Name.Equals(name, StringComparison.OrdinalIgnoreCase))?.Flags ?? ScriptFlags.None;
     }
 
     /// <summary>The source of a library that is there. Valid until the next change.</summary>
@@ -116,7 +130,8 @@ internal static class FunctionStore
         }
 
         var record = new List<byte>();
-        byte[] owner = [.. Convert.FromHexString(Script.NameOf(source)), .. Encoding.Latin1.GetBytes(library.Name)];
+        byte[] level = library.FollowsRedis70 ? [] : [ClusterLevel.Second];
+        byte[] owner = [.. Convert.FromHexString(Script.NameOf(source)), .. level, .. Encoding.Latin1.GetBytes(library.Name)];
         foreach (var function in library.Functions)
         {
             record.Add((byte)function.Flags);

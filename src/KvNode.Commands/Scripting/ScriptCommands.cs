@@ -64,6 +64,15 @@ internal static class ScriptCommands
         return ReadForm.Rename(spec, args);
     }
 
+    /// <summary>Whether the script or the function of EVAL, EVALSHA or FCALL has the flag <c>no-writes</c>. Nothing is compiled for the answer.</summary>
+    public static bool DeclaresNoWrites(CommandSpec spec, CommandArgs args, KeyspaceView view) => (spec.Name switch
+    {
+        "EVAL" => Script.FlagsOf(args[1]),
+        "EVALSHA" when TryParseName(args[1], out var name) && ScriptStore.TryFind(view, name, out var source) => Script.FlagsOf(source),
+        "FCALL" => FunctionStore.FlagsOf(view, args[1]),
+        _ => ScriptFlags.None,
+    }).HasFlag(ScriptFlags.NoWrites);
+
     /// <summary>The row of a command that runs a script or a function, which may write.</summary>
     /// <param name="named">The word for its first argument.</param>
     public static WriteCommand RunRow(string name, string named, string since, string summary, WriteHandler run, ArgumentCheck? check = null) =>

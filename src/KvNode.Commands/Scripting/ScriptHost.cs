@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting.Level1;
 using KvNode.Commands.Table;
@@ -28,6 +29,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private long _walked;
     private Channels? _channels;
     private UserRights? _restricted;
+    private string _user = "";
 
     private ScanCursors? _cursors;
     private SeededRandom _random;
@@ -49,15 +51,17 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     /// <param name="level">See <see cref="WriteContext.Level"/>.</param>
     /// <param name="channels">See <see cref="WriteContext.Channels"/>.</param>
     /// <param name="cursors">This node's, for a script that no other node runs.</param>
-    /// <param name="rights">The rights of the user, at this index of the log.</param>
+    /// <param name="user">With its rights at this index of the log.</param>
     /// <param name="walked">The part of <see cref="Walked"/> that other scripts have used.</param>
     /// <param name="seed">Decides what SRANDMEMBER and its like draw.</param>
     public void Begin(
-        KeyspaceView view, WriteView? writes, int level, Channels? channels, ScanCursors? cursors, UserRights rights, long walked, ulong seed)
+        KeyspaceView view, WriteView? writes, int level, Channels? channels, ScanCursors? cursors, User user, long walked, ulong seed)
     {
         _random = new SeededRandom(seed);
         HasRead = false;
-        _restricted = rights.IsUnrestricted ? null : rights;
+        var rights = user.Rights;
+        (_user, _restricted) = (user.Name, rights.IsUnrestricted ? null : rights);
+        _reply.FollowsRedis70 = level < ClusterLevel.Second;
         _channels = channels;
         _view = view;
         _writes = writes;
@@ -112,7 +116,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     {
         var args = ArgumentsOf(command);
         return !table.TryFindAtLevel(args, _level, out var spec) ? null
-            : _restricted is null || (spec.ArityFits(args.Count) ? _restricted.Check(spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
+            : _restricted is null || (ArityFits(spec, args) ? _restricted.Check(spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
     }
 
     public void Dispose() => _reply.Dispose();
@@ -138,32 +142,38 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         return new CommandArgs(command.Raw, _ranges.AsSpan(0, command.Count));
     }
 
+    private bool ArityFits(CommandSpec spec, CommandArgs args) =>
+        _level < ClusterLevel.Second ? FirstCommands.ArityFits(spec, args.Count) : spec.ArityFits(args.Count);
+
     /// <summary>Why a script may not run this command; empty when it may.</summary>
     private ReadOnlySpan<byte> Refusal(CommandArgs args, out CommandSpec? spec)
     {
+        var isFirstLevel = _level < ClusterLevel.Second;
         if (!table.TryFindAtLevel(args, _level, out spec))
         {
-            return "ERR Unknown Redis command called from script"u8;
+            var reason = isFirstLevel ? null : MissingFamilies.Explain(args[0]);
+            return Encoding.ASCII.GetBytes("ERR Unknown Redis command called from script" + (reason is null ? "" : $", {reason}"));
         }
 
-        if (!spec.ArityFits(args.Count))
+        if (!ArityFits(spec, args))
         {
             return "ERR Wrong number of args calling Redis command from script"u8;
         }
 
-        if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null }))
+        if (spec.Flags.HasFlag(CommandFlags.NoScript) || spec is not (ReadCommand or WriteCommand or ChunkedCommand or { RunInScript: not null })
+            || (isFirstLevel && FirstCommands.IsForbidden(spec)))
         {
             return "ERR This Redis command is not allowed from script"u8;
         }
 
         if (_restricted?.Check(spec, args, out _) is { } denial and not Denial.None)
         {
-            return Refusals.InScript(denial);
+            return Refusals.InScript(denial, spec, _user, _level);
         }
 
-        if (spec.Wait?.TryReadTime(args, out _) == true && spec.KeyWordFrom > 0)
+        if (isFirstLevel && FirstCommands.RefuseBlock(spec, args) is { IsEmpty: false } blocking)
         {
-            return (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8];
+            return blocking;
         }
 
         if (state.Refuses(spec))

@@ -55,7 +55,7 @@ internal sealed class ScriptRunner : IFeature
     }
 
     /// <inheritdoc cref="FindScript"/>
-    public FunctionLibrary? FindLibrary(string name) => _libraries.Find(name);
+    public FunctionLibrary? FindLibrary(string name, bool followsRedis70) => _libraries.Find(CacheName(name, followsRedis70));
 
     /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
     /// counts.</summary>
@@ -75,16 +75,16 @@ internal sealed class ScriptRunner : IFeature
         error = outcome.Error;
         if (outcome.Library is { } library)
         {
-            _libraries.Add(Script.NameOf(source), library, source.Length);
+            _libraries.Add(CacheName(Script.NameOf(source), library.FollowsRedis70), library, source.Length);
         }
 
         return outcome.Library;
     }
 
     /// <summary>Loads a library that was new once. It succeeds at every node, whatever the settings are now.</summary>
-    public FunctionLibrary Reload(ReadOnlySpan<byte> source)
+    public FunctionLibrary Reload(ReadOnlySpan<byte> source, bool followsRedis70)
     {
-        var budget = new ScriptSettings { StepsMax = CommandLimits.ScriptSteps.Max, BytesMax = CommandLimits.ScriptMemoryBytes.Max };
+        var budget = new ScriptSettings { StepsMax = CommandLimits.ScriptSteps.Max, BytesMax = CommandLimits.ScriptMemoryBytes.Max, FollowsRedis70 = followsRedis70 };
         var library = Load(source, ref budget, out _);
         Invariant.Check(library is not null, "a library that was stored can be loaded");
         return library;
@@ -137,7 +137,8 @@ internal sealed class ScriptRunner : IFeature
             return;
         }
 
-        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = level < ClusterLevel.Second, FindsGarbage = level >= ClusterLevel.Second };
+        var isFirstLevel = level < ClusterLevel.Second;
+        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
         var host = TakeHost();
@@ -145,7 +146,7 @@ internal sealed class ScriptRunner : IFeature
 
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
-        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, (user ?? _state.Users.DefaultIn(view)).Rights, walked, seeds.Next());
+        host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user ?? _state.Users.DefaultIn(view), walked, seeds.Next());
         host.ReplyBytesMax = settings.BytesMax;
         host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
@@ -202,6 +203,8 @@ internal sealed class ScriptRunner : IFeature
             ReplyConversion.WriteAsResp2(reply, outcome.Reply);
         }
     }
+
+    private static string CacheName(string sha1, bool followsRedis70) => followsRedis70 ? sha1 + "-7.0" : sha1;
 
     private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(_state.Table, _state);
 

@@ -28,6 +28,8 @@ internal static class IdleSettings
         Number("list-max-listpack-size", -2, int.MinValue, int.MaxValue),
         Number("list-compress-depth", 0, 0, int.MaxValue),
         Number("set-max-intset-entries", 512),
+        Number("set-max-listpack-entries", 128) with { Level = ClusterLevel.Second },
+        Memory("set-max-listpack-value", 64) with { Level = ClusterLevel.Second },
         Number("zset-max-listpack-entries", 128),
         Memory("zset-max-listpack-value", 64),
         Number("hash-max-ziplist-entries", 512, sameAs: "hash-max-listpack-entries"),

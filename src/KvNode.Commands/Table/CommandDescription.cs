@@ -269,7 +269,7 @@ internal static class CommandDescription
         reply.Pair("limit"u8, limit);
     }
 
-    private static void WriteAccess(RespWriter reply, KeyAccess access) =>
+    public static void WriteAccess(RespWriter reply, KeyAccess access) =>
         WriteStatuses(reply, AccessNames.Where(pair => access.HasFlag(pair.Access)).Select(static pair => pair.Name));
 
     private static void WriteStatuses(RespWriter reply, IEnumerable<string> names)

@@ -222,6 +222,10 @@ internal abstract class CommandSpec(
     /// most.</summary>
     public int TargetWordFrom { get; init; }
 
+    /// <summary>Finds the argument from which on all are keys, in place of <see cref="Keys"/>, as behind KEYS of MIGRATE. 0: there is no such list;
+    /// -1: the arguments are wrong. Only COMMAND GETKEYS asks. Null for most.</summary>
+    public Func<CommandArgs, int>? ListedKeysAt { get; init; }
+
     /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
     public Func<CommandArgs, bool>? IsReadOnly { get; init; }
 

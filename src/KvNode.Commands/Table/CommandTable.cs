@@ -99,7 +99,7 @@ internal sealed class CommandTable
     {
         if (!_names.TryFind(args[0], out var spec))
         {
-            RespError.UnknownCommand(reply, args);
+            RefuseUnknown(args, reply);
             return null;
         }
 
@@ -155,6 +155,18 @@ internal sealed class CommandTable
     public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax, int level = ClusterLevel.OfThisProgram) =>
         FitsLimits(spec, args, reply, valueBytesMax)
         && ((level < ClusterLevel.Second ? spec.Level1Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
+
+    private static void RefuseUnknown(CommandArgs args, RespWriter reply)
+    {
+        if (MissingFamilies.Explain(args[0]) is { } reason)
+        {
+            RespError.UnknownCommand(reply, args[0], reason);
+        }
+        else
+        {
+            RespError.UnknownCommand(reply, args);
+        }
+    }
 
     /// <summary>A key that the store cannot keep would end every node.</summary>
     private static bool HasLongKey(CommandSpec spec, CommandArgs args)

@@ -150,8 +150,8 @@ internal static class AclCommands
         else if (user.Rights.Check(row, command, out var at) is not Denial.None and var denial)
         {
             Bulk(cx.Reply, denial == Denial.Command
-                ? $"This user has no permissions to run the '{row.DisplayName}' command"
-                : $"This user has no permissions to access the '{Text(command[at])}' {(denial == Denial.Key ? "key" : "channel")}");
+                ? $"User {user.Name} has no permissions to run the '{row.DisplayName}' command"
+                : $"User {user.Name} has no permissions to access the '{Text(command[at])}' {(denial == Denial.Key ? "key" : "channel")}");
         }
         else
         {

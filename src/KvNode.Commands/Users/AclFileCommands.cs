@@ -171,7 +171,7 @@ internal static class AclFileCommands
         var mayLoad = caller.Rights.MayRun(load!, args);
         if (!mayLoad)
         {
-            Refusals.Write(reply, Denial.Command, load!);
+            Refusals.Write(reply, Denial.Command, load!, caller.Name);
         }
 
         return mayLoad;

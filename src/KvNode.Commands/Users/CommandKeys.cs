@@ -9,7 +9,12 @@ internal static class CommandKeys
     private const KeyAccess Writing = KeyAccess.Insert | KeyAccess.Delete | KeyAccess.Update;
 
     /// <param name="At">The argument.</param>
-    public readonly record struct Place(int At, bool IsRead, bool IsWritten);
+    public readonly record struct Place(int At, KeyAccess Access)
+    {
+        public bool IsRead => Access.HasFlag(KeyAccess.Access);
+
+        public bool IsWritten => (Access & Writing) != KeyAccess.None;
+    }
 
     public static List<Place> Of(CommandSpec spec, CommandArgs args)
     {
@@ -21,13 +26,13 @@ internal static class CommandKeys
                 : spec.AccessWith?.Invoke(args) ?? spec.KeyAccess;
             if (!access.HasFlag(KeyAccess.NotKey))
             {
-                places.Add(new Place(at, access.HasFlag(KeyAccess.Access), (access & Writing) != KeyAccess.None));
+                places.Add(new Place(at, access));
             }
         }
 
         for (var at = KeyPositions.NextTarget(spec, args); at > 0; at = KeyPositions.NextTarget(spec, args, at))
         {
-            places.Add(new Place(at, IsRead: false, IsWritten: true));
+            places.Add(new Place(at, KeyAccess.Overwrite | KeyAccess.Update));
         }
 
         return places;

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using KvNode.Commands.Table;
 
 namespace KvNode.Commands.Users;
 
@@ -9,12 +10,10 @@ internal static class ForeignCommands
     private static readonly FrozenSet<string> Commands = Names("""
         failover pfdebug pfselftest clusterscan trimslots
         xackdel xcfgset xdelex xidmprecord xnack
-        vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
-        arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
         """);
 
     private static readonly FrozenSet<string> WithSubcommands = Names("""
-        client|import-source command|getkeysandflags module|load module|loadex module|unload script|debug
+        client|import-source module|load module|loadex module|unload script|debug
         cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|myshardid
         cluster|slot-stats cluster|syncslots
         hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
@@ -23,9 +22,6 @@ internal static class ForeignCommands
         """);
 
     private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo json search tdigest timeseries topk");
-
-    // The part before the dot, as in JSON.GET. KvNode has no command of these modules, so a mistyped one does no harm.
-    private static readonly FrozenSet<string> Modules = Names("_ft bf cf cms ft json search tdigest timeseries topk ts");
 
     /// <param name="name">A rule without its sign: <c>vadd</c>, <c>script|debug</c> or <c>@array</c>.</param>
     /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>
@@ -38,13 +34,14 @@ internal static class ForeignCommands
 
         return WithSubcommands.Contains(name) || name.Split('|') switch
         {
-            [var command] => Commands.Contains(command) || IsOfModule(command),
-            [var command, { Length: > 0 }] => (isAllowed && Commands.Contains(command)) || IsOfModule(command),
+            [var command] => Commands.Contains(command) || MissingFamilies.Of(command) is not null,
+            [var command, { Length: > 0 }] => (isAllowed && Contains(command, isAllowed)) || IsOfModule(command),
             _ => false,
         };
     }
 
-    private static bool IsOfModule(string command) => command.Split('.', 2) is [var module, { Length: > 0 }] && Modules.Contains(module);
+    // KvNode has no command of these modules, so a mistyped one does no harm.
+    private static bool IsOfModule(string command) => command.Contains('.', StringComparison.Ordinal) && MissingFamilies.Of(command) is not null;
 
     private static FrozenSet<string> Names(string text) =>
         text.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).ToFrozenSet(StringComparer.OrdinalIgnoreCase);

@@ -1,4 +1,6 @@
+using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users.Level1;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -6,24 +8,17 @@ namespace KvNode.Commands.Users;
 /// <summary>A refusal in the words that Redis has for it.</summary>
 internal static class Refusals
 {
-    public static void Write(RespWriter reply, Denial denial, CommandSpec command)
-    {
-        if (denial == Denial.Command)
-        {
-            RespError.NoRightToCommand(reply, command.DisplayName);
-        }
-        else
-        {
-            reply.Error(denial == Denial.Key
-                ? "NOPERM this user has no permissions to access one of the keys used as arguments"u8
-                : "NOPERM this user has no permissions to access one of the channels used as arguments"u8);
-        }
-    }
+    public static void Write(RespWriter reply, Denial denial, CommandSpec command, string user) => reply.Error(
+        Encoding.Latin1.GetBytes("NOPERM " + (reply.FollowsRedis70 ? NamelessRefusals.Reason(denial, command) : Reason(denial, command, user))));
 
-    public static ReadOnlySpan<byte> InScript(Denial denial) => denial switch
+    public static ReadOnlySpan<byte> InScript(Denial denial, CommandSpec command, string user, int level) => level < ClusterLevel.Second
+        ? NamelessRefusals.InScript(denial)
+        : Encoding.Latin1.GetBytes("ERR ACL failure in script: " + Reason(denial, command, user));
+
+    private static string Reason(Denial denial, CommandSpec command, string user) => denial switch
     {
-        Denial.Command => "ERR The user executing the script can't run this command or subcommand"u8,
-        Denial.Key => "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments"u8,
-        _ => "ERR The user executing the script can't publish to the channel mentioned in the command"u8,
+        Denial.Command => $"User {user} has no permissions to run the '{command.DisplayName}' command",
+        Denial.Key => "No permissions to access a key",
+        _ => "No permissions to access a channel",
     };
 }

@@ -73,7 +73,7 @@ internal static class RunAsCommands
         var user = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody;
         if (user.Rights.Check(command, args, out _) is var denial and not Denial.None)
         {
-            Refusals.Write(cx.Reply, denial, command);
+            Refusals.Write(cx.Reply, denial, command, Encoding.Latin1.GetString(cx.Args[1]));
             return;
         }
 

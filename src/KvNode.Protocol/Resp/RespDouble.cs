@@ -5,7 +5,7 @@ using System.Text;
 
 namespace KvNode.Protocol.Resp;
 
-/// <summary>Numbers with a fraction, as Redis 7.0 prints and reads them.</summary>
+/// <summary>Numbers with a fraction, as Redis reads them and as Redis 7.0 prints them. Replies have the text of <see cref="ShortDouble"/>.</summary>
 internal static class RespDouble
 {
     /// <summary>Room for any number of <see cref="Format"/>.</summary>
@@ -15,7 +15,8 @@ internal static class RespDouble
 
     private const double WholeMax = 1e17;
 
-    /// <summary>Writes a number as C does with <c>%.17g</c>. It must be a number.</summary>
+    /// <summary>Writes a number as C does with <c>%.17g</c>. It must be a number. Payloads and the stream for replicas keep this text,
+    /// because their bytes are the same in every version.</summary>
     /// <returns>The length of the text.</returns>
     public static int Format(double value, Span<byte> target)
     {

@@ -119,6 +119,8 @@ internal static class RespError
 
     public static ReadOnlySpan<byte> GetKeysInvalidCommand => "ERR Invalid command specified"u8;
 
+    public static ReadOnlySpan<byte> GetKeysInvalidArguments => "ERR Invalid arguments specified for command"u8;
+
     public static ReadOnlySpan<byte> GetKeysNoKeys => "ERR The command has no key arguments"u8;
 
     public static ReadOnlySpan<byte> GetKeysArity => "ERR Invalid number of arguments specified for command"u8;
@@ -168,6 +170,17 @@ internal static class RespError
         reply.Error(text.Text);
     }
 
+    /// <summary>Clients look for the beginning of this error to learn what a server has.</summary>
+    /// <param name="reason">Why it is unknown.</param>
+    public static void UnknownCommand(RespWriter reply, ReadOnlySpan<byte> name, string reason)
+    {
+        var text = new TextBuilder(stackalloc byte[TextBytesMax]);
+        text.Add("ERR unknown command '"u8);
+        text.AddEcho(name, EchoBytesMax);
+        text.Add(Encoding.ASCII.GetBytes($"', {reason}"));
+        reply.Error(text.Text);
+    }
+
     /// <param name="command">The command it was asked of; any case, answered in upper case.</param>
     /// <param name="subcommand">As the client typed it.</param>
     public static void UnknownSubcommand(RespWriter reply, ReadOnlySpan<byte> command, ReadOnlySpan<byte> subcommand) =>
@@ -208,10 +221,6 @@ internal static class RespError
     /// <summary>In RESP2 a client that subscribes could not tell a reply from a message.</summary>
     public static void NotForSubscribers(RespWriter reply, string command) =>
         Say(reply, $"ERR Can't execute '{command}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
-
-    /// <param name="command">Lower case, with subcommand.</param>
-    public static void NoRightToCommand(RespWriter reply, string command) =>
-        Say(reply, $"NOPERM this user has no permissions to run the '{command}' command");
 
     public static void UnknownClientType(RespWriter reply, ReadOnlySpan<byte> type) =>
         Quoting(reply, "ERR Unknown client type '"u8, type);

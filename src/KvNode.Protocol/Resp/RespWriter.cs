@@ -30,6 +30,9 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary>2 or 3: what the connection negotiated.</summary>
     public int Protocol { get; set; } = protocol;
 
+    /// <summary>The replies are for an entry of cluster level 1. They keep the texts of Redis 7.0, such as doubles of 17 digits.</summary>
+    public bool FollowsRedis70 { get; set; }
+
     /// <summary>The writer throws <see cref="ReplyTooLargeException"/> rather than grow beyond.</summary>
     public int BytesMax { get; set; } = ProtocolLimits.ReplyBytesMax;
 
@@ -162,7 +165,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public void Double(double value)
     {
         Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
-        Double(text[..RespDouble.Format(value, text)]);
+        Double(text[..(FollowsRedis70 ? RespDouble.Format(value, text) : ShortDouble.Write(value, text))]);
     }
 
     /// <summary>The same for a number that is printed in another way.</summary>

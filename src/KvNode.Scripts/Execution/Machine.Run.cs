@@ -34,6 +34,12 @@ internal sealed partial class Machine
     /// <summary>See <see cref="ScriptSettings.HasUnguardedMath"/>. A library must register the same functions each time it is loaded.</summary>
     public bool HasUnguardedMath => _hasUnguardedMath || IsReloading;
 
+    /// <summary>A library's source runs, for the first time or again.</summary>
+    public bool IsLoading { get => field || IsReloading; set; }
+
+    /// <inheritdoc cref="ScriptSettings.FollowsRedis70"/>
+    public bool FollowsRedis70 { get; private set; }
+
     /// <summary>The coroutine that runs; null outside of all.</summary>
     public Coroutine? Coroutine { get; set; }
 
@@ -81,7 +87,7 @@ internal sealed partial class Machine
         Protocol = 2;
         CallerLine = 0;
         IsInHost = false;
-        _hasUnguardedMath = settings.HasUnguardedMath;
+        (_hasUnguardedMath, FollowsRedis70) = (settings.HasUnguardedMath, settings.FollowsRedis70);
         Random.Seed(settings.RandomSeed);
         Refill(settings.StepsMax, settings.BytesMax);
         BeginCounting(settings.FindsGarbage);
@@ -131,7 +137,7 @@ internal sealed partial class Machine
         Json = new JsonSettings();
         Host = null!;
         Functions.Clear();
-        IsReloading = false;
+        (IsLoading, IsReloading) = (false, false);
         Commands.Trim();
         Results = Emptied(Results);
         _tailArguments = Emptied(_tailArguments);

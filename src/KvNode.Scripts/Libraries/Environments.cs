@@ -3,9 +3,18 @@ using KvNode.Scripts.Values;
 
 namespace KvNode.Scripts.Libraries;
 
-/// <summary>The globals of each kind of source.</summary>
-internal static class Environments
+/// <summary>The globals of each kind of source, for one version of Redis.</summary>
+internal sealed class Environments
 {
+    private Environments(bool isRedis70)
+    {
+        var version = isRedis70 ? RedisVersion.OfFirstLevel : RedisVersion.Current;
+        var loading = RedisLibrary.MakeTableOfLoading(version, FunctionRegistration.Register, StrictMetatable);
+        Scripts = Make(MakeGlobals(RedisLibrary.MakeTableOfScripts(version), isRedis70), null, hasKeys: true);
+        Functions = Make(
+            MakeGlobals(RedisLibrary.MakeTableOfFunctions(version), isRedis70), LibraryTable.Make(StrictMetatable, NamesOf(loading, isRedis70)), hasKeys: false);
+    }
+
     /// <summary>Reading a global that does not exist is an error. The metatable of all global tables says so.</summary>
     public static LuaTable StrictMetatable { get; } = LibraryTable.Make(("__index", LibraryTable.Function(static (in arguments) =>
     {
@@ -13,17 +22,19 @@ internal static class Environments
         throw arguments.Machine.Error(UnknownGlobal.Problem(arguments.Machine.TextOf(name)));
     })));
 
+    public static Environments Current { get; } = new(isRedis70: false);
+
+    /// <summary>See <see cref="ScriptSettings.FollowsRedis70"/>.</summary>
+    public static Environments Redis70 { get; } = new(isRedis70: true);
+
     /// <summary>For <c>EVAL</c>.</summary>
-    public static ScriptEnvironment Scripts { get; } = Make(MakeGlobals(RedisLibrary.TableOfScripts), null, hasKeys: true);
+    public ScriptEnvironment Scripts { get; }
 
     /// <summary>For functions of a library.</summary>
-    public static ScriptEnvironment Functions { get; } = MakeForLibrary(MakeGlobals(RedisLibrary.TableOfFunctions));
+    public ScriptEnvironment Functions { get; }
 
-    private static ScriptEnvironment MakeForLibrary(LuaTable globals)
-    {
-        var redis = RedisLibrary.MakeTableOfLoading(FunctionRegistration.Register, StrictMetatable);
-        return Make(globals, LibraryTable.Make(StrictMetatable, [("redis", redis)]), hasKeys: false);
-    }
+    /// <summary>Valkey calls the table <c>server</c>.</summary>
+    private static (string, LuaValue)[] NamesOf(LuaTable redis, bool isRedis70) => isRedis70 ? [("redis", redis)] : [("redis", redis), ("server", redis)];
 
     private static ScriptEnvironment Make(LuaTable globals, LuaTable? mainGlobals, bool hasKeys) => new()
     {
@@ -33,7 +44,7 @@ internal static class Environments
         StringMetatable = StringLibrary.Metatable,
     };
 
-    private static LuaTable MakeGlobals(LuaTable redis) => LibraryTable.Make(StrictMetatable,
+    private static LuaTable MakeGlobals(LuaTable redis, bool isRedis70) => LibraryTable.Make(StrictMetatable,
     [
         .. BaseLibrary.Members,
         ("_G", true),
@@ -42,7 +53,8 @@ internal static class Environments
         ("cmsgpack", MessagePackLibrary.Table),
         ("coroutine", CoroutineLibrary.Table),
         ("math", MathLibrary.Table),
-        ("redis", redis),
+        .. isRedis70 ? [] : new (string, LuaValue)[] { ("os", OsLibrary.Table) },
+        .. NamesOf(redis, isRedis70),
         ("string", StringLibrary.Table),
         ("struct", StructLibrary.Table),
         ("table", TableLibrary.Table),

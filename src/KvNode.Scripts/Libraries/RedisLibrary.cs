@@ -6,10 +6,6 @@ namespace KvNode.Scripts.Libraries;
 /// <summary><c>redis</c></summary>
 internal static class RedisLibrary
 {
-    /// <summary>The version whose replies and functions scripts find here.</summary>
-    private const string Version = "7.0.15";
-    private const int VersionNumber = 0x0007000f;
-
     /// <summary>The sum of the flags AOF and REPLICA.</summary>
     private const int ReplicateAll = 3;
 
@@ -17,16 +13,6 @@ internal static class RedisLibrary
     private const int CommandSteps = 50;
 
     private const int DigestSteps = 50;
-
-    private static readonly (string Name, LuaValue Value)[] Constants =
-    [
-        ("LOG_DEBUG", (int)ScriptLogLevel.Debug),
-        ("LOG_VERBOSE", (int)ScriptLogLevel.Verbose),
-        ("LOG_NOTICE", (int)ScriptLogLevel.Notice),
-        ("LOG_WARNING", (int)ScriptLogLevel.Warning),
-        ("REDIS_VERSION", LibraryTable.Text(Version)),
-        ("REDIS_VERSION_NUM", VersionNumber),
-    ];
 
     private static readonly (string Name, LuaValue Value)[] Functions =
     [
@@ -47,24 +33,34 @@ internal static class RedisLibrary
     ];
 
     /// <summary>For functions of a library.</summary>
-    public static LuaTable TableOfFunctions { get; } = LibraryTable.Make([.. Constants, .. Functions]);
+    public static LuaTable MakeTableOfFunctions(Version version) => LibraryTable.Make([.. Constants(version), .. Functions]);
 
     /// <summary>For scripts: with the functions for Redis's debugger, which does not exist here.</summary>
-    public static LuaTable TableOfScripts { get; } = LibraryTable.Make(
+    public static LuaTable MakeTableOfScripts(Version version) => LibraryTable.Make(
     [
-        .. Constants, .. Functions,
+        .. Constants(version), .. Functions,
         ("breakpoint", LibraryTable.Function(static (in arguments) => false)),
         ("debug", LibraryTable.Function(static (in arguments) => arguments.Machine.Return([]))),
         ("replicate_commands", LibraryTable.Function(static (in arguments) => true)),
     ]);
 
     /// <summary>For a function library while it is loaded: it may only register its functions and log.</summary>
-    public static LuaTable MakeTableOfLoading(NativeCode register, LuaTable metatable) => LibraryTable.Make(
-        metatable, [.. Constants, ("log", LibraryTable.Function(Log)), ("register_function", LibraryTable.Function(register))]);
+    public static LuaTable MakeTableOfLoading(Version version, NativeCode register, LuaTable metatable) => LibraryTable.Make(
+        metatable, [.. Constants(version), ("log", LibraryTable.Function(Log)), ("register_function", LibraryTable.Function(register))]);
 
     /// <summary>An error of a function of this library: a table, without a place in its text.</summary>
     public static LuaException Error(in Arguments arguments, string problem) =>
         arguments.Machine.PlainError(ErrorTable.Of(arguments.Machine, problem));
+
+    private static (string Name, LuaValue Value)[] Constants(Version version) =>
+    [
+        ("LOG_DEBUG", (int)ScriptLogLevel.Debug),
+        ("LOG_VERBOSE", (int)ScriptLogLevel.Verbose),
+        ("LOG_NOTICE", (int)ScriptLogLevel.Notice),
+        ("LOG_WARNING", (int)ScriptLogLevel.Warning),
+        ("REDIS_VERSION", LibraryTable.Text(version.ToString())),
+        ("REDIS_VERSION_NUM", (version.Major << 16) | (version.Minor << 8) | version.Build),
+    ];
 
     private static LuaValue Call(in Arguments arguments)
     {
@@ -113,7 +109,10 @@ internal static class RedisLibrary
             else if (value.IsNumber)
             {
                 machine.Spend(NumberFormatter.Steps);
-                machine.Commands.Append(machine, digits[..NumberFormatter.WriteGeneral(value.Number, NumberFormatter.ExactDigits, digits)]);
+                var length = machine.FollowsRedis70
+                    ? NumberFormatter.WriteGeneral(value.Number, NumberFormatter.ExactDigits, digits)
+                    : ShortDouble.Write(value.Number, digits);
+                machine.Commands.Append(machine, digits[..length]);
             }
             else
             {

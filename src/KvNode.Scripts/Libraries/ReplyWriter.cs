@@ -143,7 +143,20 @@ internal ref struct ReplyWriter(Machine machine, int protocol)
     private void WriteDouble(double number)
     {
         var digits = new ByteBuilder(machine);
-        digits.AppendNumber(number, NumberFormatter.ExactDigits);
+        if (machine.FollowsRedis70)
+        {
+            digits.AppendNumber(number, NumberFormatter.ExactDigits);
+        }
+        else if (double.IsNaN(number) || (number == 0 && double.IsNegative(number)))
+        {
+            digits.Append(number == 0 ? "-0"u8 : "nan"u8);
+        }
+        else
+        {
+            machine.Spend(NumberFormatter.Steps);
+            digits.Advance(ShortDouble.Write(number, digits.Reserve(ShortDouble.BytesMax)));
+        }
+
         if (protocol == 3)
         {
             WriteLine((byte)',', digits.Written);

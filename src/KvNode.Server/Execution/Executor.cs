@@ -377,9 +377,15 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         view.Meter.Allow(2L * args.Raw.Length);
         var replyAt = reply.Length;
         reply.BeginWrite();
-        view.IsWriting = true;
+        var messages = Channels.Mark();
+        (view.IsWriting, reply.FollowsRedis70) = (true, level < ClusterLevel.Second);
         command.RunAndNotify(ref cx);
-        view.IsWriting = false;
+        (view.IsWriting, reply.FollowsRedis70) = (false, false);
+        if (Channels.Mark() != messages)
+        {
+            (reply.Client as ClientInfo)?.Subscriptions?.Subscriber.AnswerFirst();
+        }
+
         view.Meter.EndCommand();
         if (Stats.KeyUses is { } uses)
         {

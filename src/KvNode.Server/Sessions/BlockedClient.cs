@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
@@ -88,7 +89,22 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
         var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count);
         waiter.Sink = new WaitingReply(services, connection, reader, waiter);
+        waiter.Refusal = () => client.Login.IsUnrestricted ? null : RefusalOf(command);
         return waiter;
+    }
+
+    private byte[]? RefusalOf(PendingCommand command)
+    {
+        var denial = client.Login.Rights.Check(command.Spec, command.Args, out var at);
+        if (denial == Denial.None)
+        {
+            return null;
+        }
+
+        using var reply = new RespWriter { Client = client.Info };
+        _ = Interlocked.Increment(ref command.Spec.Stats.Rejected);
+        client.Refuse(denial, command.Spec, command.Args, at, reply);
+        return reply.Written.ToArray();
     }
 
     /// <summary>There is so much for a read that it need not wait. A thread that serves other clients must not make such a reply.</summary>

@@ -75,6 +75,15 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public void NoteFailedLogin(ReadOnlySpan<byte> command, ReadOnlySpan<byte> name) => Users.Refusals.Add(
         Denial.Login, Queued.IsOpen, Encoding.Latin1.GetString(command), Encoding.Latin1.GetString(name), Info);
 
+    /// <summary>Writes the error for a command that the user may not run, and adds it to ACL LOG. Any thread.</summary>
+    /// <param name="at">The key or the channel that is the reason.</param>
+    public void Refuse(Denial denial, CommandSpec spec, CommandArgs args, int at, RespWriter reply)
+    {
+        var subject = denial == Denial.Command ? spec.DisplayName : Encoding.Latin1.GetString(args[at]);
+        Users.Refusals.Add(denial, Queued.IsOpen, subject, Login.Name, Info);
+        Refusals.Write(reply, denial, spec, Login.Name);
+    }
+
     public void Logout() => Become(FirstUser());
 
     /// <summary>The rights of a user have changed. Any thread.</summary>
@@ -138,6 +147,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public void Push(ReadOnlySpan<Delivery> deliveries) => _connection.Replies.Push(deliveries, Protocol);
 
     public void Push(ReadOnlySpan<byte> message) => _connection.Replies.Push(message);
+
+    public void AnswerFirst() => _connection.Replies.HoldMessages();
 
     public void Monitor()
     {

@@ -197,7 +197,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             spec = null;
         }
 
-        if (spec is not null && _session.Gate.IsPaused(spec))
+        if (spec is not null && _session.Gate.IsPaused(spec, args))
         {
             _session.Held.Hold(args, HoldReason.Pause);
             return Turn.Full;

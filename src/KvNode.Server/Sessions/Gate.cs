@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Users;
@@ -28,9 +29,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
 
     /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
-    public bool IsPaused(CommandSpec spec) => services.Node.Pause.Holds(
+    public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && services.Node.Pause.Holds(
         writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write)
-        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0)
+        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0 && !DeclaresNoWrites(spec, args))
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
 
     /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
@@ -132,6 +133,12 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private static void Reject(CommandSpec spec) => Interlocked.Increment(ref spec.Stats.Rejected);
 
+    private bool DeclaresNoWrites(CommandSpec spec, CommandArgs args)
+    {
+        using var view = services.Store.OpenView();
+        return ScriptCommands.DeclaresNoWrites(spec, args, view);
+    }
+
     private bool MayTakeSpace(CommandSpec spec, CommandArgs args) => spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace)
         || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting)) || TakesSpaceWithin(spec, args);
 
@@ -180,9 +187,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return denial == Denial.None;
         }
 
-        var subject = denial == Denial.Command ? spec.DisplayName : Encoding.Latin1.GetString(args[at]);
-        users.Refusals.Add(denial, client.Queued.IsOpen, subject, client.Login.Name, client.Info);
-        Refusals.Write(reply, denial, spec);
+        client.Refuse(denial, spec, args, at, reply);
         return false;
     }
 

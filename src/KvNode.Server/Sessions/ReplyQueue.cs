@@ -25,6 +25,9 @@ internal sealed class ReplyQueue(SessionOutput output)
     private long _expected;
     private long _made;
     private long _keptBytes;
+
+    // Messages wait until so many replies are made.
+    private long _messagesAfter;
     private bool _isStreaming;
     private TaskCompletionSource? _drained;
 
@@ -40,6 +43,15 @@ internal sealed class ReplyQueue(SessionOutput output)
         lock (_lock)
         {
             Volatile.Write(ref _expected, _expected + replies);
+        }
+    }
+
+    /// <summary>From now on messages wait for the replies that are expected now.</summary>
+    public void HoldMessages()
+    {
+        lock (_lock)
+        {
+            _messagesAfter = _expected;
         }
     }
 
@@ -102,7 +114,7 @@ internal sealed class ReplyQueue(SessionOutput output)
     }
 
     /// <summary>A message that answers no command. It passes replies that are not made yet; it waits only for the end of one that is
-    /// being streamed.</summary>
+    /// being streamed, and after <see cref="HoldMessages"/>.</summary>
     public void Push(ReadOnlySpan<byte> message)
     {
         lock (_lock)
@@ -154,9 +166,9 @@ internal sealed class ReplyQueue(SessionOutput output)
     // Under the lock.
     private void PushNow(ReadOnlySpan<byte> message, long unsentBytesMax)
     {
-        if (_isStreaming && !message.IsEmpty)
+        if ((_isStreaming || _made < _messagesAfter) && !message.IsEmpty)
         {
-            Keep(_messages, message, _made + 1);
+            Keep(_messages, message, Math.Max(_made + 1, _messagesAfter));
         }
         else
         {

@@ -217,7 +217,9 @@ internal sealed class Session : IDisposable
         else if (Held.Reason == HoldReason.Pause)
         {
             // A write of a client that has gone would come over those of others.
+            Info.IsPaused = Services.Node.Pause.IsOn;
             _ = await Services.Node.Pause.WaitAsync(Info.Ended);
+            Info.IsPaused = false;
         }
 
         var backoff = new Backoff(minMs: 1, OverloadPauseMillisecondsMax);

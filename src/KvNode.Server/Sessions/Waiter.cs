@@ -18,6 +18,9 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Gets the replies to its command, each time that it runs.</summary>
     public IReplySink Sink { get; set; } = null!;
 
+    /// <summary>The error if its user has lost the right to the command since it came; else null. Any thread.</summary>
+    public Func<byte[]?>? Refusal { get; set; }
+
     public ReadOnlySpan<byte[]> Keys => Args.AsSpan(firstKey, keys);
 
     /// <summary>Its places at its keys, in the order in which the command names them.</summary>

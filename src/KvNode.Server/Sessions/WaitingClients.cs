@@ -219,7 +219,11 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         {
             foreach (var (waiter, raw, cost) in _chosen)
             {
-                if (waiter.Spec is WriteCommand)
+                if (waiter.Refusal?.Invoke() is { } refusal)
+                {
+                    Take(waiter, refusal);
+                }
+                else if (waiter.Spec is WriteCommand)
                 {
                     _proposer.AddLoneWrite(waiter.Sink, raw, WriteCost.Of(cost));
                 }

@@ -24,11 +24,27 @@ internal static class MigrateCommand
             HiddenFlags = CommandFlags.NoScript,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             NeedsAllKeys = static args => args[KeyAt].IsEmpty,
+            ListedKeysAt = FindListedKeys,
             Tips = ["nondeterministic_output"],
 
             // A key of the name AUTH hides the next one, which does no harm.
             IsSecret = static (args, at) => at > 6 && (args.IsBehind(at, "AUTH"u8) || args.IsBehind(at, "AUTH2"u8, within: 2)),
         };
+
+    private static int FindListedKeys(CommandArgs args)
+    {
+        for (var i = OptionsAt; i < args.Count - 1; i++)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "KEYS"u8))
+            {
+                return args[KeyAt].IsEmpty ? i + 1 : -1;
+            }
+
+            i += Ascii.EqualsIgnoreCase(args[i], "AUTH"u8) ? 1 : Ascii.EqualsIgnoreCase(args[i], "AUTH2"u8) ? 2 : 0;
+        }
+
+        return 0;
+    }
 
     private static async ValueTask MoveAsync(AsyncContext cx)
     {

@@ -10,6 +10,9 @@ public sealed partial class WebdisTests
     private const string Settings =
         """{"http_max_request_size":1048576,"origins":["*"],"acl":[{"disabled":["DEBUG","FLUSHDB"]},{"http_basic_auth":"user:password","enabled":["DEBUG"]}]}""";
 
+    private const int CoordinatesLine = 152;
+    private const string ShortCoordinates = """{"GEORADIUS":[{"name":"Palermo","dist":"34.1601","coords":["13.361389338970184","38.1155563954963"]}]}""";
+
     /// <summary>Answers that differ, by their line, and the reason.</summary>
     private static readonly Dictionary<int, string> Differences = new()
     {
@@ -21,6 +24,7 @@ public sealed partial class WebdisTests
         [130] = "rules name whole commands",
         [133] = "so does the list of commands that are always refused",
         [142] = "the browsers that asked for this file are gone",
+        [CoordinatesLine] = "coordinates have the short text of Redis 8",
     };
 
     [Fact]
@@ -37,6 +41,7 @@ public sealed partial class WebdisTests
             {
                 different.Add(line);
                 Assert.True(Differences.ContainsKey(line), $"line {line}: {step["method"]} {step["target"]} {difference}");
+                Assert.True(line != CoordinatesLine || difference.Contains(ShortCoordinates, StringComparison.Ordinal), difference);
             }
 
             if (answer.Headers.GetValueOrDefault("Connection") == "close")

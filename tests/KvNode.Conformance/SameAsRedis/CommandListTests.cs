@@ -7,7 +7,7 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
 {
     // Redis's failover and modules, and tests of Redis itself.
     private const string Missing =
-        "command|getkeysandflags failover module|load module|loadex module|unload pfdebug pfselftest "
+        "failover module|load module|loadex module|unload pfdebug pfselftest "
         + "script|debug";
 
     // The commands of Codis.

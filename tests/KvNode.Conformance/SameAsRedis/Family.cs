@@ -43,10 +43,21 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
         NewerFamilies.Digests,
         NewerFamilies.Algebra,
         NewerFamilies.OfValkey,
+        NewerRepliesFamily.Family,
     ];
 
     /// <summary>The servers to compare with: the scripts and the random commands run beside each, in RESP2 and RESP3.</summary>
     public Oracle[] Oracles { get; init; } = [Oracle.Redis7];
+
+    /// <summary>The servers beside which at least one script runs.</summary>
+    public IEnumerable<Oracle> ScriptOracles => Enum.GetValues<Oracle>().Where(oracle => ScriptsBeside(oracle).Any());
+
+    /// <summary>A script that begins with names of oracles, as in <c>Redis8 Valkey9: PING</c>, runs beside these instead of the family's.</summary>
+    public IEnumerable<string> ScriptsBeside(Oracle oracle) =>
+        from script in Scripts
+        let parts = Enum.GetNames<Oracle>().Any(name => script.StartsWith(name, StringComparison.Ordinal)) ? script.Split(": ", 2) : [script]
+        where parts.Length == 1 ? Oracles.Contains(oracle) : parts[0].Split(' ').Contains($"{oracle}")
+        select parts[^1];
 
     public override string ToString() => Name;
 }

@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 /// <summary>Places on earth in sorted sets.</summary>
@@ -26,5 +28,6 @@ internal static class GeoFamily
             "GEORADIUSBYMEMBER {key} {field} {distance} km ASC", "GEOSEARCH {key} FROMLONLAT {longitude} {latitude} BYRADIUS {distance} km WITHCOORD WITHHASH",
             "GEOSEARCH {key} FROMLONLAT {longitude} {latitude} BYBOX {distance} {distance} km DESC", "GEOSEARCH {key} FROMMEMBER {field} BYBOX {distance} {distance} km COUNT 3",
             "GEOSEARCHSTORE {key} {key} FROMLONLAT {longitude} {latitude} BYRADIUS {distance} km COUNT 5", "ZRANGE {key} 0 -1 WITHSCORES", "ZREM {key} {field}",
-        ]);
+        ])
+    { Oracles = [Oracle.Redis8] };
 }

@@ -6,7 +6,7 @@ internal static class MoveFamily
     public static Family Family { get; } = new(
         "moves",
         [
-            "SCAN x; SCAN -; SCAN ''; SCAN 0 COUNT 0; SCAN 0 COUNT x; SCAN 0 TYPE; SCAN 0 FOO 1; SCAN 18446744073709551616; SCAN +0; SCAN; SCAN 0 COUNT",
+            "Redis8 Valkey9: SCAN x; SCAN -; SCAN ''; SCAN 0 COUNT 0; SCAN 0 COUNT x; SCAN 0 TYPE; SCAN 0 FOO 1; SCAN 18446744073709551616; SCAN +0; SCAN; SCAN 0 COUNT",
             "SCAN 0; MSET a 1 b 2; HSET h f v; SCAN 0 TYPE hash; SCAN 0 type HASH; SCAN 0 TYPE foo; SCAN 0 MATCH b*; SCAN 0 MATCH b; SCAN 0 MATCH x COUNT 99",
             "HSET h f v; HSCAN h 0; HSCAN h 0 MATCH g*; SET s 1; HSCAN s 0; HSCAN nokey 0 FOO; HSCAN h 0 FOO; HSCAN h 0 TYPE x; HSCAN h x; HLEN h; HLEN s; HLEN x; HLEN",
             "MSET a 1 b 2; TOUCH a b x; UNLINK a x; UNLINK; TOUCH; RENAME x y; RENAME b c; RENAME c c; RENAMENX c c; SET d 4; RENAMENX c d; RENAMENX c e; GET e",

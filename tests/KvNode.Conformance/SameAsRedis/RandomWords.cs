@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 /// <summary>Random words by name, for the forms of random commands. A family adds here what it needs.</summary>
@@ -27,6 +29,7 @@ internal static class RandomWords
         ["database"] = static random => $"{random.Next(3)}",
         ["text"] = static random => random.Next(8) == 0 ? "''" : new string((char)('a' + random.Next(26)), random.Next(1, 40)),
         ["float"] = static random => Float(random),
+        ["double"] = static random => BitConverter.Int64BitsToDouble(random.NextInt64(1, 0x7FF0_0000_0000_0000)).ToString("R", CultureInfo.InvariantCulture),
         ["offset"] = static random => $"{random.Next(60)}",
         ["bit"] = static random => $"{random.Next(200)}",
         ["far offset"] = static random => $"{NearEdge(random)}",

@@ -18,14 +18,18 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     public static TheoryData<string, int, Oracle> Families { get; } =
         [.. from family in Family.All where IsWanted(family) from oracle in family.Oracles from protocol in (int[])[2, 3] select (family.Name, protocol, oracle)];
 
+    public static TheoryData<string, int, Oracle> FamiliesOfScripts { get; } =
+        [.. from family in Family.All where IsWanted(family) from oracle in family.ScriptOracles from protocol in (int[])[2, 3] select (family.Name, protocol, oracle)];
+
     public static TheoryData<string> Differences { get; } = [.. Difference.All.Select(static difference => difference.Script)];
 
     [Theory]
-    [MemberData(nameof(Families))]
+    [MemberData(nameof(FamiliesOfScripts))]
     public void ScriptsAnswerAsRedisDoes(string family, int protocol, Oracle oracle)
     {
+        RemoveUsers(oracle);
         var report = new StringBuilder();
-        foreach (var script in FamilyOf(family).Scripts)
+        foreach (var script in FamilyOf(family).ScriptsBeside(oracle))
         {
             // A script may close the connections of all others.
             using (var node = fixture.Node.Connect())
@@ -50,6 +54,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
             using var node = fixture.Node.Connect();
             using var redis = fixture.Server(oracle).Connect();
             Empty(node, redis);
+            RemoveUsers(oracle);
             Assert.Equal(node.Call("HELLO", $"{protocol}").Type, redis.Call("HELLO", $"{protocol}").Type);
             var forms = FamilyOf(family).Random;
             var end = DateTime.UtcNow + (Soak.Time(TimeSpan.Zero) / Families.Count);
@@ -60,7 +65,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
                 Compare(node, redis, commands, oracle);
             }
 
-            CompareState(node, redis);
+            CompareState(node, redis, oracle);
         });
 
     [Theory]
@@ -74,6 +79,18 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
         Assert.NotEqual(difference.Redis, difference.KvNode);
         Assert.Equal(difference.Redis, LastReply(redis, script));
         Assert.Equal(difference.KvNode, LastReply(node, script));
+    }
+
+    /// <summary>The node may have the users of a test beside another oracle.</summary>
+    private void RemoveUsers(Oracle oracle)
+    {
+        foreach (var client in (RespClient[])[fixture.Node.Connect(), fixture.Server(oracle).Connect()])
+        {
+            using (client)
+            {
+                Assert.All(client.Call("ACL", "USERS").Texts().Except(["default"]), user => Assert.Equal(":1", client.Text("ACL", "DELUSER", user)));
+            }
+        }
     }
 
     /// <summary>Equal to the byte, but for the time that a key has left, or that an entry was idle: one server is asked later than the
@@ -127,21 +144,21 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
 
         foreach (var command in commands)
         {
-            var expected = Comparable(oracle, Text(command, redis.Read()));
-            var found = Comparable(oracle, Text(command, node.Read()));
+            var expected = Comparable(oracle, Text(command, redis.Read(), oracle));
+            var found = Comparable(oracle, Text(command, node.Read(), oracle));
             Assert.True(expected == found, $"{command}\n redis {expected}\n node  {found}\n after {string.Join("; ", commands)}");
         }
     }
 
     /// <summary>Both hold the same keys with the same values in the selected database.</summary>
-    internal static void CompareState(RespClient node, RespClient redis)
+    internal static void CompareState(RespClient node, RespClient redis, Oracle oracle = Oracle.Redis7)
     {
         Compare(node, redis, ["DBSIZE"]);
-        CompareKeys(node, redis, "PERSIST");
+        CompareKeys(node, redis, "PERSIST", oracle);
     }
 
     /// <param name="expiry">The command that says whether a key expires.</param>
-    internal static void CompareKeys(RespClient node, RespClient redis, string expiry)
+    internal static void CompareKeys(RespClient node, RespClient redis, string expiry, Oracle oracle = Oracle.Redis7)
     {
         Compare(node, redis, ["KEYS *"]);
         foreach (var key in redis.Call("KEYS", "*").Texts())
@@ -150,7 +167,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
             [
                 $"TYPE {key}", $"GET {key}", $"HGETALL {key}", $"SMEMBERS {key}", $"LRANGE {key} 0 -1", $"ZRANGE {key} 0 -1 WITHSCORES",
                 $"XRANGE {key} - +", $"XINFO GROUPS {key}", $"{expiry} {key}",
-            ]);
+            ], oracle);
         }
     }
 
@@ -168,6 +185,15 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     // Redis's tree may have a node whose entries are all deleted.
     [GeneratedRegex("\"radix-tree-(keys|nodes)\"[,:] :[0-9]+, ")]
     private static partial Regex RadixTree();
+
+    [GeneratedRegex("^\"User [^ ]+ has no")]
+    private static partial Regex NamedUser();
+
+    /// <summary>Redis 7.0 has 17 digits for a score, and names no user. So beside it scores are compared as doubles, to the bit.</summary>
+    private static string Text(string command, RespValue reply, Oracle oracle) =>
+        oracle != Oracle.Redis7 ? Text(command, reply)
+        : command.EndsWith("0 -1 WITHSCORES", StringComparison.Ordinal) && !reply.IsError ? string.Join(' ', reply.ScoredTexts())
+        : NamedUser().Replace(Text(command, reply), "\"This user has no");
 
     private static string Text(string command, RespValue reply) =>
         command.StartsWith("XINFO STREAM", StringComparison.Ordinal) ? RadixTree().Replace(reply.ToString(), "")

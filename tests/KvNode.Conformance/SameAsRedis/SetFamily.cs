@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 internal static class SetFamily
@@ -17,7 +19,7 @@ internal static class SetFamily
             "SADD a 1 2; SADD b 3; SMOVE a b 1; SMEMBERS a; SMEMBERS b; SMOVE a b 9; SMOVE a a 2; SMOVE a a 9; SMOVE x b 1; SMOVE a c 2; EXISTS a; SMEMBERS c",
             "SET t 1; SADD t 1; SREM t 1; SCARD t; SMEMBERS t; SISMEMBER t 1; SMISMEMBER t 1; SPOP t; SPOP t 1; SRANDMEMBER t; SRANDMEMBER t 1; SSCAN t 0; SMOVE t a 1; SADD a 1; SMOVE a t 1; SMOVE x t 1; SMOVE a t 9",
             "SET t 1; SADD a 1; SINTER t a; SINTER a t; SINTER x t; SUNION t a; SDIFF a t; SINTERCARD 2 a t; SINTERSTORE t a; TYPE t; SUNIONSTORE d x; EXISTS d; HSET h f v; SADD h 1; SUNIONSTORE h a; TYPE h; GET a; HGET a f; HSET a f v",
-            "SADD s 1 2 3; EXPIRE s 100; SADD s 4; TTL s; SMOVE s d 1; TTL d; SUNIONSTORE s s; TTL s; OBJECT ENCODING s; SADD s a; OBJECT ENCODING s; COPY s e; SCARD e; RENAME e f; SCARD f; SCAN 0 TYPE set COUNT 100 MATCH f",
+            "Redis8 Valkey9: SADD s 1 2 3; EXPIRE s 100; SADD s 4; TTL s; SMOVE s d 1; TTL d; SUNIONSTORE s s; TTL s; OBJECT ENCODING s; SADD s a; OBJECT ENCODING s; COPY s e; SCARD e; RENAME e f; SCARD f; SCAN 0 TYPE set COUNT 100 MATCH f",
             "MULTI; SADD s 1; SCARD s; SMEMBERS s; SPOP s; EXEC; EVAL return(redis.call('SADD',KEYS[1],'5')) 1 s; EVAL return(redis.call('SMEMBERS',KEYS[1])) 1 s",
         ],
         [
@@ -25,5 +27,6 @@ internal static class SetFamily
             "SISMEMBER {key} {member}", "SMISMEMBER {key} {member} {member}", "SMOVE {key} {key} {member}", "SINTER {key} {key}", "SUNION {key} {key} {key}",
             "SDIFF {key} {key}", "SDIFF {key} {key} {key}", "SINTERSTORE {key} {key} {key}", "SUNIONSTORE {key} {key} {key}", "SDIFFSTORE {key} {key} {key}",
             "SINTERCARD 2 {key} {key}", "SINTERCARD 2 {key} {key} LIMIT 2", "SPOP {key} 9999", "DEL {key}", "SET {key} {text}", "TYPE {key}", "RENAME {key} {key}",
-        ]);
+        ])
+    { Oracles = [Oracle.Redis7, Oracle.Redis8, Oracle.Valkey9] };
 }

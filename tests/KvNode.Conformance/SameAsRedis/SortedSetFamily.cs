@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 /// <summary>Sorted sets. Random commands by name have keys of their own: Redis's answers are defined only where all scores are equal.</summary>
@@ -18,7 +20,7 @@ internal static class SortedSetFamily
             "ZADD z 1 a 2 b 3 c 4 d 5 e; ZRANGE z 2 4 BYSCORE; ZRANGE z (2 (4 BYSCORE; ZRANGE z 4 2 BYSCORE REV; ZRANGE z +inf -inf BYSCORE REV LIMIT 1 2 WITHSCORES; ZRANGE z -inf +inf BYSCORE LIMIT 1 -1; ZRANGE z 0 9 BYSCORE LIMIT -1 2; ZRANGE z 0 9 BYSCORE LIMIT 0 0; ZRANGE z 0 9 BYSCORE LIMIT 9 9",
             "ZADD z 1 a; ZRANGE z 0 -1 LIMIT 0 1; ZRANGE z 0 -1 LIMIT 0 -1; ZRANGE z 0 -1 LIMIT 0; ZRANGE z 0 -1 LIMIT x 1; ZRANGE z 0 -1 BYLEX WITHSCORES; ZRANGE z 0 -1 BYLEX BYSCORE; ZRANGE z 0 -1 REV REV; ZRANGE z 0 -1 FOO; ZRANGE z x 1 BYSCORE; ZRANGE z a b BYLEX; ZRANGE z x 1 FOO",
             "ZADD z 1 a 2 b 3 c 4 d 5 e; ZRANGEBYSCORE z 2 4; ZRANGEBYSCORE z (2 4 WITHSCORES LIMIT 1 1; ZREVRANGEBYSCORE z 4 2; ZREVRANGEBYSCORE z (4 2 LIMIT 0 1 WITHSCORES; ZRANGEBYSCORE z 4 2; ZRANGEBYSCORE z x 2; ZRANGEBYSCORE z '' 2; ZRANGEBYSCORE z ( 2; ZRANGEBYSCORE z 1 2 REV; ZRANGEBYSCORE x 1 y; ZRANGEBYSCORE z 1",
-            "ZADD z 1 a 2 b 3 c 4 d 5 e; ZCOUNT z 2 4; ZCOUNT z (2 (4; ZCOUNT z 4 2; ZCOUNT x 1 2; ZCOUNT x a 2; ZCOUNT z nan 2; ZCOUNT z \\x201 2; ZCOUNT z 2\\x20 3; ZCOUNT z (3 (3; ZCOUNT z 3 3; ZCOUNT z; ZCOUNT z 1 2 3; ZCOUNT z 1e400 5; ZCOUNT z -1e400 1e400",
+            "Redis8: ZADD z 1 a 2 b 3 c 4 d 5 e; ZCOUNT z 2 4; ZCOUNT z (2 (4; ZCOUNT z 4 2; ZCOUNT x 1 2; ZCOUNT x a 2; ZCOUNT z nan 2; ZCOUNT z \\x201 2; ZCOUNT z 2\\x20 3; ZCOUNT z (3 (3; ZCOUNT z 3 3; ZCOUNT z; ZCOUNT z 1 2 3; ZCOUNT z 1e400 5; ZCOUNT z -1e400 1e400",
             "ZADD z 0 a 0 aa 0 b 0 c 0 d 0 ''; ZRANGEBYLEX z - +; ZRANGEBYLEX z [a [c; ZRANGEBYLEX z (a (c; ZRANGEBYLEX z [aa +; ZRANGEBYLEX z - (b; ZRANGEBYLEX z + -; ZRANGEBYLEX z [c [a; ZRANGEBYLEX z - + LIMIT 1 2; ZRANGEBYLEX z - + LIMIT 4 -1; ZRANGEBYLEX z [ [; ZRANGEBYLEX z - -; ZRANGEBYLEX z + +",
             "ZADD z 0 a 0 aa 0 b 0 c 0 d; ZREVRANGEBYLEX z + -; ZREVRANGEBYLEX z [c [a; ZREVRANGEBYLEX z (c (a; ZREVRANGEBYLEX z [bb - LIMIT 1 1; ZREVRANGEBYLEX z [a [c; ZRANGE z [c (a BYLEX REV; ZRANGE z [a [c BYLEX LIMIT 1 9; ZLEXCOUNT z - +; ZLEXCOUNT z (a [c; ZLEXCOUNT z [x +; ZLEXCOUNT z a b; ZLEXCOUNT z -x +; ZLEXCOUNT x - +; ZLEXCOUNT x - b; ZRANGEBYLEX z - + WITHSCORES",
             "ZADD z 1 a 2 b 3 c 4 d 5 e; ZREMRANGEBYRANK z 1 2; ZRANGE z 0 -1; ZREMRANGEBYRANK z -1 -1; ZREMRANGEBYRANK z 5 9; ZREMRANGEBYRANK z x 1; ZREMRANGEBYRANK x 0 1; ZREMRANGEBYRANK z 0 -1; EXISTS z; ZREMRANGEBYRANK z 0",
@@ -45,5 +47,6 @@ internal static class SortedSetFamily
             "ZUNION 3 {key} {key} {key} WITHSCORES", "ZINTER 2 {key} {key} WITHSCORES", "ZDIFF 2 {key} {key} WITHSCORES", "ZINTERCARD 2 {key} {key}",
             "ZADD lex 0 {field} 0 {text} 0 {text}", "ZRANGEBYLEX lex [{text} +", "ZREVRANGEBYLEX lex ({text} - LIMIT 1 3", "ZLEXCOUNT lex - ({text}", "ZREMRANGEBYLEX lex [{text} ({text}",
             "DEL {key}", "SET {key} {text}", "TYPE {key}", "OBJECT ENCODING {key}", "RENAME {key} {key}", "COPY {key} {key}",
-        ]);
+        ])
+    { Oracles = [Oracle.Redis8, Oracle.Valkey9] };
 }

@@ -28,7 +28,6 @@ public sealed class WaitingTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         "1> BLPOP k -1; 1> BLPOP k x; 1> BLPOP k 1e-2; 1> BLMPOP x 1 k LEFT; 1> BLMPOP 0 0 k LEFT; 1> BLMPOP 0 1 k UP; 1> BLMOVE a b UP LEFT 0; 1> BLPOP k",
         "1> SET s 1; 1> BLPOP s 0; 1> BLPOP k s 0; 1> RPUSH k a; 1> BLPOP k s 0; 1> BLMOVE s k LEFT LEFT 0; 1> RPUSH k b; 1> BLMOVE k s LEFT LEFT 0; 1> BRPOPLPUSH k k 0; 1> LRANGE k 0 -1",
         "1> MULTI; 1> BLPOP k 0; 1> BLMOVE a b LEFT LEFT 0; 1> BRPOPLPUSH a b 0; 1> BLMPOP 0 1 k LEFT; 1> RPUSH k x; 1> BRPOP k 0; 1> EXEC",
-        "1> EVAL return(redis.call('BLMPOP',0,1,'k','LEFT')) 0; 1> EVAL return(redis.call('BLPOP','k',0)) 0; 1> RPUSH k a; 1> EVAL return(redis.call('BLMPOP',0,1,'k','LEFT')) 0",
         "1~ BZPOPMIN k 0; 2~ BZPOPMAX k 0; 3~ BLPOP k 0; 4> ZADD k 1 a 2.5 b 3 c; 1<; 2<; 4> ZRANGE k 0 -1; 4> DEL k; 4> RPUSH k x; 3<",
         "1~ BZMPOP 0 2 a b MAX COUNT 2; 2> ZADD b 1 x 2 y 3 z; 1<; 2> ZRANGE b 0 -1; 1~ BZPOPMIN a c 0; 2> ZADD s 1 m; 2> ZRANGESTORE c s 0 -1; 1<",
         "1> BZPOPMIN k 0.01; 1> BZPOPMAX k j 0.01; 1> BZMPOP 0.01 1 k MIN; 1> BZPOPMIN k -1; 1> BZPOPMIN k x; 1> BZMPOP x 1 k MIN; 1> BZMPOP 0 0 k MIN; 1> BZMPOP 0 1 k UP",
@@ -39,7 +38,6 @@ public sealed class WaitingTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         "2> XGROUP CREATE s g $ MKSTREAM; 2> XGROUP CREATE s h $; 1~ XREADGROUP GROUP g a BLOCK 0 STREAMS s >; 3~ XREADGROUP GROUP h b BLOCK 0 STREAMS s >; 4~ XREAD BLOCK 0 STREAMS s $; 2> XADD s 1-1 a 1; 1<; 3<; 4<",
         "1> XREAD BLOCK 5 STREAMS s $; 1> XADD s 1-1 a 1; 1> XREAD BLOCK 5 STREAMS s $; 1> XGROUP CREATE s g $; 1> XREADGROUP GROUP g a BLOCK 5 STREAMS s >; 1> XREADGROUP GROUP g a BLOCK 0 STREAMS s 0",
         "1~ XREAD BLOCK 0 STREAMS s $; 2> SET s x; 2> DEL s; 2> XADD t 2-1 a 1; 2> RENAME t s; 1<",
-        "2> ACL SETUSER u on nopass ~* +@all; 1> AUTH u x; 1~ BLPOP k 0; 2> ACL SETUSER u resetkeys -blpop; 2> RPUSH k a; 1<; 1> BLPOP k 0; 1> GET k; 2> ACL DELUSER u",
     ];
 
     [Theory]
@@ -49,6 +47,17 @@ public sealed class WaitingTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         foreach (var protocol in (int[])[2, 3])
         {
             Assert.Equal(Run(fixture.Redis.Port, script, protocol), Run(fixture.Node.Port, script, protocol));
+        }
+    }
+
+    [Theory]
+    [InlineData("1> EVAL return(redis.call('BLMPOP',0,1,'k','LEFT')) 0; 1> EVAL return(redis.call('BLPOP','k',0)) 0; 1> RPUSH k a; 1> EVAL return(redis.call('BLMPOP',0,1,'k','LEFT')) 0")]
+    [InlineData("2> ACL SETUSER u on nopass ~* +@all; 1> AUTH u x; 1~ BLPOP k 0; 2> ACL SETUSER u resetkeys -blpop; 2> RPUSH k a; 1<; 1> BLPOP k 0; 1> GET k; 2> ACL DELUSER u")]
+    public void ClientsAreServedAsByTheNewerServers(string script)
+    {
+        foreach (var (oracle, protocol) in from oracle in (Oracle[])[Oracle.Redis8, Oracle.Valkey9] from protocol in (int[])[2, 3] select (oracle, protocol))
+        {
+            Assert.Equal(Run(fixture.Server(oracle).Port, script, protocol), Run(fixture.Node.Port, script, protocol));
         }
     }
 

@@ -50,7 +50,7 @@ public class CommandIntrospectionTests
     [InlineData("COMMAND INFO get|x config|nope", "*2\r\n$-1\r\n$-1\r\n")]
     [InlineData("COMMAND DOCS nope get|x", "*0\r\n")]
     [InlineData("COMMAND GETKEYS", "-ERR wrong number of arguments for 'command|getkeys' command\r\n")]
-    [InlineData("COMMAND GETKEYS get", "-ERR wrong number of arguments for 'command|getkeys' command\r\n")]
+    [InlineData("COMMAND GETKEYS get", "-ERR Invalid number of arguments specified for command\r\n")]
     [InlineData("COMMAND GETKEYS get a", "*1\r\n$1\r\na\r\n")]
     [InlineData("COMMAND GETKEYS mget a b", "*2\r\n$1\r\na\r\n$1\r\nb\r\n")]
     [InlineData("COMMAND GETKEYS mset a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n")]

@@ -30,6 +30,17 @@ public class CommandRedisTests
         ("sort_ro", "key specifications", KeyOfSort, "only the key that is sorted stands at a fixed place"),
         ("georadius", "key specifications", FirstKey, "the key behind the option STORE has no specification"),
         ("georadiusbymember", "key specifications", FirstKey, "the key behind the option STORE has no specification"),
+        ("blpop", "flags", """["write","blocking"]""", "since 7.2 a script may call it"),
+        ("brpop", "flags", """["write","blocking"]""", "since 7.2 a script may call it"),
+        ("blmove", "flags", """["write","denyoom","blocking"]""", "since 7.2 a script may call it"),
+        ("brpoplpush", "flags", """["write","denyoom","blocking"]""", "since 7.2 a script may call it"),
+        ("bzpopmin", "flags", """["write","blocking","fast"]""", "since 7.2 a script may call it"),
+        ("bzpopmax", "flags", """["write","blocking","fast"]""", "since 7.2 a script may call it"),
+        ("wait", "flags", """[]""", "since 7.2 a script may call it"),
+        ("zrank", "arity", "-3", "since 7.2 it takes WITHSCORE"),
+        ("zrevrank", "arity", "-3", "since 7.2 it takes WITHSCORE"),
+        ("command|getkeys", "arity", "-3", "since 7.2 it takes a command without arguments"),
+        ("command|getkeysandflags", "arity", "-3", "since 7.2 it takes a command without arguments"),
         ("keys", "arity", "-2", "KEYS takes PIVOT, LIMIT, DESC and WITHVALUES"),
         ("keys", "tips", """["request_policy:all_shards"]""", "the order of our KEYS is that of the bytes"),
         ("migrate", "key specifications",
@@ -78,7 +89,7 @@ public class CommandRedisTests
         }
 
         var expected = Differences.Select(entry => $"{entry.Name}: {entry.Element}: {entry.Ours}");
-        Assert.Equal(expected, found);
+        Assert.Equal(expected.Order(StringComparer.Ordinal), found.Order(StringComparer.Ordinal));
         Assert.True(compared > 30, $"{compared} compared");
         Assert.DoesNotContain(Own, golden.ContainsKey);
     }

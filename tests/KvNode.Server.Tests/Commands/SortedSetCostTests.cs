@@ -109,7 +109,7 @@ public sealed class SortedSetCostTests : IDisposable
         var state = new ClusterState(CommandTable.Default);
         using var host = new ScriptHost(CommandTable.Default, state);
         using var view = _store.Store.OpenView();
-        host.Begin(view, writes: null, level: 0, channels: null, cursors: null, state.Users.Default.Rights, Walked, seed: 1);
+        host.Begin(view, writes: null, level: 1, channels: null, cursors: null, state.Users.Default, Walked, seed: 1);
         Assert.True(Script.TryCompile("return redis.call('ZRANK', 'many', '000003')"u8, out var script, out _));
         var outcome = script.Run(host, [], [], new ScriptSettings { StepsMax = 1_000_000, BytesMax = 1_000_000 });
         Assert.StartsWith("-ERR the commands of a script may go through", Wire.Text(outcome.Reply), StringComparison.Ordinal);

@@ -6,7 +6,7 @@ namespace KvNode.Commands.Types.Common;
 /// <remarks>In RESP3 a member and its score are an array of their own.</remarks>
 internal sealed class MemberReply(RespWriter reply, bool hasScores) : IDisposable
 {
-    private readonly RespWriter _found = new(reply.Protocol) { BytesMax = reply.BytesMax };
+    private readonly RespWriter _found = new(reply.Protocol) { BytesMax = reply.BytesMax, FollowsRedis70 = reply.FollowsRedis70 };
     private long _members;
 
     public static void WriteHeader(RespWriter reply, long members, bool hasScores) =>

@@ -11,10 +11,11 @@ internal static class MemberScan
     private const int SmallCollectionItems = 512;
 
     /// <param name="writeValue">Null: members have no values.</param>
-    public static ReadCommand Row(string name, CommandGroup group, string summary, ValueKind tag, ValueWriter? writeValue) =>
-        new(name, -3, KeySpec.At(1), CommandFlags.None, group, summary, (ref cx) => Scan(ref cx, tag, writeValue))
+    /// <param name="namesOnlyWord">The option that leaves the values out.</param>
+    public static ReadCommand Row(string name, CommandGroup group, string summary, ValueKind tag, ValueWriter? writeValue, string? namesOnlyWord = null) =>
+        new(name, -3, KeySpec.At(1), CommandFlags.None, group, summary, (ref cx) => Scan(ref cx, tag, writeValue, namesOnlyWord))
         {
-            Syntax = "key cursor [MATCH pattern] [COUNT count]",
+            Syntax = "key cursor [MATCH pattern] [COUNT count]" + (namesOnlyWord is null ? "" : $" [{namesOnlyWord}]"),
             Complexity = "O(1) for every call. O(N) for a whole walk, where N is the number of items.",
             Since = "2.8.0",
             Tips = ["nondeterministic_output"],
@@ -22,9 +23,9 @@ internal static class MemberScan
             CursorAt = 2,
         };
 
-    private static void Scan(ref ReadContext cx, ValueKind tag, ValueWriter? writeValue)
+    private static void Scan(ref ReadContext cx, ValueKind tag, ValueWriter? writeValue, string? namesOnlyWord)
     {
-        using var walk = new ScanWalk(cx.Cursors, cx.Db);
+        using var walk = new ScanWalk(cx.Cursors, cx.Db) { NamesOnlyWord = namesOnlyWord };
         if (!ScanWalk.TryParseCursor(cx.Args[2], cx.Reply, out var cursor))
         {
             return;
@@ -50,7 +51,7 @@ internal static class MemberScan
             if (names.IsLive && walk.Matches(names.Name))
             {
                 walk.Add(names.Name);
-                if (writeValue is not null)
+                if (writeValue is not null && !walk.IsNamesOnly)
                 {
                     walk.Add(names.Value, writeValue);
                 }

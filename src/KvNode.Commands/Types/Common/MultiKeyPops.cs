@@ -49,7 +49,7 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
 
     /// <summary>BLPOP or BRPOP.</summary>
     public WriteCommand BlockingRow(string name, string summary, string complexity, string since, CommandFlags flags, bool isFront) =>
-        new(name, -3, new KeySpec(1, -2, 1), flags | CommandFlags.Blocking | CommandFlags.NoScript, group, summary, (ref cx) => PopOne(ref cx, isFront))
+        new(name, -3, new KeySpec(1, -2, 1), flags | CommandFlags.Blocking, group, summary, (ref cx) => PopOne(ref cx, isFront))
         {
             Syntax = "key [key ...] timeout",
             Complexity = complexity,

@@ -42,14 +42,22 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     /// <summary>The names that this call and the following ones may find.</summary>
     public KeyRange Range => new() { Start = _start, End = _end, HasEnd = _end is not null };
 
-    /// <summary>Reads a cursor as Redis does, with strtoul. False after the error has been written.</summary>
+    /// <summary>The option by which this command leaves out values or scores; null: it has none.</summary>
+    public string? NamesOnlyWord { get; init; }
+
+    /// <summary>The client has given that option.</summary>
+    public bool IsNamesOnly { get; private set; }
+
+    /// <summary>Reads a cursor as Redis does. Redis 7.0 also takes an empty or a negative one. False after the error has been written.</summary>
     public static bool TryParseCursor(ReadOnlySpan<byte> text, RespWriter reply, out ulong cursor)
     {
         cursor = 0;
+        text = reply.FollowsRedis70 ? text : text.TrimStart(" \t\n\v\f\r"u8);
         var isNegative = text.StartsWith("-"u8);
         var digits = isNegative || text.StartsWith("+"u8) ? text[1..] : text;
-        if (text.IsEmpty || (!digits.IsEmpty && char.IsAsciiDigit((char)digits[0])
-            && Utf8Parser.TryParse(digits, out cursor, out var consumed) && consumed == digits.Length))
+        var isNumber = !digits.IsEmpty && char.IsAsciiDigit((char)digits[0])
+            && Utf8Parser.TryParse(digits, out cursor, out var consumed) && consumed == digits.Length;
+        if (reply.FollowsRedis70 ? isNumber || text.IsEmpty : isNumber && (!isNegative || cursor == 0))
         {
             cursor = isNegative ? 0 - cursor : cursor;
             return true;
@@ -62,10 +70,19 @@ internal sealed class ScanWalk(ScanCursors cursors, KeyspaceView view) : IDispos
     /// <param name="optionsAt">Position of the first option among the arguments.</param>
     public bool TryBegin(CommandArgs args, int optionsAt, bool hasTypes, ulong cursor, RespWriter reply)
     {
-        _found.BytesMax = reply.BytesMax;
-        for (var i = optionsAt; i < args.Count; i += 2)
+        (_found.BytesMax, _found.FollowsRedis70) = (reply.BytesMax, reply.FollowsRedis70);
+        for (var i = optionsAt; i < args.Count; i++)
         {
-            var error = i + 1 < args.Count ? ReadOption(args[i], args[i + 1], hasTypes) : RespError.Syntax;
+            var word = args[i];
+            if (!reply.FollowsRedis70 && NamesOnlyWord is not null && Ascii.EqualsIgnoreCase(word, NamesOnlyWord))
+            {
+                IsNamesOnly = true;
+                continue;
+            }
+
+            var error = !reply.FollowsRedis70 && Ascii.EqualsIgnoreCase(word, "NOVALUES"u8) ? "ERR NOVALUES option can only be used in HSCAN"u8
+                : ++i < args.Count ? ReadOption(word, args[i], hasTypes)
+                : RespError.Syntax;
             if (!error.IsEmpty)
             {
                 return reply.Refuse(error);

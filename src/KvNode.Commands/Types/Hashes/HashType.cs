@@ -22,7 +22,7 @@ internal sealed class HashType() : PlainType(ItemParts.Both, (4, RdbForm.Strings
     public override CommandSpec[] Commands => [.. HashCommands.Table];
 
     public override CommandSpec ScanCommand => MemberScan.Row(
-        "HSCAN", "hash", "Returns some fields of a hash with their values, and the cursor with which to ask for more.", Tag, AnswerValue);
+        "HSCAN", "hash", "Returns some fields of a hash with their values, and the cursor with which to ask for more.", Tag, AnswerValue, "NOVALUES");
 
     public static void AnswerValue(RespWriter reply, ReadOnlySpan<byte> stored) => reply.Bulk(stored);
 

@@ -30,7 +30,7 @@ internal static class BlockingListCommands
         Pops.BlockingRow(name, summary, "O(N) where N is the number of keys.", "2.0.0", CommandFlags.None, isFront);
 
     private static WriteCommand MoveRow(string name, int arity, string syntax, string since, WaitRule rule, WriteHandler run) =>
-        new(name, arity, new KeySpec(1, 2, 1), CommandFlags.Blocking | CommandFlags.NoScript | CommandFlags.DenyOutOfSpace, "list",
+        new(name, arity, new KeySpec(1, 2, 1), CommandFlags.Blocking | CommandFlags.DenyOutOfSpace, "list",
             "Takes an element from an end of one list to an end of another, or waits for one.", run)
         {
             Syntax = syntax,

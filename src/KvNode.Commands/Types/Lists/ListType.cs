@@ -2,6 +2,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Lists.Sorting;
 using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists;
@@ -10,6 +11,9 @@ namespace KvNode.Commands.Types.Lists;
 internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.Strings), (10, RdbForm.ZipList), (14, RdbForm.ZipLists), (18, RdbForm.ListPacks))
 {
     public const ValueKind Tag = (ValueKind)2;
+
+    // Redis's list-max-listpack-size of -2.
+    private const int PackedBytesMax = 8192;
 
     public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "l", MetadataBytes = 8, Packing = ItemPacking.Numbered };
 
@@ -25,7 +29,36 @@ internal sealed class ListType() : PlainType(ItemParts.Value, (1, RdbForm.String
 
     public override OwnOrder? SortOrder => OwnOrder.Items;
 
-    public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key) => "quicklist"u8;
+    public override ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key)
+    {
+        // No element takes less than two bytes.
+        var list = db.List(key);
+        if (list.Count > PackedBytesMax / 2)
+        {
+            return "quicklist"u8;
+        }
+
+        using var packed = new RespWriter();
+        using var elements = list.Scan(0, list.Count);
+        while (elements.MoveNext())
+        {
+            if (ListPack.HeaderBytes + packed.Length + elements.Value.Length >= PackedBytesMax)
+            {
+                return "quicklist"u8;
+            }
+
+            if (CommandNumbers.TryParse(elements.Value, out var number))
+            {
+                ListPackWriter.Write(packed, number);
+            }
+            else
+            {
+                ListPackWriter.Write(packed, elements.Value);
+            }
+        }
+
+        return "listpack"u8;
+    }
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("RPUSH"u8, key, ref items, sink);
 

@@ -11,8 +11,10 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
 {
     public const ValueKind Tag = (ValueKind)3;
 
-    // Redis's set-max-intset-entries.
+    // Redis's set-max-intset-entries, set-max-listpack-entries and set-max-listpack-value.
     private const int PackedNumbersMax = 512;
+    private const int PackedMembersMax = 128;
+    private const int PackedBytesMax = 64;
 
     public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "m", Packing = ItemPacking.ByName };
 
@@ -33,16 +35,15 @@ internal sealed class SetType() : PlainType(ItemParts.Name, (2, RdbForm.Strings)
             return "hashtable"u8;
         }
 
+        var (areNumbers, areShort) = (true, set.Count <= PackedMembersMax);
         using var members = set.Scan();
-        while (members.MoveNext())
+        while ((areNumbers || areShort) && members.MoveNext())
         {
-            if (!CommandNumbers.TryParse(members.Name, out _))
-            {
-                return "hashtable"u8;
-            }
+            areNumbers &= CommandNumbers.TryParse(members.Name, out _);
+            areShort &= members.Name.Length <= PackedBytesMax;
         }
 
-        return "intset"u8;
+        return areNumbers ? "intset"u8 : areShort ? "listpack"u8 : "hashtable"u8;
     }
 
     public override void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink) => AddAll("SADD"u8, key, ref items, sink);

@@ -49,9 +49,9 @@ internal static class SortedSetCommands
         };
 
     private static ReadCommand Ranking(string name, string summary, ReadHandler run) =>
-        new(name, 3, KeySpec.At(1), CommandFlags.Fast, Group, summary, run)
+        new(name, -3, KeySpec.At(1), CommandFlags.Fast, Group, summary, run)
         {
-            Syntax = "key member",
+            Syntax = "key member [WITHSCORE]",
             Complexity = "O(log(N)) where N is the number of members.",
             Since = "2.0.0",
             Work = MemberRange.EstimateRank,
@@ -163,20 +163,49 @@ internal static class SortedSetCommands
 
     private static void Rank(ref ReadContext cx, bool isReverse)
     {
-        using var set = cx.SortedSet(cx.Args[1]);
-        if (set.IsWrongType)
+        var hasScore = cx.Args.Count > 3;
+        if (cx.Args.Count > 4)
         {
-            return;
+            RespError.WrongArity(cx.Reply, isReverse ? "ZREVRANK" : "ZRANK");
         }
-
-        if (!set.TryGetScore(cx.Args[2], out var score))
+        else if (hasScore && !cx.Args.HasWord(3, "WITHSCORE"u8))
         {
-            cx.Reply.Null();
-            return;
+            cx.Reply.Error(RespError.Syntax);
         }
+        else
+        {
+            using var set = cx.SortedSet(cx.Args[1]);
+            if (set.IsWrongType)
+            {
+                return;
+            }
 
-        var rank = set.RankOf(score, cx.Args[2]);
-        cx.Reply.Integer(isReverse ? set.Count - 1 - rank : rank);
+            var isMember = set.TryGetScore(cx.Args[2], out var score);
+            var rank = isMember ? set.RankOf(score, cx.Args[2]) : 0;
+            AnswerRank(cx.Reply, isMember, isReverse ? set.Count - 1 - rank : rank, hasScore ? score : null);
+        }
+    }
+
+    /// <param name="score">Null: the client has not asked for it.</param>
+    private static void AnswerRank(RespWriter reply, bool isMember, long rank, double? score)
+    {
+        switch (isMember, score)
+        {
+            case (false, null):
+                reply.Null();
+                break;
+            case (false, _):
+                reply.NullArray();
+                break;
+            case (true, null):
+                reply.Integer(rank);
+                break;
+            case (true, { } known):
+                reply.ArrayHeader(2);
+                reply.Integer(rank);
+                reply.Double(known);
+                break;
+        }
     }
 
     private static void NotifyAdd(in CommandEvents events)

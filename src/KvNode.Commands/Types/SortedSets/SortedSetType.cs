@@ -38,7 +38,7 @@ internal sealed class SortedSetType() : PlainType(
     ];
 
     public override CommandSpec ScanCommand => MemberScan.Row(
-        "ZSCAN", "sorted-set", "Returns some members of a sorted set with their scores, and the cursor with which to ask for more.", Tag, AnswerScore);
+        "ZSCAN", "sorted-set", "Returns some members of a sorted set with their scores, and the cursor with which to ask for more.", Tag, AnswerScore, "NOSCORES");
 
     public override OwnOrder? SortOrder => OwnOrder.Score;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -33,12 +34,9 @@ internal static class IntrospectionCommands
         Listing("DOCS", "[command-name [command-name ...]]", "7.0.0", "Documents the commands named, or all.", Document),
         Listing("LIST", "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]", "7.0.0",
             "Returns the names of all commands, or of those of a category or a pattern.", List),
-        new LocalCommand("COMMAND|GETKEYS", -4, Anytime, "server", "Returns the keys a whole command names.", GetKeys)
-        {
-            Syntax = "command arg [arg ...]",
-            Complexity = "O(N) where N is the number of arguments.",
-            Acl = AclCategories.Connection,
-        },
+        KeysRow("GETKEYS", "2.8.13", ClusterLevel.First, "Returns the keys a whole command names.", static (ref cx) => GetKeys(ref cx, hasFlags: false)),
+        KeysRow("GETKEYSANDFLAGS", "7.0.0", ClusterLevel.Second, "Returns the keys a whole command names, and its access to each.",
+            static (ref cx) => GetKeys(ref cx, hasFlags: true)),
         new LocalCommand("COMMAND|HELP", 2, Anytime, "server", "Prints this help.",
             (ref LocalContext cx) => CommandHelp.Write(cx.Reply, "COMMAND"))
         {
@@ -55,6 +53,16 @@ internal static class IntrospectionCommands
             Complexity = "O(N) where N is the number of commands.",
             Acl = AclCategories.Connection,
             Tips = ["nondeterministic_output_order"],
+        };
+
+    private static LocalCommand KeysRow(string name, string since, int level, string summary, LocalHandler run) =>
+        new($"COMMAND|{name}", -3, Anytime, "server", summary, run)
+        {
+            Syntax = "command [arg [arg ...]]",
+            Since = since,
+            Level = level,
+            Complexity = "O(N) where N is the number of arguments.",
+            Acl = AclCategories.Connection,
         };
 
     private static void DescribeAll(ref LocalContext cx)
@@ -141,41 +149,50 @@ internal static class IntrospectionCommands
         }
     }
 
-    private static void GetKeys(ref LocalContext cx)
+    private static void GetKeys(ref LocalContext cx, bool hasFlags)
     {
         var command = cx.Args.From(2);
-        if (!CommandTable.Default.TryFindForClients(command, out var row))
+        var error = !CommandTable.Default.TryFindForClients(command, out var row) ? RespError.GetKeysInvalidCommand
+            : !row.HasKeys || row.KeyAccess == KeyAccess.NotKey ? RespError.GetKeysNoKeys
+            : !row.ArityFits(command.Count) ? RespError.GetKeysArity
+            : default;
+        var keys = error.IsEmpty ? KeysOf(row!, command) : [];
+        if (keys.Count == 0 && !(error.IsEmpty && row!.Flags.HasFlag(CommandFlags.NoMandatoryKeys)))
         {
-            cx.Reply.Error(RespError.GetKeysInvalidCommand);
+            cx.Reply.Error(error.IsEmpty ? RespError.GetKeysInvalidArguments : error);
+            return;
         }
-        else if (KeysFit(row, command, cx.Reply))
+
+        cx.Reply.ArrayHeader(keys.Count);
+        foreach (var key in keys)
         {
-            var keys = CommandKeys.Of(row, command);
-            cx.Reply.ArrayHeader(keys.Count);
-            foreach (var key in keys)
+            if (hasFlags)
+            {
+                cx.Reply.ArrayHeader(2);
+                cx.Reply.Bulk(command[key.At]);
+                CommandDescription.WriteAccess(cx.Reply, key.Access & ~KeyAccess.Variable);
+            }
+            else
             {
                 cx.Reply.Bulk(command[key.At]);
             }
         }
     }
 
-    /// <summary>Whether the arguments say where the keys are; false after the error has been written.</summary>
-    private static bool KeysFit(CommandSpec row, CommandArgs command, RespWriter reply)
+    /// <returns>None if the arguments do not say where the keys are.</returns>
+    private static List<CommandKeys.Place> KeysOf(CommandSpec row, CommandArgs command)
     {
-        if (!row.HasKeys || row.KeyAccess == KeyAccess.NotKey)
+        if (row.ListedKeysAt?.Invoke(command) is { } first and not 0)
         {
-            return reply.Refuse(RespError.GetKeysNoKeys);
-        }
-
-        var hasFixedKey = row.Keys.First > 0;
-        if ((hasFixedKey && !row.ArityFits(command.Count)) || (row.KeyWordFrom > 0 && !new KeyPositions(row, command).MoveNext()))
-        {
-            return reply.Refuse(RespError.GetKeysArity);
+            return first < 0 ? [] : [.. Enumerable.Range(first, command.Count - first).Select(at => new CommandKeys.Place(at, row.KeyAccess))];
         }
 
         var countAt = row.KeyCountAt;
-        return countAt == 0
-            || (command.Count > countAt && CommandNumbers.TryParse(command[countAt], out var count) && count >= 0 && count <= (command.Count - countAt - 1) / row.KeyCountStep)
-            || reply.Refuse(hasFixedKey ? "ERR Invalid arguments specified for command"u8 : RespError.GetKeysArity);
+        if (countAt > 0 && !(CommandNumbers.TryParse(command[countAt], out var count) && count > 0 && count <= (command.Count - countAt - 1) / row.KeyCountStep))
+        {
+            return [];
+        }
+
+        return CommandKeys.Of(row, command);
     }
 }

@@ -44,7 +44,7 @@ internal static class NodeInfo
         {
             queryMax = Math.Max(queryMax, client.QueryBufferBytes);
             outputMax = Math.Max(outputMax, client.OutputBufferBytes);
-            blocked += client.Wait is null ? 0 : 1;
+            blocked += client.IsBlocked ? 1 : 0;
         }
 
         to.Add("connected_clients", node.Clients.Count);

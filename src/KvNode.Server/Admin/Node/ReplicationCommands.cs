@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
 
@@ -16,19 +17,21 @@ internal static class ReplicationCommands
             Since = "2.8.12",
             Acl = AclCategories.Admin | AclCategories.Dangerous,
         },
-        new AsyncCommand("WAIT", 3, KeySpec.None, CommandFlags.NoScript, "generic",
+        new AsyncCommand("WAIT", 3, KeySpec.None, CommandFlags.None, "generic",
             "Waits until so many other nodes have on disk what was written before, and returns their number.", WaitAsync)
         {
             Syntax = "numreplicas timeout",
             Since = "3.0.0",
+            RunInScript = WaitInScript,
             Acl = AclCategories.Connection,
             Tips = ["request_policy:all_shards", "response_policy:agg_min"],
         },
-        new AsyncCommand("WAITAOF", 4, KeySpec.None, CommandFlags.NoScript, "generic",
+        new AsyncCommand("WAITAOF", 4, KeySpec.None, CommandFlags.None, "generic",
             "As WAIT; it also says whether the writes are on this node's disk.", WaitForDisksAsync)
         {
             Syntax = "numlocal numreplicas timeout",
             Since = "7.2.0",
+            RunInScript = WaitForDisksInScript,
             Acl = AclCategories.Connection,
             Tips = ["request_policy:all_shards", "response_policy:agg_min"],
         },
@@ -78,11 +81,7 @@ internal static class ReplicationCommands
 
     private static async ValueTask WaitAsync(AsyncContext cx)
     {
-        if (!CommandNumbers.TryParse(cx.Args[1], out var wanted))
-        {
-            cx.Reply.Error(RespError.NotInteger);
-        }
-        else if (TryReadTimeout(cx.Args[2], cx.Reply, out var timeout) && await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
+        if (TryReadWait(cx.Args, cx.Reply, out var wanted, out var timeout) && await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
         {
             cx.Reply.Integer(replicas);
         }
@@ -90,24 +89,47 @@ internal static class ReplicationCommands
 
     private static async ValueTask WaitForDisksAsync(AsyncContext cx)
     {
-        if (!CommandNumbers.TryParse(cx.Args[1], out var local) || local is < 0 or > 1)
+        var written = cx.Control.Status.AppliedIndex;
+        if (TryReadDiskWait(cx.Args, cx.Reply, out var wanted, out var timeout) && await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
         {
-            cx.Reply.Error("ERR value is out of range, must between 0 and 1"u8);
+            cx.Reply.ArrayHeader(2);
+            cx.Reply.Integer(cx.Control.Status.DurableIndex >= written ? 1 : 0);
+            cx.Reply.Integer(replicas);
         }
-        else if (!CommandNumbers.TryParse(cx.Args[2], out var wanted) || wanted < 0)
+    }
+
+    /// <summary>Every node must give a script the same answer, so it counts no node.</summary>
+    private static void WaitInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        if (TryReadWait(args.CopyFrom(0), reply, out _, out _))
         {
-            cx.Reply.Error("ERR value is out of range, must be positive"u8);
+            reply.Integer(0);
         }
-        else if (TryReadTimeout(cx.Args[3], cx.Reply, out var timeout))
+    }
+
+    /// <inheritdoc cref="WaitInScript"/>
+    private static void WaitForDisksInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        if (TryReadDiskWait(args.CopyFrom(0), reply, out _, out _))
         {
-            var written = cx.Control.Status.AppliedIndex;
-            if (await WaitForReplicasAsync(cx, wanted, timeout) is { } replicas)
-            {
-                cx.Reply.ArrayHeader(2);
-                cx.Reply.Integer(cx.Control.Status.DurableIndex >= written ? 1 : 0);
-                cx.Reply.Integer(replicas);
-            }
+            reply.ArrayHeader(2);
+            reply.Integer(0);
+            reply.Integer(0);
         }
+    }
+
+    private static bool TryReadWait(byte[][] args, RespWriter reply, out long wanted, out long timeout)
+    {
+        timeout = 0;
+        return CommandNumbers.TryParse(args[1], out wanted) ? TryReadTimeout(args[2], reply, out timeout) : reply.Refuse(RespError.NotInteger);
+    }
+
+    private static bool TryReadDiskWait(byte[][] args, RespWriter reply, out long wanted, out long timeout)
+    {
+        (wanted, timeout) = (0, 0);
+        return !CommandNumbers.TryParse(args[1], out var local) || local is < 0 or > 1 ? reply.Refuse("ERR value is out of range, must between 0 and 1"u8)
+            : !CommandNumbers.TryParse(args[2], out wanted) || wanted < 0 ? reply.Refuse("ERR value is out of range, must be positive"u8)
+            : TryReadTimeout(args[3], reply, out timeout);
     }
 
     private static bool TryReadTimeout(byte[] text, RespWriter reply, out long milliseconds)

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
@@ -9,35 +10,35 @@ namespace KvNode.Server.Admin;
 /// <summary>INFO in a script. All nodes must give the same answer, so it has only the fields that follow from the replicated state.</summary>
 internal static class ScriptInfo
 {
-    private static readonly (string Name, Action<InfoFields, KeyspaceView> Write)[] Sections =
+    private static readonly (string Name, Action<InfoFields, KeyspaceView, Version> Write)[] Sections =
     [
-        ("Server", static (to, _) => to.Add("redis_version", ProductVersion.Redis)),
-        ("Memory", static (to, view) =>
+        ("Server", static (to, _, version) => to.Add("redis_version", version.ToString())),
+        ("Memory", static (to, view, _) =>
         {
             var settings = ClusterSettings.In(view);
             to.AddBytes("maxmemory", settings.MaxMemoryBytes);
             to.Add("maxmemory_policy", settings.EvictionPolicy);
         }),
-        ("Persistence", static (to, _) => to.AddConstants("loading:0 aof_enabled:1")),
+        ("Persistence", static (to, _, _) => to.AddConstants("loading:0 aof_enabled:1")),
 
         // Scripts ask for it to learn whether they may write.
-        ("Replication", static (to, _) => to.Add("role", "master")),
-        ("Keyspace", Keyspace),
+        ("Replication", static (to, _, _) => to.Add("role", "master")),
+        ("Keyspace", static (to, view, _) => Keyspace(to, view)),
     ];
 
-    /// <inheritdoc cref="InfoReport.Write"/>
-    public static string Write(KeyspaceView view, ReadOnlySpan<string> wanted)
+    public static void Write(CommandArgs args, KeyspaceView view, RespWriter reply)
     {
+        var wanted = InfoReport.WantedSections(args);
         var text = new StringBuilder();
         foreach (var (name, write) in Sections)
         {
             if (InfoReport.IsWanted(name, isInDefault: true, wanted))
             {
-                write(InfoReport.Begin(text, name), view);
+                write(InfoReport.Begin(text, name), view, reply.FollowsRedis70 ? RedisVersion.OfFirstLevel : RedisVersion.Current);
             }
         }
 
-        return text.ToString();
+        reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
     }
 
     private static void Keyspace(InfoFields to, KeyspaceView view)

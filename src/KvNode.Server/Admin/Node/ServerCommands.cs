@@ -16,7 +16,7 @@ internal static class ServerCommands
             Syntax = "[section [section ...]]",
             Acl = AclCategories.Dangerous,
             Tips = ["nondeterministic_output", "request_policy:all_shards", "response_policy:special"],
-            RunInScript = static (args, view, reply) => reply.VerbatimText(Encoding.UTF8.GetBytes(ScriptInfo.Write(view, InfoReport.WantedSections(args)))),
+            RunInScript = ScriptInfo.Write,
         },
         new ReadCommand("TIME", 1, KeySpec.None, Anytime | CommandFlags.Fast, "server",
             "Returns the cluster's time: seconds since 1970, and microseconds.", Time)

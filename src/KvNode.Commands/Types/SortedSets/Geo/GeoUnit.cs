@@ -48,9 +48,14 @@ internal static class GeoUnit
 
     public static void WritePoint(RespWriter reply, GeoPoint point)
     {
-        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
         reply.ArrayHeader(2);
-        reply.Double(text[..RespDouble.FormatDecimals(point.Longitude, text)]);
-        reply.Double(text[..RespDouble.FormatDecimals(point.Latitude, text)]);
+        WriteCoordinate(reply, point.Longitude);
+        WriteCoordinate(reply, point.Latitude);
+    }
+
+    private static void WriteCoordinate(RespWriter reply, double degrees)
+    {
+        Span<byte> text = stackalloc byte[RespDouble.TextBytesMax];
+        reply.Double(text[..(reply.FollowsRedis70 ? RespDouble.FormatDecimals(degrees, text) : ShortDouble.Write(degrees, text))]);
     }
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Strings.Bitmaps.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -29,7 +30,7 @@ internal static class BitCommands
         },
         new ReadCommand("BITCOUNT", -2, KeySpec.At(1), CommandFlags.None, "bitmap", "Counts the bits of a string that are 1.", Count)
         {
-            Syntax = "key [start end [BYTE | BIT]]",
+            Syntax = "key [start [end [BYTE | BIT]]]",
             Complexity = "O(N) where N is the length of the range.",
             Since = "2.6.0",
             Parts = static (args, ref parts) => FindRange(args, 2, ref parts),
@@ -120,32 +121,20 @@ internal static class BitCommands
 
     private static void Count(ref ReadContext cx)
     {
-        // As in Redis, the other words are wrong only where there is a key.
-        if (!StoredStrings.TryGet(ref cx, out var exists, out var text))
+        if (cx.Level < ClusterLevel.Second && KeyBeforeRange.TryAnswerCount(ref cx))
         {
             return;
         }
 
         var (start, end) = (0L, -1L);
-        if (!exists)
-        {
-            cx.Reply.Integer(0);
-        }
-        else if (cx.Args.Count is 3 or > 5)
+        if (cx.Args.Count > 5)
         {
             cx.Reply.Error(RespError.Syntax);
         }
-        else if (!TryGetNumber(cx.Args, 2, cx.Reply, ref start) || !TryGetNumber(cx.Args, 3, cx.Reply, ref end))
+        else if (TryGetNumber(cx.Args, 2, cx.Reply, ref start) && TryGetNumber(cx.Args, 3, cx.Reply, ref end)
+            && TryGetUnit(cx.Args, 4, cx.Reply, out var isInBits) && StoredStrings.TryGet(ref cx, out _, out var text))
         {
-            return;
-        }
-        else if (ByteRange.IsBackward(start, end))
-        {
-            cx.Reply.Integer(0);
-        }
-        else if (TryGetUnit(cx.Args, 4, cx.Reply, out var isInBits))
-        {
-            var range = BitRange.Of(start, end, isInBits, text.Length);
+            var range = BitRange.Of(start, end, isInBits, ByteRange.IsBackward(start, end) ? 0 : text.Length);
             cx.Db.Meter.Read(range.Bytes);
             cx.Reply.Integer(range.Count(text));
         }
@@ -165,22 +154,18 @@ internal static class BitCommands
             return;
         }
 
-        if (!StoredStrings.TryGet(ref cx, out var exists, out var text))
+        if (cx.Level < ClusterLevel.Second && KeyBeforeRange.TryAnswerAbsent(ref cx, bit == 1 ? -1 : 0))
         {
             return;
         }
 
         var (start, end) = (0L, -1L);
-        if (!exists)
-        {
-            cx.Reply.Integer(bit == 1 ? -1 : 0);
-        }
-        else if (cx.Args.Count > 6)
+        if (cx.Args.Count > 6)
         {
             cx.Reply.Error(RespError.Syntax);
         }
         else if (TryGetNumber(cx.Args, 3, cx.Reply, ref start) && TryGetUnit(cx.Args, 5, cx.Reply, out var isInBits)
-            && TryGetNumber(cx.Args, 4, cx.Reply, ref end))
+            && TryGetNumber(cx.Args, 4, cx.Reply, ref end) && StoredStrings.TryGet(ref cx, out var exists, out var text))
         {
             var range = BitRange.Of(start, end, isInBits, text.Length);
             var found = range.Find(text, isSet: bit == 1);
@@ -188,7 +173,7 @@ internal static class BitCommands
 
             // A string is followed by zeros, unless the client says where it ends.
             var isOpen = found < 0 && bit == 0 && cx.Args.Count < 5 && !range.IsEmpty;
-            cx.Reply.Integer(isOpen ? range.Last + 1 : found);
+            cx.Reply.Integer(!exists && bit == 0 ? 0 : isOpen ? range.Last + 1 : found);
         }
     }
 

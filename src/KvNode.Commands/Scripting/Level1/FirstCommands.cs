@@ -1,0 +1,23 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Commands.Scripting.Level1;
+
+/// <summary>The command table as a script of cluster level 1 sees it.</summary>
+internal static class FirstCommands
+{
+    public static bool ArityFits(CommandSpec spec, int count) => spec.Name switch
+    {
+        "ZRANK" or "ZREVRANK" => count == 3,
+        "COMMAND|GETKEYS" => count >= 4,
+        _ => spec.ArityFits(count),
+    };
+
+    public static bool IsForbidden(CommandSpec spec) =>
+        spec.Name is "BLPOP" or "BRPOP" or "BLMOVE" or "BRPOPLPUSH" or "BZPOPMIN" or "BZPOPMAX" or "WAIT" or "WAITAOF";
+
+    /// <summary>The error for XREAD and XREADGROUP with BLOCK; empty for all others.</summary>
+    public static ReadOnlySpan<byte> RefuseBlock(CommandSpec spec, CommandArgs args) => spec.Wait?.TryReadTime(args, out _) == true && spec.KeyWordFrom > 0
+        ? (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8]
+        : default;
+}

@@ -1,0 +1,23 @@
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+public sealed class MissingFamilyTests
+{
+    [Theory]
+    [InlineData("ARSET", "KvNode lacks the commands of arrays")]
+    [InlineData("vadd", "KvNode lacks the commands of vector sets")]
+    [InlineData("JSON.SET", "KvNode lacks the commands of JSON")]
+    [InlineData("FT._LIST", "KvNode lacks the commands of search")]
+    [InlineData("bf.add", "KvNode lacks the commands of Bloom filters")]
+    [InlineData("TS.ADD", "KvNode lacks the commands of time series")]
+    [InlineData("JSON.", "with args beginning with: 'k' ")]
+    [InlineData("JSON", "with args beginning with: 'k' ")]
+    [InlineData("VADD.X", "with args beginning with: 'k' ")]
+    [InlineData("", "with args beginning with: 'k' ")]
+    public void TheErrorNamesTheFamilyBehindTheUsualBeginning(string name, string rest)
+    {
+        using var runner = new CommandRunner();
+        Assert.Equal($"-ERR unknown command '{name}', {rest}\r\n", runner.Run(Wire.Bytes(name), Wire.Bytes("k")));
+    }
+}
