@@ -4,7 +4,7 @@ namespace KvNode;
 public static class RedisVersion
 {
     /// <summary>PERSISTED, because scripts can store it: another number needs another cluster level.</summary>
-    public static Version Current { get; } = new(7, 0, 15);
+    public static Version Current { get; } = new(7, 4, 7);
 
     /// <summary>PERSISTED. Scripts of cluster level 1 see it.</summary>
     public static Version OfFirstLevel { get; } = new(7, 0, 15);

@@ -33,6 +33,8 @@ public sealed class ScriptLevelTests
         ("return redis.call('BITCOUNT', 'b', -1, -2, 'FOO') .. ''", "0", "ERR syntax error"),
         ("return redis.call('BITPOS', 'l', 1, 'a')", "WRONGTYPE ", "ERR value is not an integer"),
         ("return type(os.clock())", "ERR user_script:1: Script attempted to access nonexistent global variable 'os'", "number"),
+        ("return redis.REDIS_VERSION .. ' ' .. bit.tohex(redis.REDIS_VERSION_NUM)", "7.0.15 0007000f", "7.4.7 00070407"),
+        ("return string.match(redis.call('INFO', 'server'), 'redis_version:(%S+)')", "7.0.15", "7.4.7"),
         ("return type(rawget(_G, 'server'))", "nil", "table"),
         ("return redis.pcall('JSON.GET', 'k').err", "ERR Unknown Redis command called from script",
             "ERR Unknown Redis command called from script, KvNode lacks the commands of JSON"),

@@ -20,6 +20,7 @@ public sealed partial class WebdisTests
         [104] = "a slash in front of a command in a body does no harm",
         [118] = "all other methods are refused alike",
         [122] = "a database that does not exist is an error",
+        [125] = "INFO keyspace has subexpiry, as in Redis 7.4",
         [129] = "a wrong password is told so",
         [130] = "rules name whole commands",
         [133] = "so does the list of commands that are always refused",

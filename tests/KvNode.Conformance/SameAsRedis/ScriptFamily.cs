@@ -20,7 +20,7 @@ internal static class ScriptFamily
             """EVAL local\x20v=redis.call('get',KEYS[1])\x20if\x20v==ARGV[1]\x20then\x20return\x20redis.call('del',KEYS[1])\x20else\x20return\x200\x20end 1 lock me; SET lock me; EVALSHA 6ebe1e7cdd8ea17dc4adcdb9e3ab9c1bd4e0c25c 1 lock me; EXISTS lock""",
             """EVAL return\x20redis.call('watch','a') 0; EVAL return\x20redis.call('eval','return\x201','0') 0; EVAL return\x20redis.call('client','id') 0; EVAL return\x20redis.call('select','99') 0""",
             """SADD s a; HSET h f 1; ZADD z 2 m; EVAL return\x20{redis.call('srandmember','s'),redis.call('srandmember','s',-2),redis.call('srandmember','x')} 0; EVAL return\x20{redis.call('hrandfield','h',3,'withvalues'),redis.call('zrandmember','z',1,'withscores')} 0""",
-            """EVAL return\x20string.match(redis.call('info','server'),'redis_version:(%S+)') 0; EVAL return\x20string.match(redis.call('info'),'maxmemory_policy:(%a+)') 0; EVAL return\x20string.match(redis.call('INFO','replication','keyspace'),'role:(%a+)') 0""",
+            """EVAL return\x20string.match(redis.call('info','server'),'(redis_version):7%.%d+%.%d+') 0; EVAL return\x20string.match(redis.call('info'),'maxmemory_policy:(%a+)') 0; EVAL return\x20string.match(redis.call('INFO','replication','keyspace'),'role:(%a+)') 0""",
             """EVAL_RO #!lua\x0areturn\x201 0; EVAL_RO #!lua\x20flags=no-writes\x0areturn\x201 0; EVALSHA_RO x 0""",
             """MSET a 1 b 2 c 3; EVAL local\x20c,n='0',0\x20repeat\x20local\x20r=redis.call('scan',c,'count',1)\x20c=r[1]\x20n=n+#r[2]\x20until\x20c=='0'\x20return\x20n 0""",
         ],

@@ -7,7 +7,7 @@ namespace KvNode.Server.Tests;
 public class CommandConnectionTests
 {
     private const string HelloBody =
-        "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:{0}\r\n$2\r\nid\r\n:7\r\n"
+        "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.7\r\n$5\r\nproto\r\n:{0}\r\n$2\r\nid\r\n:7\r\n"
         + "$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n";
 
     private const string Name = "-ERR Client names cannot contain spaces, newlines or special characters.\r\n";

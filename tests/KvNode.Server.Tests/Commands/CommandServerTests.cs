@@ -79,7 +79,7 @@ public class CommandServerTests
         runner.Node.ClientList.Add(runner.Client.Info);
         runner.Client.Info.QueryBufferBytes = 77;
         var info = Fields(runner.Run("INFO"));
-        Assert.Equal("7.0.15", info["redis_version"]);
+        Assert.Equal("7.4.7", info["redis_version"]);
         Assert.Matches(@"^\d+\.\d+\.\d+$", info["kvnode_version"]);
         Assert.Equal(Environment.ProcessId.ToString(CultureInfo.InvariantCulture), info["process_id"]);
         Assert.Equal(("90061", "1"), (info["uptime_in_seconds"], info["uptime_in_days"]));
