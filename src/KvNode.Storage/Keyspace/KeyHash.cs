@@ -20,6 +20,10 @@ internal static class KeyHash
     private static readonly ulong FirstMask = RandomWord();
     private static readonly ulong LongMask = RandomWord();
 
+    /// <summary>The hash by which the write buffer and the index of leaves find a key of a table.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static ulong Of(byte table, ReadOnlySpan<byte> key) => Of(key) ^ (table * 0x9E37_79B9_7F4A_7C15);
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Of(ReadOnlySpan<byte> key)
     {

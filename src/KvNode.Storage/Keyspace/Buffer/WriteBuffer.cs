@@ -151,7 +151,7 @@ internal sealed unsafe class WriteBuffer
     public int Records => _table.Count;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static ulong Hash(byte table, ReadOnlySpan<byte> key) => KeyHash.Of(key) ^ (table * 0x9E37_79B9_7F4A_7C15);
+    public static ulong Hash(byte table, ReadOnlySpan<byte> key) => KeyHash.Of(table, key);
 
     /// <summary>Adds a key to <see cref="Expiring"/>, and counts its memory. Writer only.</summary>
     public void AddExpiring(byte[] place)

@@ -141,7 +141,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
         hashes = hashes[..Math.Min(leaf.Count, LeafRecordsMax)];
         for (var i = 0; i < hashes.Length; i++)
         {
-            hashes[i] = Takes(leaf[i].Key.Length, leaf[i].ValueBytes) ? WriteBuffer.Hash(table, leaf[i].Key) : 0;
+            hashes[i] = Takes(leaf[i].Key.Length, leaf[i].ValueBytes) ? KeyHash.Of(table, leaf[i].Key) : 0;
             PrefetchSlots(hashes[i]);
         }
 
