@@ -67,8 +67,11 @@ internal static class CommandLimits
     /// disconnected; publishers of this node wait long before.</summary>
     public static int MessagesWaitingBytesMax => (256 * MiB) >> ProtocolLimits.Halvings;
 
-    /// <summary>Keys that a node remembers for the clients that cache: Redis's <c>tracking-table-max-keys</c>.</summary>
+    /// <summary>Keys that a node remembers for the clients that cache: the default of <c>tracking-table-max-keys</c>.</summary>
     public const int TrackedKeysMax = 1_000_000;
+
+    /// <summary>After that setting is lowered, a node drops so many keys each second. Writes wait meanwhile.</summary>
+    public const int TrackedKeysDroppedMax = 50_000;
 
     /// <summary>The memory that they take. When there is no more, the clients of the oldest key are told to forget it.</summary>
     public static long TrackedBytesMax => (512L * MiB) >> ProtocolLimits.Halvings;
@@ -104,8 +107,14 @@ internal static class CommandLimits
     /// <summary>An ACL file, with its comments. UTF-16 doubles its size.</summary>
     public const int UserFileBytesMax = 4 * UsersBytesMax;
 
-    /// <summary>Entries of ACL LOG, as in Redis.</summary>
-    public const int RefusalsMax = 128;
+    /// <summary>The default of <c>acllog-max-len</c>, as in Redis.</summary>
+    public const int RefusalsDefault = 128;
+
+    /// <summary>Entries of ACL LOG, whatever that setting says. Clients that are not logged in add some.</summary>
+    public const int RefusalsMax = 10_000;
+
+    /// <summary>Errors of its commands that a script can pass on without being counted twice.</summary>
+    public const int ScriptErrorsKept = 16;
 
     /// <summary>ACL LOG cuts longer names of keys, channels and users.</summary>
     public const int RefusedNameBytesMax = 1 * KiB;

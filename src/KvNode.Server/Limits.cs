@@ -49,6 +49,9 @@ internal static class Limits
     /// <summary>The memory of a key for which a blocked client waits, beside its own bytes.</summary>
     public const int WaitedKeyBytes = 512;
 
+    /// <summary>A command waits so long for a chain of BLMOVEs. A read that needs no leader must not wait for one.</summary>
+    public const int MovesWaitSeconds = 2;
+
     /// <summary>Keys that one client watches.</summary>
     public const int WatchedBytesMax = 16 * MiB;
 

@@ -42,6 +42,29 @@ public sealed class WaitingTests
         Array.ForEach([.. waiting.SelectMany(static clients => clients)], static client => client.Dispose());
     }
 
+    [Fact]
+    public void AFollowerFinishesItsChainOfMovesAndCountsOnlyItsOwnClientsErrors()
+    {
+        using var cluster = Harness.Cluster.Start(3);
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.Nodes.First(node => node != leader);
+        using RespClient first = Wait(follower, "BLMOVE a b LEFT LEFT 0"), second = Wait(follower, "BLMOVE b c LEFT LEFT 0");
+        cluster.WaitUntil(() => CountBlocked(follower) == 2, "the clients do not wait");
+        _ = Call(leader, "RPUSH a x");
+        using var client = Harness.Cluster.Connect(follower, Patience);
+        Assert.Equal(":1", client.Text("LLEN", "c"));
+
+        Assert.True(client.Call("EVAL", "return redis.call('incr', 'c')", "0").IsError);
+        foreach (var node in cluster.Nodes)
+        {
+            using var observer = Harness.Cluster.Connect(node, Patience);
+            Assert.Equal(":1", observer.Text("LLEN", "c"));
+            var info = observer.Call("INFO", "commandstats", "errorstats").Text;
+            Assert.Equal(node == follower, info.Contains("errorstat_WRONGTYPE:count=1\r", StringComparison.Ordinal));
+            Assert.Equal(node == follower, info.Contains("cmdstat_incr:calls=1,", StringComparison.Ordinal));
+        }
+    }
+
     /// <summary>One element at a time: each time one client more has an answer, and the others wait.</summary>
     private static void RequireEachServedOnce(Harness.Cluster cluster, ClusterNode[] nodes, RespClient[] clients, string add)
     {

@@ -98,10 +98,19 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>Bytes answered and not yet taken by the socket.</summary>
     public long OutputBufferBytes { get; set; }
 
-    /// <summary>The node's counts of errors; null: nobody counts this client's.</summary>
-    public ErrorCounts? Errors { get; init; }
+    /// <summary>The node's statistics; null: nobody counts for this client.</summary>
+    public ServerStats? Stats { get; init; }
 
-    public void CountError(ReadOnlySpan<byte> text) => Errors?.Count(text);
+    /// <summary>The node's monitors; null: nobody sees this client's commands.</summary>
+    public Monitors? Monitors { get; init; }
+
+    /// <summary>The session adds no command while there is one.</summary>
+    public UnshownCommand? Unshown { get; set; }
+
+    /// <summary>The client of this node for which the reply is made, also if its session takes the reply first.</summary>
+    public static ClientInfo? Behind(RespWriter reply) => reply.Client as ClientInfo ?? (reply.Client as ClientStandIn)?.Client;
+
+    public void CountError(ReadOnlySpan<byte> text) => Stats?.Errors.Count(text);
 
     /// <summary>Its line of CLIENT LIST without the line feed, as Redis 7.0 writes it. The library fields at its end are 7.2's.</summary>
     public string Describe()

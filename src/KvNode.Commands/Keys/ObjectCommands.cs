@@ -1,3 +1,5 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Level1;
 using KvNode.Commands.Types.Strings;
@@ -10,6 +12,9 @@ namespace KvNode.Commands.Keys;
 internal static class ObjectCommands
 {
     private const int SharedNumbers = 10_000;
+
+    // Redis's counter after a key's first use.
+    private const int FrequencyOfNewKey = 5;
 
     // LMDB and the store put so much around a key or an item.
     private const int RecordBytes = 32;
@@ -24,7 +29,7 @@ internal static class ObjectCommands
             Subcommands =
             [
                 About("ENCODING", "Returns how a Redis would hold the value.", Encoding),
-                About("FREQ", "Returns Redis's error for a policy that is not LFU, whatever the policy.", Frequency),
+                About("FREQ", "Returns the logarithm of how often the key is used, as this node counts under an LFU policy.", Frequency),
                 About("IDLETIME", "Returns 0: no key has a time of its last use.", IdleTime),
                 About("REFCOUNT", "Returns how many references a Redis would have to the value.", References),
                 CommandHelp.Row("OBJECT", "generic", "6.2.0"),
@@ -82,11 +87,33 @@ internal static class ObjectCommands
 
     private static void Frequency(ref ReadContext cx)
     {
-        if (TryFind(ref cx, out _, out _))
+        if (!TryFind(ref cx, out _, out _))
+        {
+            return;
+        }
+
+        // A script's commands have no client.
+        var stats = ClientInfo.Behind(cx.Reply)?.Stats;
+        if (stats?.KeyUses is { CountsFrequency: true } uses)
+        {
+            var worth = uses.WorthOf(cx.Db, cx.Db.Database, cx.Args[2]);
+            cx.Reply.Integer(worth == 0 ? 0 : Math.Min(worth - 1 + FrequencyOfNewKey, byte.MaxValue));
+        }
+        else if (stats is null && cx.Level >= ClusterLevel.Second && HasLfuPolicy(cx.Db))
+        {
+            cx.Reply.Error("ERR OBJECT FREQ is not allowed from script, because each node counts for itself"u8);
+        }
+        else
         {
             cx.Reply.Error("ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when "u8
                 + "switching between policies at runtime LRU and LFU data will take some time to adjust."u8);
         }
+    }
+
+    private static bool HasLfuPolicy(KeyspaceView view)
+    {
+        using var paused = view.Meter.Pause();
+        return ClusterSettings.In(view).EvictionOrder == EvictionOrder.LeastFrequent;
     }
 
     private static void IdleTime(ref ReadContext cx)

@@ -44,6 +44,8 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         set => _reply.BytesMax = (int)Math.Max(RespWriter.KeepBytesMax, value);
     }
 
+    public ScriptWatch Watch { get; } = new(state);
+
     /// <summary>The script has run a command that reads.</summary>
     public bool HasRead { get; private set; }
 
@@ -96,8 +98,12 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         if (Refusal(args, out var spec) is { IsEmpty: false } refusal)
         {
             _reply.Error(refusal);
+            Watch.Reject(spec, refusal);
+            return _reply.Written;
         }
-        else if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
+
+        var began = Watch.BeginCall(spec!);
+        if (CommandTable.Fits(spec!, args, _reply, (int)CommandLimits.ValueBytes.Default, _level))
         {
             if (_level < ClusterLevel.Second)
             {
@@ -109,6 +115,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             }
         }
 
+        Watch.EndCall(spec!, args, began, _view.Database, _reply.Written);
         return _reply.Written;
     }
 
@@ -166,8 +173,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return "ERR This Redis command is not allowed from script"u8;
         }
 
-        if (_restricted?.Check(spec, args, out _) is { } denial and not Denial.None)
+        if (_restricted is not null && _restricted.Check(spec, args, out var at) is var denial and not Denial.None)
         {
+            Watch.Deny(denial, spec, args, at);
             return Refusals.InScript(denial, spec, _user, _level);
         }
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
@@ -147,6 +148,7 @@ internal sealed class ScriptRunner : IFeature
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
         host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user ?? _state.Users.DefaultIn(view), walked, seeds.Next());
+        host.Watch.Begin(ClientInfo.Behind(reply), user?.Name ?? User.DefaultName);
         host.ReplyBytesMax = settings.BytesMax;
         host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
@@ -184,6 +186,7 @@ internal sealed class ScriptRunner : IFeature
         caching?.EndScript(host.HasRead);
         view.Database = database;
         var overBudget = host.OverBudget;
+        host.Watch.End(args, overBudget is null ? outcome.Reply : default);
         GiveBack(host);
         Answer(overBudget is null ? outcome : throw overBudget, reply);
     }
@@ -192,7 +195,7 @@ internal sealed class ScriptRunner : IFeature
     {
         if (outcome.Reply is [(byte)'-', ..])
         {
-            reply.Error(outcome.Reply.AsSpan(1, outcome.Reply.Length - 3));
+            reply.CountedError(outcome.Reply.AsSpan(1, outcome.Reply.Length - 3));
         }
         else if (reply.Protocol == 3)
         {

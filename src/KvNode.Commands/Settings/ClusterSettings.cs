@@ -17,6 +17,10 @@ internal sealed record ClusterSettings
 {
     public static ClusterSettings Default { get; } = new();
 
+    private static ClusterSetting LatencyTracking { get; } = ClusterSetting.YesOrNo(
+        "latency-tracking", "Whether nodes note the times of commands for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
+        static settings => settings.TracksLatency ? "yes" : "no", static (settings, value) => settings with { TracksLatency = value == "yes" });
+
     /// <summary>One row a setting.</summary>
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
@@ -66,6 +70,18 @@ internal sealed record ClusterSettings
         ClusterSetting.Number(
             "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` notes it; 0 is never.",
             static settings => settings.LatencyMilliseconds, static (settings, value) => settings with { LatencyMilliseconds = value }),
+        LatencyTracking,
+        new ClusterSetting(
+            "latency-tracking-info-percentiles", "The percentiles that `INFO latencystats` shows.",
+            static settings => settings.LatencyPercentiles,
+            static (settings, text) => Percentiles.Parse(text) is var (percents, problem) && percents is not null
+                ? (settings with { LatencyPercentiles = percents }, "") : (null, problem)) { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
+            "acllog-max-len", 0, long.MaxValue, "Entries that `ACL LOG` keeps on each node. It never keeps more than 10,000.",
+            static settings => settings.AccessLogLength, static (settings, value) => settings with { AccessLogLength = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.Number(
+            "tracking-table-max-keys", 0, long.MaxValue, "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
+            static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Memory(
             "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some. A replica that lacks more gets a new copy.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
@@ -114,11 +130,18 @@ internal sealed record ClusterSettings
     private static readonly ClusterSetting[] FixedRows = Array.ConvertAll<string, ClusterSetting>(
     [
         "appendfsync", "databases", "cluster-enabled", "dir", "bind", "port", "unixsocket", "maxclients",
-        "proto-max-bulk-len", "client-query-buffer-limit", "tracking-table-max-keys", "loglevel",
+        "proto-max-bulk-len", "client-query-buffer-limit", "loglevel",
         "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
         "tls-ca-cert-file", "aclfile", "protected-mode",
     ], ClusterSetting.Fixed);
+
+    // PERSISTED: the order of the lines. Release 1.0.0 writes latency-tracking among the idle settings.
+    private static readonly ClusterSetting[] StoredRows =
+    [
+        .. Rows.Where(static row => !ReferenceEquals(row, LatencyTracking)),
+        .. IdleSettings.Rows.SelectMany(static row => row.Name == "activerehashing" ? [LatencyTracking, row] : (ClusterSetting[])[row]),
+    ];
 
     private static Parsed s_last = new([], Default);
 
@@ -190,6 +213,16 @@ internal sealed record ClusterSettings
 
     public long LatencyMilliseconds { get; private init; }
 
+    public bool TracksLatency { get; private init; } = true;
+
+    /// <inheritdoc cref="Percentiles"/>
+    public string LatencyPercentiles { get; private init; } = "50 99 99.9";
+
+    public long AccessLogLength { get; private init; } = CommandLimits.RefusalsDefault;
+
+    /// <summary>0: no limit.</summary>
+    public long TrackedKeysMax { get; private init; } = CommandLimits.TrackedKeysMax;
+
     /// <summary>Null: the flag of each node decides.</summary>
     public long? IdleSeconds { get; private init; }
 
@@ -200,8 +233,6 @@ internal sealed record ClusterSettings
     public ImmutableDictionary<string, string> Idle { get; init; } = ImmutableDictionary<string, string>.Empty;
 
     private static ReadOnlySpan<byte> Key => "c"u8;
-
-    private static IEnumerable<ClusterSetting> StoredRows => Rows.Concat(IdleSettings.Rows);
 
     /// <summary>The present ones.</summary>
     public static ClusterSettings Of(Store store)
@@ -256,7 +287,7 @@ internal sealed record ClusterSettings
         foreach (var line in Encoding.Latin1.GetString(text).Split('\n', StringSplitOptions.RemoveEmptyEntries))
         {
             var end = line.IndexOf(' ', StringComparison.Ordinal);
-            var changed = StoredRows.FirstOrDefault(row => row.Name == line[..end])?.Change(settings, line[(end + 1)..]).Changed;
+            var changed = Array.Find(StoredRows, row => row.Name == line[..end])?.Change(settings, line[(end + 1)..]).Changed;
             Invariant.Check(changed is not null, "a setting of the cluster that was stored is still known");
             settings = changed;
         }

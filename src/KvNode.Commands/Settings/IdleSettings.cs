@@ -49,7 +49,6 @@ internal static class IdleSettings
         // A script's steps are limited, and not its time.
         Number("busy-reply-threshold", 5000),
         Number("lua-time-limit", 5000, sameAs: "busy-reply-threshold"),
-        YesOrNo("latency-tracking", "yes"),
         YesOrNo("activerehashing", "yes"),
         YesOrNo("activedefrag", "no"),
         YesOrNo("lazyfree-lazy-eviction", "no"),

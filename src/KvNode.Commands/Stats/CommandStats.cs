@@ -19,10 +19,10 @@ internal sealed class CommandStats
     /// <summary>Time in the handler, summed, in Stopwatch ticks.</summary>
     public long Ticks;
 
-    /// <summary>Refused before execution (arity, options, state of the node).</summary>
+    /// <summary>Refused before execution (arity, rights, limits, state of the node).</summary>
     public long Rejected;
 
-    /// <summary>Answered an error while executing.</summary>
+    /// <summary>Answered an error while executing, or had a wrong option. Only the node of its client counts it.</summary>
     public long Failed;
 
     private const long FastCallsMask = 63;
@@ -39,12 +39,17 @@ internal sealed class CommandStats
     public CallTimes? Times { get; private set; }
 
     /// <summary>Counts a timed call. Any thread.</summary>
-    public TimeSpan AddTime(long ticks)
+    /// <param name="tracksLatency">False: <see cref="Times"/> leaves it out.</param>
+    public TimeSpan AddTime(long ticks, bool tracksLatency = true)
     {
         var calls = UntimedMask + 1;
         _ = Interlocked.Add(ref Ticks, ticks * calls);
         var time = new TimeSpan((long)((double)ticks / Stopwatch.Frequency * TimeSpan.TicksPerSecond));
-        (Times ??= new CallTimes()).Add((long)time.TotalNanoseconds, calls);
+        if (tracksLatency)
+        {
+            (Times ??= new CallTimes()).Add((long)time.TotalNanoseconds, calls);
+        }
+
         _averageTicks += (ticks - _averageTicks) / AverageOf;
         UntimedMask = _averageTicks <= FastTicksMax && !TimesAll ? FastCallsMask : 0;
         return time;

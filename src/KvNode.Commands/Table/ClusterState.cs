@@ -94,6 +94,7 @@ internal sealed class ClusterState
     {
         Budget = null;
         stats?.Apply(settings);
+        channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;
         Indexes.Watch(view, channels.Events);
     }

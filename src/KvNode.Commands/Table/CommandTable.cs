@@ -146,7 +146,7 @@ internal sealed class CommandTable
             return spec;
         }
 
-        Interlocked.Increment(ref spec.Stats.Rejected);
+        CountRefusal(spec, args, valueBytesMax);
         return null;
     }
 
@@ -165,6 +165,21 @@ internal sealed class CommandTable
         else
         {
             RespError.UnknownCommand(reply, args);
+        }
+    }
+
+    /// <summary>Redis finds a wrong option only when the command runs, so that is a failed call.</summary>
+    private static void CountRefusal(CommandSpec spec, CommandArgs args, int valueBytesMax)
+    {
+        using var nobody = new RespWriter();
+        if (FitsLimits(spec, args, nobody, valueBytesMax))
+        {
+            Interlocked.Increment(ref spec.Stats.Calls);
+            Interlocked.Increment(ref spec.Stats.Failed);
+        }
+        else
+        {
+            Interlocked.Increment(ref spec.Stats.Rejected);
         }
     }
 

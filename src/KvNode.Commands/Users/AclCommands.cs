@@ -331,7 +331,7 @@ internal static class AclCommands
 
     private static void Show(RespWriter reply, AccessLog.Entry entry)
     {
-        reply.MapHeader(7);
+        reply.MapHeader(10);
         reply.Pair("count"u8, entry.Count);
         Pair(reply, "reason"u8, entry.Reason == Denial.Login ? "auth" : entry.Reason.ToString().ToLowerInvariant());
         Pair(reply, "context"u8, entry.Context);
@@ -340,6 +340,9 @@ internal static class AclCommands
         Bulk(reply, "age-seconds");
         reply.Double(Encoding.ASCII.GetBytes(((Environment.TickCount64 - entry.AtMs) / 1000.0).ToString(CultureInfo.InvariantCulture)));
         Pair(reply, "client-info"u8, entry.Client);
+        reply.Pair("entry-id"u8, entry.Id);
+        reply.Pair("timestamp-created"u8, entry.CreatedMs);
+        reply.Pair("timestamp-last-updated"u8, entry.UpdatedMs);
     }
 
     private static string Text(ReadOnlySpan<byte> bytes) => Encoding.Latin1.GetString(bytes);

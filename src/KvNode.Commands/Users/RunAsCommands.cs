@@ -71,8 +71,13 @@ internal static class RunAsCommands
         var args = cx.Args.From(CommandAt);
         var command = Find(args);
         var user = cx.State.Users.Find(cx.Db, cx.Args[1]) ?? User.Nobody;
-        if (user.Rights.Check(command, args, out _) is var denial and not Denial.None)
+        if (user.Rights.Check(command, args, out var at) is var denial and not Denial.None)
         {
+            if (ClientInfo.Behind(cx.Reply) is { } client)
+            {
+                cx.State.Users.Refusals.Add(denial, isWithinTransaction: cx.ScriptBudget is not null, AccessLog.SubjectOf(denial, command, args, at), client.User, client);
+            }
+
             Refusals.Write(cx.Reply, denial, command, Encoding.Latin1.GetString(cx.Args[1]));
             return;
         }

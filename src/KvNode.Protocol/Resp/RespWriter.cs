@@ -95,8 +95,14 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary><c>-text\r\n</c>; the text begins with its code (<c>ERR</c>, <c>MISCONF</c>, ...) and holds no line break.</summary>
     public void Error(ReadOnlySpan<byte> text)
     {
-        Errors++;
         Client?.CountError(text);
+        CountedError(text);
+    }
+
+    /// <summary>An error that the client's statistics have already.</summary>
+    public void CountedError(ReadOnlySpan<byte> text)
+    {
+        Errors++;
         Line((byte)'-', text);
     }
 

@@ -27,7 +27,7 @@ internal static class InfoReport
         new("Modules", static (_, _) => { }),
         new("Commandstats", static (to, _) => CallsInfo.Calls(to), IsDefault: false),
         new("Errorstats", CallsInfo.Errors),
-        new("Latencystats", static (to, _) => CallsInfo.Latencies(to), IsDefault: false),
+        new("Latencystats", CallsInfo.Latencies, IsDefault: false),
         new("Cluster", static (to, node) => to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0)),
         Section("Keyspace", NodeInfo.Keyspace),
     ];

@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -81,6 +82,7 @@ internal sealed partial class Executor
         var isElsewhere = view is WriteView && replies.Batch is null;
         var hasReader = !isElsewhere;
         var hasRefused = false;
+        var monitored = ClientInfo.Behind(replies.Writer) is { Monitors.Any: true } client ? client : null;
         WorkBudget? ofReads = null;
         refusal = null;
         commands.ScriptBudget.Reset();
@@ -97,6 +99,13 @@ internal sealed partial class Executor
             }
 
             var spec = commands.Next(ref rest, view, out var args);
+            if (monitored is not null && spec is not null)
+            {
+                var sentArgs = args;
+                var sent = RunAsCommands.SentBy(spec, ref sentArgs);
+                monitored.Monitors!.Show(view.Database, monitored.RemoteAddress, sent, sentArgs);
+            }
+
             if (spec is WriteCommand)
             {
                 var errors = replies.Writer.Errors;
@@ -131,7 +140,7 @@ internal sealed partial class Executor
         catch (OverBudgetException e)
         {
             _ = replies.Writer.TryEndWrite();
-            return RefusalOf(command, args, budget, e, BudgetStep.Transaction);
+            return RefusalOf(command, args, replies, budget, e, BudgetStep.Transaction);
         }
     }
 
@@ -158,7 +167,7 @@ internal sealed partial class Executor
         catch (OverBudgetException e)
         {
             replies.Writer.Truncate(replyAt);
-            replies.Writer.Error(RefusalOf(spec, args, budget.GetValueOrDefault(), e, BudgetStep.Read));
+            replies.Writer.Error(RefusalOf(spec, args, replies, budget.GetValueOrDefault(), e, BudgetStep.Read));
             return true;
         }
         finally

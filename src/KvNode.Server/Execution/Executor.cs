@@ -94,14 +94,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <param name="errors">The reply's errors before the call.</param>
     public void Account(CommandSpec command, CommandArgs args, long began, RespWriter reply, int errors)
     {
-        if (errors != reply.Errors)
+        if (errors != reply.Errors && reply.Client is not null)
         {
             _ = Interlocked.Increment(ref command.Stats.Failed);
         }
 
         if (began != 0)
         {
-            var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began);
+            var time = command.Stats.AddTime(Stopwatch.GetTimestamp() - began, Stats.Settings.TracksLatency);
             if (reply.Client is ClientInfo client)
             {
                 NoteTime(command, args, time, client);
@@ -223,7 +223,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Tells those who want to know that a command has read its keys.</summary>
     private void Note(ReadCommand command, in ReadContext cx)
     {
-        Interlocked.Increment(ref command.Stats.Calls);
+        // A client that waits has counted its call, however often the command runs.
+        if (command.Wait is null || cx.Reply.Client is not null)
+        {
+            Interlocked.Increment(ref command.Stats.Calls);
+        }
+
         CountLookups(cx.Hits, cx.Misses);
         if (Stats.KeyUses is { } uses && (cx.Hits > 0 || cx.Misses == 0))
         {
@@ -232,7 +237,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             uses.NoteRead(sent, args, cx.Db, cx.Reply.Client as ClientInfo);
         }
 
-        if (cx.Misses > 0 && Channels.Events.WantsMissed && cx.Reply.Client is not null)
+        if (cx.Misses > 0 && Channels.Events.WantsMissed && cx.Reply.Client is ClientInfo)
         {
             TellMissed(command, cx.Args, cx.Db);
         }
@@ -266,7 +271,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             var sink = batch.Runs[r].Sink;
             replies.Protocol = sink.Protocol;
-            replies.Client = sink.Info;
+            replies.Client = sink.Counter;
             var open = true;
             var replyTo = new Replies(replies, batch, r);
             var firstDatabase = _reads.Database;
@@ -334,15 +339,15 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             before.Undo(Stats);
             _ = replies.Writer.TryEndWrite();
             replies.Writer.Truncate(replyAt);
-            replies.Writer.Error(RefusalOf(command, args, before.Budget, e, BudgetStep.Write));
+            replies.Writer.Error(RefusalOf(command, args, replies, before.Budget, e, BudgetStep.Write));
         }
     }
 
     /// <summary>Counts the command as failed.</summary>
-    private static byte[] RefusalOf(CommandSpec command, CommandArgs args, WorkBudget budget, OverBudgetException cause, BudgetStep step)
+    private static byte[] RefusalOf(CommandSpec command, CommandArgs args, in Replies replies, WorkBudget budget, OverBudgetException cause, BudgetStep step)
     {
         var sent = RunAsCommands.SentBy(command, ref args);
-        _ = Interlocked.Increment(ref sent.Stats.Failed);
+        _ = Interlocked.Add(ref sent.Stats.Failed, replies.Writer.Client is null ? 0 : 1);
         return budget.Refusal(sent, cause, step);
     }
 
@@ -350,13 +355,23 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget? scriptBudget = null)
     {
         var reply = replies.Writer;
-        command.Stats.Calls++;
+        if (command.Wait is null)
+        {
+            command.Stats.Calls++;
+        }
+        else if (reply.Client is not null || replies.Batch is null)
+        {
+            // A client of this node that waits counts its call itself.
+            _ = Interlocked.Increment(ref command.Stats.Calls);
+        }
+
         var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         view.BeginCommand();
         if (State.Refuses(command))
         {
             reply.Error(RespError.ReadOnlyReplica);
+            Account(command, args, began: 0, reply, errors);
             return;
         }
 

@@ -25,7 +25,7 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
         {
             var isSentAway = false;
             batch.Replies.Protocol = batch.Runs[r].Sink.Protocol;
-            batch.Replies.Client = batch.Runs[r].Sink.Info;
+            batch.Replies.Client = batch.Runs[r].Sink.Counter;
             for (var i = 0; i < batch.Runs[r].Operations; i++)
             {
                 if (batch.Replies.Length > Limits.HeldReplyBytes)

@@ -1,4 +1,5 @@
 using KvNode.Commands.Clients;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
 
@@ -13,6 +14,9 @@ internal interface IReplySink
 
     /// <summary>The client, for statistics.</summary>
     ClientInfo? Info => null;
+
+    /// <summary>Counts the errors among the replies; null: nobody does.</summary>
+    IErrorCounter? Counter => Info;
 
     /// <summary>Other replies have their place behind the operations so far: the next ones must not be delivered with those.</summary>
     bool HasKept { get; }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
 
@@ -28,6 +29,8 @@ internal abstract class OwnReplies : IReplySink
     public virtual int Protocol => 2;
 
     public virtual int Database { get; private set; }
+
+    public IErrorCounter? Counter { get; init; }
 
     public bool HasKept => false;
 

@@ -228,6 +228,7 @@ internal sealed class Node : IAsyncDisposable
         await _engine.StartAsync(_machine, CancellationToken.None);
         _executor.Cursors.Node = _engine.Status.NodeId;
         _stats.Apply(ClusterSettings.Of(_store));
+        _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);
         if (_engine.TornTail is { } torn)
         {
             Log.TornTail(_log, torn);
@@ -316,6 +317,7 @@ internal sealed class Node : IAsyncDisposable
 
         // CONFIG SET applies them at once. A snapshot may bring others.
         _stats.Apply(ClusterSettings.Of(_store));
+        _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);
         _sizeLimit?.Check();
         ReadReports.Send(_engine, _stats.KeyUses);
         EachFeature(feature => feature.Poll(_control!));

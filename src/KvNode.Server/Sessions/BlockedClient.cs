@@ -41,6 +41,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
 
         byte[]? reply = null;
+        var hasRun = false;
         if (command.Spec is ReadCommand)
         {
             var level = reader.Level;
@@ -51,11 +52,16 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             }
 
             waiter.IsFresh = level != ReadLevel.Local;
+            hasRun = reply is null;
             reply ??= await ReadFirstAsync(command, waiter);
         }
 
         connection.Replies.Expect(1);
-        reply ??= await WaitAsync(command, waiter, milliseconds);
+        if (reply is null || !hasRun)
+        {
+            reply ??= await WaitAsync(command, waiter, milliseconds);
+            Count(command.Spec, reply, hasRun);
+        }
 
         // A worker looks for another node when its connection ends. Many workers would end by the error.
         var isSentAway = OutcomeError.IsUnavailable(reply);
@@ -66,6 +72,18 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
         connection.Replies.Deliver(isSentAway && !connection.IsOverHttp ? [] : reply, 1);
         return true;
+    }
+
+    /// <summary>The command counts as one call, however often it has run while it waited.</summary>
+    /// <param name="hasRun">It has run before it waited, and is counted.</param>
+    private void Count(CommandSpec command, byte[] reply, bool hasRun)
+    {
+        // A refusal of the user is counted where it is made.
+        if (!reply.AsSpan().StartsWith("-NOPERM "u8))
+        {
+            _ = Interlocked.Add(ref command.Stats.Calls, hasRun ? 0 : 1);
+            invoker.CountIfError(command, reply);
+        }
     }
 
     private Waiter? OpenWaiter(PendingCommand command, WaitRule rule)
@@ -174,7 +192,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     /// <returns>The reply to the command when the node cannot get the acknowledged writes; null when it has them.</returns>
     private async ValueTask<byte[]?> PassBarrierAsync(ReadLevel level, PendingCommand command)
     {
-        using var failure = connection.NewReply();
+        using var failure = new RespWriter(client.Protocol);
         return await reader.TryPassBarrierAsync(level, command, failure) ? null : failure.Written.ToArray();
     }
 

@@ -79,8 +79,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <param name="at">The key or the channel that is the reason.</param>
     public void Refuse(Denial denial, CommandSpec spec, CommandArgs args, int at, RespWriter reply)
     {
-        var subject = denial == Denial.Command ? spec.DisplayName : Encoding.Latin1.GetString(args[at]);
-        Users.Refusals.Add(denial, Queued.IsOpen, subject, Login.Name, Info);
+        Users.Refusals.Add(denial, Queued.IsOpen, AccessLog.SubjectOf(denial, spec, args, at), Login.Name, Info);
         Refusals.Write(reply, denial, spec, Login.Name);
     }
 

@@ -2,11 +2,11 @@ using System.Buffers;
 using System.Diagnostics;
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 
@@ -65,7 +65,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private StoreReadView? _estimates;
     private bool _adding;
 
-    // A monitor sees the commands, the node holds up or refuses some, or the client does not want or caches replies.
+    // A monitor sees the commands, the node holds up or refuses some, a BLMOVE waits, or the client does not want or caches replies.
     // Other clients do not pay for it: a pass asks once whether there is any of this.
     private bool _isSupervised;
 
@@ -93,7 +93,9 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     {
         _client.Info.LastActiveMs = _beganMs = Environment.TickCount64;
         _client.BeginPass();
-        _isSupervised = !_client.WantsReplies || _client.IsTracking || _session.Gate.IsNodeRestricted || _services.Node.Monitors.Any;
+        _isSupervised = !_client.WantsReplies || _client.IsTracking || _session.Gate.IsNodeRestricted || _services.Node.Monitors.Any
+            || _services.Waiting.HasMoves;
+        _services.Node.Monitors.ShowLate(_client.Info);
         if (_replies.Outstanding == 0)
         {
             _session.Sink.LongestWriteBytes = 0;
@@ -163,8 +165,12 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
     }
 
-    private Turn DispatchHeld() =>
-        _session.Held.Reason == HoldReason.ColdPages ? DispatchIfWarm(_session.Held.Release()) : DispatchSupervised(_session.Held.Release());
+    private Turn DispatchHeld()
+    {
+        var reason = _session.Held.Reason;
+        var args = _session.Held.Release();
+        return reason == HoldReason.ColdPages ? DispatchIfWarm(args) : DispatchSupervised(args, isBehindMoves: reason == HoldReason.Moves);
+    }
 
     private Turn DispatchIfWarm(CommandArgs args)
     {
@@ -189,7 +195,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
         && (spec.IsBlind?.Invoke(args) != true || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
 
-    private Turn DispatchSupervised(CommandArgs args)
+    private Turn DispatchSupervised(CommandArgs args, bool isBehindMoves = false)
     {
         if (_services.Table.TryFindForClients(args, out var spec) && !spec.ArityFits(args.Count))
         {
@@ -214,6 +220,13 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             return Turn.Next;
         }
 
+        if (spec is not null && !isBehindMoves && _client.WantsReplies && _client.IsLoggedIn && _services.Waiting.HasMoves
+            && _services.Waiting.MustFollowMoves(spec, args, _client.Info.Database, isCurrent: Direct && _session.Reader.CanReadLocally))
+        {
+            _session.Held.Hold(args, HoldReason.Moves);
+            return Turn.Full;
+        }
+
         var confirms = !_client.WantsReplies && spec is { IsForSubscribers: true } && spec.Flags.HasFlag(CommandFlags.PubSub);
         if (confirms)
         {
@@ -227,18 +240,32 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             _client.UnmuteForConfirmation();
         }
 
-        // The buffer that the words lie in may be gone after the command.
-        var monitors = _services.Node.Monitors;
-        var words = spec is not null && monitors.Any ? Monitors.Describe(spec, args) : null;
         var skips = _client.BeginCommand();
-        var turn = Dispatch(args);
-        if (words is not null && _session.Held.Reason != HoldReason.CatchUp)
-        {
-            monitors.Show(_client.Info, words);
-        }
-
+        var turn = spec is not null && _services.Node.Monitors.WordsOf(spec, args) is { } words ? DispatchMonitored(spec, args, words) : Dispatch(args);
         var waits = skips || confirms || (_client.IsTracking && !Direct && spec is not null && MayRead(spec));
         return waits && turn is not (Turn.Deferred or Turn.Close) ? Turn.Full : turn;
+    }
+
+    /// <summary>A queued command is shown when it runs. The client's next command waits for a script or a transaction, so the lines keep
+    /// their order.</summary>
+    /// <param name="words">Made beforehand: the buffer that the arguments lie in may be gone after the command.</param>
+    private Turn DispatchMonitored(CommandSpec spec, CommandArgs args, byte[] words)
+    {
+        var wasOpen = _client.Queued.IsOpen;
+        var isScript = !wasOpen && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0;
+        var isLate = isScript || (wasOpen && spec is TransactionCommand { Step: TransactionStep.Execute });
+        _client.Info.Unshown = isLate ? new UnshownCommand(words, isScript) : null;
+        var turn = Dispatch(args);
+        if (_session.Held.Reason == HoldReason.CatchUp)
+        {
+            _client.Info.Unshown = null;
+        }
+        else if (!isLate && (spec is TransactionCommand || !wasOpen || !_client.Queued.IsOpen))
+        {
+            _services.Node.Monitors.Show(_client.Info, words);
+        }
+
+        return isLate && turn is not (Turn.Deferred or Turn.Close) ? Turn.Full : turn;
     }
 
     /// <summary>The apply thread may run reads of this command: the next one of a client that caches waits for them.</summary>

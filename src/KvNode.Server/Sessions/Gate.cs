@@ -84,7 +84,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
         (spec is not AsyncCommand { MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
-        && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || reply.Refuse("ERR Command not allowed inside a transaction"u8));
+        && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || Reject(spec, reply, "ERR Command not allowed inside a transaction"u8));
 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
     public bool AdmitsDeferred(PendingCommand command, RespWriter reply) =>
@@ -132,6 +132,12 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public void NoteInput() => _hasCaughtUp = false;
 
     private static void Reject(CommandSpec spec) => Interlocked.Increment(ref spec.Stats.Rejected);
+
+    private static bool Reject(CommandSpec spec, RespWriter reply, ReadOnlySpan<byte> error)
+    {
+        Reject(spec);
+        return reply.Refuse(error);
+    }
 
     private bool DeclaresNoWrites(CommandSpec spec, CommandArgs args)
     {

@@ -16,6 +16,9 @@ internal enum HoldReason
 
     /// <summary>This node's state refuses it, and may be behind.</summary>
     CatchUp,
+
+    /// <summary>The replies before it, and the moves of waiting clients that earlier writes have set off: see <see cref="WaitingMoves"/>.</summary>
+    Moves,
 }
 
 /// <summary>A command that has been read and not admitted yet. The next pass begins with it, as if it had just come.</summary>

@@ -29,7 +29,9 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         command.Spec.CatchesUp?.Invoke(command.Args) == true ? services.Engine.CatchUpAsync(reader.Level) : Task.CompletedTask;
 
     /// <summary>Runs an <see cref="AsyncCommand"/> for as long as somebody wants its reply.</summary>
-    public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false) =>
+    public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false)
+    {
+        var (errors, replyAt) = (reply.Errors, reply.Length);
         _ = await connection.WithPatienceAsync(async patience =>
         {
             // A move of keys that has begun must not stop half way.
@@ -42,6 +44,25 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
             });
             return true;
         });
+        if (errors != reply.Errors)
+        {
+            _ = Interlocked.Increment(ref command.Spec.Stats.Failed);
+        }
+        else if (reply.Length > replyAt)
+        {
+            CountIfError(command.Spec, reply.Written[replyAt..]);
+        }
+    }
+
+    /// <summary>Counts a reply that was made for the session, and that the client gets from it.</summary>
+    public void CountIfError(CommandSpec command, ReadOnlySpan<byte> reply)
+    {
+        if (reply is [(byte)'-', .. var text, (byte)'\r', (byte)'\n'])
+        {
+            _ = Interlocked.Increment(ref command.Stats.Failed);
+            client.Info.CountError(text);
+        }
+    }
 
     /// <summary>Runs a read with the rights of the client's user.</summary>
     public void Read(PendingCommand command, StoreReadView view, RespWriter reply)

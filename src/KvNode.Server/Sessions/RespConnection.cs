@@ -149,7 +149,8 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             FileDescriptor = socket is null ? -1 : (int)socket.Handle,
             ConnectedAtMs = now,
             LastActiveMs = now,
-            Errors = services.Stats.Errors,
+            Stats = services.Stats,
+            Monitors = services.Node.Monitors,
         };
         var client = new ClientConnection(services, transport, info, reason =>
         {

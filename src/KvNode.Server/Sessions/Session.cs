@@ -214,6 +214,11 @@ internal sealed class Session : IDisposable
         {
             await Gate.CatchUpAsync();
         }
+        else if (Held.Reason == HoldReason.Moves)
+        {
+            await Services.Engine.CatchUpAsync(Reader.Level);
+            await Services.Waiting.WhenMovedAsync().WaitAsync(TimeSpan.FromSeconds(Limits.MovesWaitSeconds)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
         else if (Held.Reason == HoldReason.Pause)
         {
             // A write of a client that has gone would come over those of others.

@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Users;
@@ -32,7 +33,7 @@ internal sealed class Transaction(
             case TransactionStep.Watch when !_queued.IsOpen:
                 return false;
             case TransactionStep.Execute when _queued.IsOpen:
-                return TryAnswerExecute(reply);
+                return TryAnswerExecute(command, reply);
             case TransactionStep.Begin when !_queued.IsOpen:
                 _queued.Begin(client.Info.Database);
                 _rightsAtMulti = client.Login.Rights;
@@ -43,6 +44,7 @@ internal sealed class Transaction(
                 reply.Ok();
                 break;
             default:
+                Interlocked.Increment(ref command.Stats.Failed);
                 reply.Error(command.Step switch
                 {
                     TransactionStep.Begin => "ERR MULTI calls can not be nested"u8,
@@ -172,8 +174,9 @@ internal sealed class Transaction(
         }
     }
 
-    private bool TryAnswerExecute(RespWriter reply)
+    private bool TryAnswerExecute(TransactionCommand command, RespWriter reply)
     {
+        var errors = reply.Errors;
         if (_queued.IsRefused)
         {
             reply.Error("EXECABORT Transaction discarded because of previous errors."u8);
@@ -191,6 +194,7 @@ internal sealed class Transaction(
             return false;
         }
 
+        Interlocked.Add(ref command.Stats.Failed, reply.Errors - errors);
         client.DiscardTransaction();
         return true;
     }
@@ -231,7 +235,7 @@ internal sealed class Transaction(
         {
             await ReadAsync(others, isPart: true);
         }
-        else if (new InnerReply(services, connection, reader) is var inner && await TryWriteAsync(inner, cost))
+        else if (new InnerReply(services, connection, reader) { Counter = new ClientStandIn(client.Info) } is var inner && await TryWriteAsync(inner, cost))
         {
             others.Raw(await inner.WaitAsync());
         }
@@ -264,6 +268,7 @@ internal sealed class Transaction(
     private async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {
         await invoker.CatchUpAsync(command);
+        services.Node.Monitors.Show(client.Info.Database, client.Info.RemoteAddress, command.Spec, command.Args);
         if (command.Spec is not LocalCommand local)
         {
             Interlocked.Increment(ref command.Spec.Stats.Calls);

@@ -26,6 +26,15 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Its places at its keys, in the order in which the command names them.</summary>
     public List<(WaitedKey Key, LinkedListNode<Waiter> Place)> Places { get; } = [];
 
+    /// <summary>The key to which BLMOVE moves its element; null for other commands.</summary>
+    public byte[]? Target => Spec.FurtherAccess != KeyAccess.None && Spec.Keys.Last > firstKey ? Args[Spec.Keys.Last] : null;
+
+    /// <summary>The node's entry for <see cref="Target"/>.</summary>
+    public WaitedKey? TargetKey { get; set; }
+
+    /// <summary>Clients that came later have higher numbers.</summary>
+    public long Number { get; set; }
+
     /// <summary>Its command runs; null: it does not. Any key stands for all when the whole command runs.</summary>
     public WaitedKey? RunsFor { get; set; }
 
@@ -81,6 +90,12 @@ internal sealed class WaitedKey(int database, byte[] name)
 
     /// <summary>Clients whose commands run for this key.</summary>
     public int Running { get; set; }
+
+    /// <summary>Clients that wait to move an element to this key.</summary>
+    public int Movers { get; set; }
+
+    /// <summary>It is being looked at.</summary>
+    public bool IsTaken { get; set; }
 
     /// <summary>It is to be looked at.</summary>
     public bool IsReady { get; set; }

@@ -18,6 +18,7 @@ namespace KvNode.Server.Sessions;
 internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDisposable
 {
     private const int RetryMilliseconds = 100;
+    private const int ShortNameBytes = 256;
 
     private readonly Lock _lock = new();
     private readonly Store _store;
@@ -29,6 +30,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private readonly HashSet<WaitedKey> _late = [];
     private List<Waiter> _new = [];
     private List<WaitedKey> _ready = [];
+    private readonly WaitingMoves _moves = new();
+    private long _lastNumber;
     private volatile int _count;
     private bool _isRunning;
 
@@ -52,6 +55,9 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
 
     public bool IsIdle => _count == 0;
 
+    /// <summary>False: <see cref="MustFollowMoves"/> need not be asked.</summary>
+    public bool HasMoves => _moves.Any;
+
     /// <summary>The client waits from now on, and its keys are looked at.</summary>
     public void Add(Waiter waiter, int database)
     {
@@ -60,21 +66,56 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             _count++;
             foreach (var key in waiter.Keys)
             {
-                byte[] name = [(byte)database, .. key];
-                if (!_keys.TryGetValue(name, out var waited))
-                {
-                    _keys.Add(name, waited = new WaitedKey(database, name));
-                }
-
+                var waited = Open(database, key);
                 _ = _late.Add(waited);
                 if (waited.Waiters.Last?.Value != waiter)
                 {
                     waiter.Places.Add((waited, waited.Waiters.AddLast(waiter)));
                 }
             }
+
+            waiter.Number = ++_lastNumber;
+            waiter.TargetKey = waiter.Target is { } target ? Open(database, target) : null;
+            _moves.Add(waiter);
         }
 
         Poll(waiter, isFresh: false);
+    }
+
+    /// <summary>The command could see moves half done that earlier writes have set off. It must wait for <see cref="WhenMovedAsync"/>.</summary>
+    /// <param name="isCurrent">This node has applied all those writes.</param>
+    public bool MustFollowMoves(CommandSpec command, CommandArgs args, int database, bool isCurrent)
+    {
+        if (!_moves.Concerns(command))
+        {
+            return false;
+        }
+
+        Span<byte> name = stackalloc byte[ShortNameBytes];
+        lock (_lock)
+        {
+            // KEYS, SCAN and DBSIZE see all keys.
+            var isConcerned = !command.HasKeys && command is not WriteCommand && command.Acl.HasFlag(AclCategories.Keyspace);
+            foreach (var at in new KeyPositions(command, args))
+            {
+                var key = args[at];
+                name = key.Length < name.Length ? name : new byte[key.Length + 1];
+                name[0] = (byte)database;
+                key.CopyTo(name[1..]);
+                isConcerned |= _keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(name[..(key.Length + 1)], out var waited) && _moves.Concerns(command, waited);
+            }
+
+            return isConcerned && (!isCurrent || _moves.IsBusy);
+        }
+    }
+
+    /// <summary>Completes when the moves that the applied entries have set off are done, or have found no leader.</summary>
+    public Task WhenMovedAsync()
+    {
+        lock (_lock)
+        {
+            return _moves.WhenMovedAsync(_lastNumber);
+        }
     }
 
     /// <summary>Looks at the keys of a client after a read barrier.</summary>
@@ -118,6 +159,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             if (waiter.RunsFor is null && !(waiter.Looks > 0 && _isRunning))
             {
                 Finish(waiter, reply);
+                _moves.Release();
             }
         }
     }
@@ -145,6 +187,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
                 }
 
                 _ = _retry.Change(RetryMilliseconds, Timeout.Infinite);
+                _moves.Release();
                 return;
             }
 
@@ -156,6 +199,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 MarkReady(other);
             }
+
+            _moves.Release();
         }
 
         Start();
@@ -255,6 +300,24 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     }
 
     // Under the lock.
+    private WaitedKey Open(int database, byte[] key)
+    {
+        byte[] name = [(byte)database, .. key];
+        return CollectionsMarshal.GetValueRefOrAddDefault(_keys, name, out _) ??= new WaitedKey(database, name);
+    }
+
+    // Under the lock.
+    private void CloseIfUnused(WaitedKey key)
+    {
+        if (key.Waiters.Count + key.Movers == 0)
+        {
+            _ = _keys.Remove(key.Name);
+            _ = _late.Remove(key);
+            _moves.Remove(key);
+        }
+    }
+
+    // Under the lock.
     private void MarkReady(WaitedKey key)
     {
         if (!key.IsReady && key.Waiters.Count > 0)
@@ -286,11 +349,13 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         foreach (var (key, place) in waiter.Places)
         {
             key.Waiters.Remove(place);
-            if (key.Waiters.Count == 0)
-            {
-                _ = _keys.Remove(key.Name);
-                _ = _late.Remove(key);
-            }
+            CloseIfUnused(key);
+        }
+
+        if (waiter.TargetKey is { } target)
+        {
+            target.Movers--;
+            CloseIfUnused(target);
         }
 
         waiter.End(reply);
@@ -309,6 +374,12 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 return false;
             }
+
+            // A write that the view will not show must make its key ready again.
+            foreach (var key in _taken)
+            {
+                (key.IsReady, key.IsTaken) = (false, true);
+            }
         }
 
         // Opened without the lock: a view may wait for the apply thread, which may wait for the lock.
@@ -317,7 +388,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         {
             foreach (var key in _taken)
             {
-                key.IsReady = false;
+                key.IsTaken = false;
                 Choose(key, view);
             }
 
@@ -325,6 +396,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             {
                 Welcome(waiter, view);
             }
+
+            _moves.Release();
         }
 
         _taken.Clear();

@@ -1,3 +1,4 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -124,7 +125,7 @@ public sealed class DiagnosticsTests
     {
         var (raw, ranges) = Wire.Encode(Wire.Bytes("GET"), Wire.Bytes(word));
         _ = CommandTable.Default.TryFind("GET"u8, out var get);
-        Assert.Equal(shown, Wire.Text(Monitors.Describe(get!, new CommandArgs(raw, ranges))));
+        Assert.Equal(shown, Wire.Text(Monitors.Describe(new CommandArgs(raw, ranges), get!.IsSecret)));
     }
 
     private static void Offer(CommandLog log, long microseconds, params string[] words)

@@ -24,7 +24,7 @@ public sealed class DispatcherTests
     public async Task APlainCommandAllocatesNothing(string command, bool readsLocally)
     {
         using var node = new LoneNode(readsLocally);
-        var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Errors = node.Services.Stats.Errors };
+        var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Stats = node.Services.Stats };
         using var session = new Session(node.Services, new ClientConnection(node.Services, new Nowhere(), info, Assert.Fail, CancellationToken.None));
         var raw = CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
         byte[] pipeline = [.. Enumerable.Repeat(raw, Commands).SelectMany(static bytes => bytes)];

@@ -301,7 +301,7 @@ public sealed class SessionPassTests : IDisposable
             new RespLimits(),
             new SessionSettings(OutputBytesMax, ReadLevel.Local, ClientsMax: 1, TimeSpan.Zero),
             ChunkedReplies: null!);
-        var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Errors = _stats.Errors };
+        var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Stats = _stats };
         return new Session(
             services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, reason => _aborted = reason, CancellationToken.None));
     }

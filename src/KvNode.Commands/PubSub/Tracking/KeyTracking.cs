@@ -10,7 +10,7 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
 {
     private readonly Lock _lock = new();
     private readonly InvalidationDispatcher _dispatcher = new();
-    private readonly TrackedKeys _keys = new(keysMax, bytesMax ?? CommandLimits.TrackedBytesMax);
+    private readonly TrackedKeys _keys = new(bytesMax ?? CommandLimits.TrackedBytesMax) { KeysMax = keysMax };
     private readonly PrefixClients _prefixes = new();
     private readonly HashSet<TrackingClient> _clients = [];
     private volatile int _count;
@@ -99,15 +99,18 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
             foreach (var read in reads)
             {
                 _keys.Add(read.Key, client);
-                while (_keys.TryTakeExcess(out var excess))
-                {
-                    var message = MessageOf(excess.Key);
-                    foreach (var owner in excess.Clients)
-                    {
-                        _dispatcher.Take(owner, message);
-                    }
-                }
+                DropExcess();
             }
+        }
+    }
+
+    /// <summary>Takes <c>tracking-table-max-keys</c> over. A much lower value takes several calls. Any thread.</summary>
+    public void Limit(long keys)
+    {
+        lock (_lock)
+        {
+            _keys.KeysMax = keys == 0 ? long.MaxValue : Math.Max(keys, _keys.Count - CommandLimits.TrackedKeysDroppedMax);
+            DropExcess();
         }
     }
 
@@ -199,6 +202,19 @@ internal sealed class KeyTracking(int keysMax = CommandLimits.TrackedKeysMax, lo
         _hasAllChanged = false;
         _changed.Clear();
         _changedBytes.ResetWrittenCount();
+    }
+
+    // Under the lock.
+    private void DropExcess()
+    {
+        while (_keys.TryTakeExcess(out var excess))
+        {
+            var message = MessageOf(excess.Key);
+            foreach (var owner in excess.Clients)
+            {
+                _dispatcher.Take(owner, message);
+            }
+        }
     }
 
     // Under the lock.

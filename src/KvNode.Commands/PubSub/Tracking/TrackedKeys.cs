@@ -4,13 +4,14 @@ namespace KvNode.Commands.PubSub.Tracking;
 
 /// <summary>The keys that clients have cached, and which clients. It is bounded: the oldest key goes first.</summary>
 /// <remarks>As in Redis, a key has the same name in all databases.</remarks>
-/// <param name="keysMax">So many keys at most.</param>
 /// <param name="bytesMax">So much memory at most.</param>
-internal sealed class TrackedKeys(int keysMax, long bytesMax)
+internal sealed class TrackedKeys(long bytesMax)
 {
     private readonly Dictionary<byte[], LinkedListNode<TrackedKey>> _byName = new(KeyComparer.Instance);
     private readonly LinkedList<TrackedKey> _byAge = new();
     private long _bytes;
+
+    public long KeysMax { get; set; }
 
     public int Count => _byName.Count;
 
@@ -42,7 +43,7 @@ internal sealed class TrackedKeys(int keysMax, long bytesMax)
     public bool TryTakeExcess(out TrackedKey excess)
     {
         excess = default;
-        if (_byAge.First is not { } oldest || (Count <= keysMax && _bytes <= bytesMax))
+        if (_byAge.First is not { } oldest || (Count <= KeysMax && _bytes <= bytesMax))
         {
             return false;
         }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 
 namespace KvNode.Server.Admin;
 
@@ -24,15 +25,25 @@ internal static class CallsInfo
         }
     }
 
-    public static void Latencies(InfoFields to)
+    public static void Denials(InfoFields to, IFeatureHost node)
     {
-        foreach (var row in CommandTable.Default.All)
+        var log = node.Users.Refusals;
+        to.Add("acl_access_denied_auth", log.CountOf(Denial.Login));
+        to.Add("acl_access_denied_cmd", log.CountOf(Denial.Command));
+        to.Add("acl_access_denied_key", log.CountOf(Denial.Key));
+        to.Add("acl_access_denied_channel", log.CountOf(Denial.Channel));
+    }
+
+    public static void Latencies(InfoFields to, IFeatureHost node)
+    {
+        var settings = node.Stats.Settings;
+        var percents = settings.LatencyPercentiles.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        foreach (var row in settings.TracksLatency ? CommandTable.Default.All : [])
         {
-            if (row.Stats.Times is { } times && times.Percentile(50) is > 0 and var median)
+            if (row.Stats.Times is { } times && times.Percentile(50) > 0)
             {
-                to.Add(
-                    $"latency_percentiles_usec_{row.DisplayName}",
-                    string.Create(CultureInfo.InvariantCulture, $"p50={median:F3},p99={times.Percentile(99):F3},p99.9={times.Percentile(99.9):F3}"));
+                to.Add($"latency_percentiles_usec_{row.DisplayName}", string.Join(',', percents.Select(percent =>
+                    string.Create(CultureInfo.InvariantCulture, $"p{percent}={times.Percentile(double.Parse(percent, CultureInfo.InvariantCulture)):F3}"))));
             }
         }
     }

@@ -195,6 +195,7 @@ internal static class NodeInfo
         to.Add("tracking_total_items", items);
         to.Add("tracking_total_prefixes", prefixes);
         to.Add("total_error_replies", stats.Errors.Total);
+        CallsInfo.Denials(to, node);
         to.Add("clients_closed_by_limit", Interlocked.Read(ref stats.ClientsClosedByLimit));
         to.Add("clients_closed_idle", Interlocked.Read(ref stats.ClientsClosedIdle));
         to.AddConstants(

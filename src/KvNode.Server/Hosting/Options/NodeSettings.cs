@@ -30,7 +30,6 @@ internal static class NodeSettings
         Setting("client-query-buffer-limit", options.QueryBufferBytes),
         Setting("client-output-buffer-limit",
             $"normal {options.OutputBufferBytes} 0 0 slave 0 0 0 pubsub {Limits.SubscriberBytesMax} {Limits.SubscriberLagBytesMax} {Limits.SubscriberLagSeconds}"),
-        Setting("tracking-table-max-keys", CommandLimits.TrackedKeysMax),
         Setting("loglevel", options.LogLevel.ToString().ToLowerInvariant()),
         Setting("log-dir", Path.GetFullPath(options.LogDirectory)),
         Setting("consistency", Name(options.Consistency)),

@@ -8,7 +8,7 @@ internal static class RedisNames
     // CONFIG GET * of Redis 7.0, Redis 8.8 and Valkey 9.1 gives most of them. The others are hidden or retired there.
     private const string Text =
         """
-        acl-pubsub-default acllog-max-len active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
+        acl-pubsub-default active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
         active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper always-show-logo aof-disable-auto-gc
         aof-load-corrupt-tail-max-size aof-rewrite-cpulist aof-timestamp-enabled aof_rewrite_cpulist appenddirname appendfilename appendfsync
         array-slice-size array-sparse-kmax array-sparse-kmin availability-zone bgsave-cpulist bgsave_cpulist bind-source-addr bio-cpulist
@@ -24,7 +24,7 @@ internal static class RedisNames
         crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
         debug-context disable-thp dual-channel-replication-enabled enable-debug-assert enable-module-command enable-protected-configs
         events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode io-threads
-        io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms latency-tracking-info-percentiles
+        io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms
         lazyexpire-nested-arbitrary-keys list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes loadmodule
         locale-collate log-timestamp-format logfile lookahead lua-enable-deprecated-api lua-enable-insecure-api lua-replicate-commands
         max-new-connections-per-cycle max-new-tls-connections-per-cycle maxmemory-clients min-io-threads-avoid-copy-reply min-replicas-max-lag
@@ -40,7 +40,7 @@ internal static class RedisNames
         stream-idmp-maxsize supervised syslog-enabled syslog-facility syslog-ident tcp-backlog tls-auth-clients-user tls-auto-reload-interval
         tls-ca-cert-dir tls-ca-cert-file tls-cert-file tls-ciphers tls-ciphersuites tls-client-cert-file tls-client-key-file
         tls-client-key-file-pass tls-dh-params-file tls-key-file tls-key-file-pass tls-prefer-server-ciphers tls-protocols tls-replication
-        tls-session-cache-size tls-session-cache-timeout tls-session-caching tracking-table-max-keys unixsocketgroup use-exit-on-panic
+        tls-session-cache-size tls-session-cache-timeout tls-session-caching unixsocketgroup use-exit-on-panic
         vset-force-single-threaded-execution watchdog-period
         """;
 

@@ -1,11 +1,9 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
-namespace KvNode.Server.Admin;
+namespace KvNode.Commands.Clients;
 
 /// <summary>The connection of a client that has said MONITOR.</summary>
 internal interface IMonitor
@@ -13,6 +11,9 @@ internal interface IMonitor
     /// <summary>Sends a line. A client that does not take them is cut off. Any thread; must not block.</summary>
     void Push(ReadOnlySpan<byte> line);
 }
+
+/// <summary>A command whose line comes later: a script's right before the lines of its commands, and EXEC's after those of its transaction.</summary>
+internal sealed record UnshownCommand(byte[] Words, bool IsScript);
 
 /// <summary>Shows the commands of this node's clients to those that have said MONITOR.</summary>
 /// <remarks>Any thread. All monitors get the lines in one order.</remarks>
@@ -45,21 +46,14 @@ internal sealed class Monitors
         }
     }
 
-    /// <summary>The words of a command as a line shows them, or null: Redis does not show commands of administrators.</summary>
-    public static byte[]? Describe(CommandSpec command, CommandArgs args)
+    /// <summary>The words of a command as a line shows them.</summary>
+    public static byte[] Describe(CommandArgs args, Func<CommandArgs, int, bool>? isSecret)
     {
-        // Redis shows a script by itself, and so its row says that nobody else should.
-        var isScript = command.Acl.HasFlag(AclCategories.Scripting);
-        if (command.Flags.HasFlag(CommandFlags.Admin) || (command.Flags.HasFlag(CommandFlags.SkipMonitor) && !isScript))
-        {
-            return null;
-        }
-
         using var text = new RespWriter();
         for (var i = 0; i < Math.Min(args.Count, ArgumentsMax); i++)
         {
             text.Raw(" \""u8);
-            Quote(text, command.IsSecret?.Invoke(args, i) == true ? CommandLog.Redacted : args[i]);
+            Quote(text, isSecret?.Invoke(args, i) == true ? CommandLog.Redacted : args[i]);
             text.Raw("\""u8);
         }
 
@@ -67,13 +61,27 @@ internal sealed class Monitors
     }
 
     /// <param name="words">From <see cref="Describe"/>.</param>
-    public void Show(ClientInfo client, ReadOnlySpan<byte> words)
+    public void Show(ClientInfo client, ReadOnlySpan<byte> words) => Show(client.Database, client.RemoteAddress, words);
+
+    /// <summary>Shows the client's <see cref="ClientInfo.Unshown"/> command, if it has one.</summary>
+    public void ShowLate(ClientInfo client)
+    {
+        if (client.Unshown is { } command)
+        {
+            client.Unshown = null;
+            Show(client, command.Words);
+        }
+    }
+
+    /// <param name="origin">A client's address, or <c>lua</c>.</param>
+    /// <param name="words">From <see cref="Describe"/>.</param>
+    public void Show(int database, string origin, ReadOnlySpan<byte> words)
     {
         lock (_lock)
         {
             var microseconds = (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
             var (seconds, rest) = Math.DivRem(microseconds, 1_000_000);
-            var head = string.Create(CultureInfo.InvariantCulture, $"+{seconds}.{rest:D6} [{client.Database} {client.RemoteAddress}]");
+            var head = string.Create(CultureInfo.InvariantCulture, $"+{seconds}.{rest:D6} [{database} {origin}]");
             byte[] line = [.. Encoding.UTF8.GetBytes(head), .. words, .. "\r\n"u8];
             foreach (var monitor in _all)
             {

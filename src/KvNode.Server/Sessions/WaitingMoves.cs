@@ -1,0 +1,96 @@
+using KvNode.Commands.Table;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The keys between which this node's waiting clients move elements, and the commands that wait for those moves.</summary>
+/// <remarks>Redis serves a chain of BLMOVEs before the next command. Here each move is an entry of its own, so a command that could see the
+/// chain half done is held. It waits only for clients that came before it. The lock of <see cref="WaitingClients"/> guards all this.</remarks>
+internal sealed class WaitingMoves
+{
+    private readonly HashSet<WaitedKey> _keys = [];
+
+    // The oldest first, each with the number of the newest client that it waits for.
+    private readonly Queue<(long Number, TaskCompletionSource Done)> _held = new();
+    private volatile bool _any;
+
+    // Since there are moves, somebody has waited for the target of one.
+    private volatile bool _hasChain;
+
+    /// <summary>Any thread.</summary>
+    public bool Any => _any;
+
+    /// <summary>Moves or their chains are under way.</summary>
+    public bool IsBusy => OldestBusy() != long.MaxValue;
+
+    /// <summary>Writes are held only for a chain. The workers of one queue would else wait for each other. Any thread.</summary>
+    public bool Concerns(CommandSpec command) =>
+        command is ReadCommand or ChunkedCommand or TransactionCommand { Step: TransactionStep.Watch }
+        || (command is WriteCommand { Wait: null } && _hasChain);
+
+    /// <summary>A push to the first list of a chain takes nothing away from it, so a producer's pipeline goes on.</summary>
+    public bool Concerns(CommandSpec command, WaitedKey key) => _keys.Contains(key) && (key.Movers > 0 || command.Name is not ("LPUSH" or "RPUSH"));
+
+    public void Add(Waiter waiter)
+    {
+        if (waiter.TargetKey is { } target)
+        {
+            target.Movers++;
+            _ = _keys.Add(target);
+            _ = _keys.Add(waiter.Places[0].Key);
+            _any = true;
+            _hasChain |= target.Waiters.Count > 0;
+        }
+
+        foreach (var (key, _) in waiter.Places)
+        {
+            _hasChain |= key.Movers > 0;
+        }
+    }
+
+    /// <summary>Nobody waits for the key any more, or moves to it.</summary>
+    public void Remove(WaitedKey key)
+    {
+        if (_keys.Remove(key) && _keys.Count == 0)
+        {
+            (_any, _hasChain) = (false, false);
+        }
+    }
+
+    /// <param name="number">That of the newest client that waits.</param>
+    public Task WhenMovedAsync(long number)
+    {
+        if (!IsBusy)
+        {
+            return Task.CompletedTask;
+        }
+
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        _held.Enqueue((number, done));
+        return done.Task;
+    }
+
+    /// <summary>Lets the commands go on whose moves are over.</summary>
+    public void Release()
+    {
+        var oldest = _held.Count > 0 ? OldestBusy() : 0;
+        while (_held.TryPeek(out var held) && held.Number < oldest)
+        {
+            _held.Dequeue().Done.SetResult();
+        }
+    }
+
+    /// <summary>The lowest number of a client whose command runs, or may be about to.</summary>
+    private long OldestBusy()
+    {
+        var oldest = long.MaxValue;
+        foreach (var key in _keys)
+        {
+            if ((key.IsReady || key.IsTaken || key.Running > 0) && key.Waiters.First is { } first)
+            {
+                oldest = Math.Min(oldest, first.Value.Number);
+            }
+        }
+
+        return oldest;
+    }
+}
