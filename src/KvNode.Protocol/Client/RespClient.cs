@@ -82,7 +82,7 @@ internal sealed class RespClient : IDisposable
         {
             client.Dispose();
             var reason = IsTimeout(e) ? "no answer; its port may not speak TLS" : $"{e.GetBaseException().Message.TrimEnd('.')}; {GuessAt(address)}, or its port does not speak TLS";
-            throw new IOException($"the TLS handshake failed: {distrust ?? reason}");
+            throw new IOException($"the TLS handshake failed: {distrust ?? reason}", e);
         }
         catch
         {

@@ -56,7 +56,7 @@ internal sealed class PendingValues(CommandTable table)
     }
 
     /// <summary>Notes a write of this node, or a transaction.</summary>
-    /// <param name="held">Gets the slots for <see cref="Release"/>.</param>
+    /// <param name="held">Gets the slots for <see cref="Release(List{int})"/>.</param>
     public void Add(ReadOnlySpan<byte> commands, long size, List<int> held)
     {
         using var locked = _lock.EnterScope();

@@ -119,7 +119,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     /// <summary>The node's errors have Redis's texts, so beside Valkey only their first word counts.</summary>
     private static string Comparable(Oracle oracle, string replies) => oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "$1") : replies;
 
-    [GeneratedRegex("^(-[A-Z]+) [^\r]*", RegexOptions.Multiline)]
+    [GeneratedRegex("^(?<code>-[A-Z]+) [^\r]*", RegexOptions.Multiline)]
     private static partial Regex ErrorText();
 
     private static Family FamilyOf(string name) => Family.All.Single(family => family.Name == name);
@@ -183,7 +183,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     }
 
     // Redis's tree may have a node whose entries are all deleted.
-    [GeneratedRegex("\"radix-tree-(keys|nodes)\"[,:] :[0-9]+, ")]
+    [GeneratedRegex("\"radix-tree-(?:keys|nodes)\"[,:] :[0-9]+, ")]
     private static partial Regex RadixTree();
 
     [GeneratedRegex("^\"User [^ ]+ has no")]

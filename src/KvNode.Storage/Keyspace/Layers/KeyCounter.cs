@@ -3,7 +3,7 @@ namespace KvNode.Storage;
 /// <summary>Counts the keys of tables. No write knows whether its key is new, so this finds out when somebody asks.</summary>
 /// <remarks>A count is remembered. The next one looks only at keys that have come, gone or expired since, as the write
 /// buffers have noted them. Without a count to begin with it starts from what the disk holds. Any thread.</remarks>
-/// <param name="isOfTimed">It counts as <see cref="TimedIndex.CountOf"/> does.</param>
+/// <param name="isOfTimed">It counts as <see cref="TimedIndex.CountOf(in KeyInfo)"/> does.</param>
 internal sealed class KeyCounter(bool isOfTimed)
 {
     private readonly Lock _gate = new();

@@ -164,13 +164,13 @@ internal sealed class MergedCursor(
         else if (deletedBy is { IsSolid: true } && (_current == Layer.Disk || (_current == Layer.Flushing && deletedBy.Sequence > Ranges!.TopAfter)))
         {
             // The layers below a tombstone have no live key in its range. Its own buffer may have later writes there.
-            var range = deletedBy.Range;
+            var deleted = deletedBy.Range;
             if (_current == Layer.Flushing)
             {
-                _flushingLive = _descending ? _flushing!.SeekBefore(range.Start) : range.HasEnd && _flushing!.SeekAtOrAfter(range.End);
+                _flushingLive = _descending ? _flushing!.SeekBefore(deleted.Start) : deleted.HasEnd && _flushing!.SeekAtOrAfter(deleted.End);
             }
 
-            _diskLive = _diskLive && (_descending ? _disk!.SeekBefore(range.Start) : range.HasEnd && _disk!.SeekAtOrAfter(range.End));
+            _diskLive = _diskLive && (_descending ? _disk!.SeekBefore(deleted.Start) : deleted.HasEnd && _disk!.SeekAtOrAfter(deleted.End));
             _current = Layer.None;
         }
     }

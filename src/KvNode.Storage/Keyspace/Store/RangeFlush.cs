@@ -10,7 +10,19 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
     private int _index = -1;
 
     /// <summary>The walk finds at most so many keys.</summary>
-    public long KeysMax => buffer.Ranges.Sum(static range => range.Keys);
+    public long KeysMax
+    {
+        get
+        {
+            var keys = 0L;
+            foreach (var range in buffer.Ranges)
+            {
+                keys += range.Keys;
+            }
+
+            return keys;
+        }
+    }
 
     public byte Table => _keys!.Table;
 
