@@ -112,6 +112,11 @@ public sealed class SyncScanTests : IDisposable
         Assert.StartsWith("database 0: \"{a}1\"\n", Program(1, "compare", Address(cluster[0]), Address(target)), StringComparison.Ordinal);
         _ = Program(0, "compare", Address(cluster[0]), Address(target), "--one-master");
 
+        // The way back: the cluster is the target.
+        Run(target.Port, "SET {a}1 1; SETRANGE long 600000 x; ACL SETUSER default -psync -sync");
+        _ = SyncOnce(target, cluster[0]);
+        Assert.StartsWith("4 keys compared", Program(0, "compare", Address(cluster[0]), Address(target)), StringComparison.Ordinal);
+
         Run(cluster[1].Port, $"CLUSTER SETSLOT 3300 IMPORTING {IdOf(cluster[0])}; ASKING; SET {{b}}3 1");
         Run(cluster[0].Port, $"CLUSTER SETSLOT 3300 MIGRATING {IdOf(cluster[1])}");
         Assert.Contains("its slot is moving", SyncOnce(cluster[0], target, exitCode: 74), StringComparison.Ordinal);

@@ -16,6 +16,7 @@ internal sealed class Pipeline
     /// <param name="words">One letter for each byte.</param>
     public Task<ServerReply> AskAsync(RespClient connection, string[] words)
     {
+        // The job must go on inside SetResult, on this thread.
         var reply = new TaskCompletionSource<ServerReply>();
         _commands.Enqueue((connection, words, reply));
         return reply.Task;
