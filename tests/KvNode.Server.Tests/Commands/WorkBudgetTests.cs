@@ -99,6 +99,16 @@ public sealed class WorkBudgetTests : IDisposable
     }
 
     [Theory]
+    [InlineData("HGETEX h EX 100")]
+    [InlineData("HEXPIRE h 100")]
+    public void ALongFieldThatIsNamedManyTimesCountsEachTime(string command)
+    {
+        _ = _client.Ask("HSET", "h", "f", new string('v', 100_000)) + Ask("CONFIG SET work-budget 1");
+        Assert.StartsWith("-ERR", _client.Ask([.. command.Split(' '), "FIELDS", "100", .. Enumerable.Repeat("f", 100)]), StringComparison.Ordinal);
+        Assert.Equal("*1\r\n:-1\r\n", Ask("HTTL h FIELDS 1 f"));
+    }
+
+    [Theory]
     [InlineData("redis.pcall('SMEMBERS', 'set')")]
     [InlineData("pcall(redis.call, 'SMEMBERS', 'set')")]
     [InlineData("coroutine.resume(coroutine.create(function() pcall(redis.call, 'SMEMBERS', 'set') end))")]

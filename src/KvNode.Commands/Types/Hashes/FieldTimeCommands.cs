@@ -48,6 +48,9 @@ internal static class FieldTimeCommands
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
             Event = keyEvent,
+
+            // A long value is read each time that its field is named, so the arguments do not bound the work.
+            OptionWork = new(static args => args.Count > CommandCost.FewArguments, static (args, _) => (long)args.Count * CommandCost.StepCost),
             Level = ClusterLevel.Second,
         };
 
