@@ -45,13 +45,16 @@ public sealed class StreamTests(NodeFixture fixture) : IClassFixture<NodeFixture
         }
     }
 
-    /// <summary>Everything that there is to know, but for the shape of Redis's tree.</summary>
+    /// <summary>Everything that there is to know, but for the shape of Redis's tree, and what Redis 7.0 lacks or estimates otherwise.</summary>
     private static string Content(RespClient client, string key, bool withTimes = true)
     {
         var content = client.Call("XINFO", "STREAM", key, "FULL", "COUNT", "0");
         Assert.False(content.IsError, content.ToString());
         return Print(content, withTimes);
     }
+
+    private static bool IsNewer(string field) =>
+        field is "lag" or "active-time" or "nacked-count" or "idmp-duration" or "idmp-maxsize" or "pids-tracked" or "iids-tracked" or "iids-added" or "iids-duplicates";
 
     private static string Print(RespValue value, bool withTimes)
     {
@@ -63,7 +66,7 @@ public sealed class StreamTests(NodeFixture fixture) : IClassFixture<NodeFixture
         var parts = new List<string>();
         for (var i = 0; i < items.Length; i++)
         {
-            if (items[i].Text is "radix-tree-keys" or "radix-tree-nodes" || (!withTimes && items[i].Text == "seen-time"))
+            if (items[i].Text is "radix-tree-keys" or "radix-tree-nodes" || IsNewer(items[i].Text) || (!withTimes && items[i].Text == "seen-time"))
             {
                 i++;
                 continue;

@@ -96,6 +96,29 @@ public sealed class InlineItemsTests : IDisposable
         Assert.Equal(level, LevelOf("other"));
     }
 
+    [Theory]
+    [InlineData('m', Layout.FirstLevel)]
+    [InlineData('i', Layout.SecondLevel)]
+    [InlineData('q', Layout.SecondLevel)]
+    public void AnItemOfANewKindKeepsOlderProgramsOut(char kind, uint level)
+    {
+        using (var store = Open("other"))
+        {
+            store.Write(view =>
+            {
+                view.UsesSecondLevelForms = false;
+                Set(view, "map", ("a", "1"));
+                Assert.True(view.TryGetInfo("map"u8, out var info));
+                var items = new Collection(view, "map"u8, info.Kind);
+                _ = items.Put((byte)kind, "b"u8, default);
+                items.Save();
+            });
+            store.Checkpoint();
+        }
+
+        Assert.Equal(level, LevelOf("other"));
+    }
+
     [Fact]
     public void SpansAndCursorsKeepTheirMoment() => Write(static view =>
     {

@@ -41,7 +41,7 @@ internal static class DumpCommands
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
             CopiesValue = true,
             Work = static (args, _) => EstimateWork(args[3]),
-            Level1Work = static (args, _) => args[3] is [var type, ..] && RdbTypes.HasFieldTimes(type) ? 0 : EstimateWork(args[3]),
+            Level1Work = static (args, _) => args[3] is [> RdbTypes.StreamWithActiveTimes, ..] ? 0 : EstimateWork(args[3]),
             Event = KeyEvent.Anew("restore"),
         };
 

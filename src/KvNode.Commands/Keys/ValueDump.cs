@@ -11,15 +11,14 @@ internal static class ValueDump
 {
     /// <summary>Writes what DUMP returns into an empty writer.</summary>
     /// <returns>False when the type has no payloads.</returns>
-    public static bool TryWrite(RespWriter payload, KeyspaceView db, ReadOnlySpan<byte> key, ValueKind kind)
+    public static bool TryWrite(RespWriter payload, KeyspaceView db, ReadOnlySpan<byte> key, ValueKind kind, PayloadReader reader = PayloadReader.Unknown)
     {
         if (DataType.Of(kind).Rdb is not { } codec)
         {
             return false;
         }
 
-        RdbWriter.WriteType(payload, codec.Encodings[0].Type);
-        codec.Write(payload, db, key, step: null);
+        codec.WritePayload(payload, db, key, reader);
         RdbPayload.Close(payload);
         return true;
     }

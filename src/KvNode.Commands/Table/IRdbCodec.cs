@@ -16,6 +16,13 @@ internal interface IRdbCodec
     /// <param name="step">Called after each small step. It may take the bytes out of the writer.</param>
     void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step);
 
+    /// <summary>Writes a value with its type byte, which may depend on what the value holds and on who reads it.</summary>
+    void WritePayload(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, PayloadReader reader)
+    {
+        RdbWriter.WriteType(to, Encodings[0].Type);
+        Write(to, db, key, step: null);
+    }
+
     /// <summary>Says why no Redis may get the key's payload. Another KvNode reads it all the same.</summary>
     /// <param name="step">Called after each small step.</param>
     /// <returns>The error; null: every Redis may.</returns>
@@ -37,6 +44,19 @@ internal interface IRdbCodec
     /// <summary>A hash that equal values share, in whatever encoding and order a server keeps them.</summary>
     /// <returns>Null when the bytes are wrong, or the type has no digest.</returns>
     UInt128? Digest(ReadOnlySpan<byte> bytes) => null;
+}
+
+/// <summary>The server that gets a payload.</summary>
+internal enum PayloadReader
+{
+    /// <summary>Any server may get it, and a KvNode must find the whole value in it.</summary>
+    Unknown,
+
+    /// <summary>A KvNode of any release.</summary>
+    KvNode,
+
+    /// <summary>A Redis or Valkey that must take the value, also if it cannot hold all of it.</summary>
+    OldestRedis,
 }
 
 /// <summary>The payloads that <see cref="IRdbCodec.TryStore"/> accepts.</summary>

@@ -30,6 +30,13 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// says, and the whole command runs. Null: all clients are in one.</summary>
     public Func<byte[][], string>? Queue { get; init; }
 
+    /// <summary>The command has an error to answer when a key goes, or gets another type.</summary>
+    public bool EndsWithKey { get; init; }
+
+    /// <summary>For a rule with a <see cref="Queue"/>: the time at which its clients find something although nobody writes; <see cref="long.MaxValue"/>
+    /// for never. <see cref="Count"/> counts that once the view's clock is there.</summary>
+    public Func<KeyspaceView, ReadOnlySpan<byte>, byte[][], long>? DueAtMs { get; init; }
+
     /// <summary>Replaces words of a read that mean the present moment, before it waits. Null: there are none.</summary>
     public Func<byte[][], KeyspaceView, byte[][]>? Fix { get; init; }
 

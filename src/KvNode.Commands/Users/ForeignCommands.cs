@@ -9,7 +9,6 @@ internal static class ForeignCommands
 {
     private static readonly FrozenSet<string> Commands = Names("""
         failover pfdebug pfselftest clusterscan trimslots
-        xackdel xcfgset xdelex xidmprecord xnack
         """);
 
     private static readonly FrozenSet<string> WithSubcommands = Names("""

@@ -66,8 +66,14 @@ internal static class RdbTypes
     /// <summary>Redis's form of a small one.</summary>
     public const byte PackedTimedHash = 25;
 
+    /// <summary>The form of Redis 8.6.</summary>
+    public const byte StreamWithProducers = 26;
+
+    /// <summary>The form of Redis 8.8.</summary>
+    public const byte StreamWithReleasedEntries = 27;
+
     public static bool HasFieldTimes(byte type) => type is ValkeyTimedHash or TimedHash or PackedTimedHash;
 
-    /// <summary>A stream in any form, those of Redis 8.6 and 8.8 included.</summary>
-    public static bool IsStream(byte type) => type is FirstStream or Stream or StreamWithActiveTimes or 26 or 27;
+    /// <summary>A stream in any form.</summary>
+    public static bool IsStream(byte type) => type is FirstStream or Stream or StreamWithActiveTimes or StreamWithProducers or StreamWithReleasedEntries;
 }

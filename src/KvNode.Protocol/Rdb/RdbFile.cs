@@ -228,11 +228,9 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             throw new RdbFormatException($"they hold a hash in the form of a release candidate of Redis 7.4 (type {_type})");
         }
 
-        // A stream in a newer form comes in that of Redis 7.0.
-        var type = RdbTypes.IsStream(_type) ? Math.Min(_type, RdbTypes.Stream) : _type;
-        _encoding = encodingOf(type);
+        _encoding = encodingOf(_type);
         _value.Reset();
-        _value.Raw([type]);
+        _value.Raw([_type]);
         switch (_encoding?.Form)
         {
             case RdbForm.String or RdbForm.ZipMap or RdbForm.ZipList or RdbForm.ListPack or RdbForm.IntSet:
@@ -336,38 +334,37 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             for (var consumers = CopyLength(_value); consumers > 0; consumers--)
             {
                 CopyString(_value);
-                input.CopyTo(_value, sizeof(long));
-                if (_type >= RdbTypes.StreamWithActiveTimes)
-                {
-                    // Redis 7.0 does not know when a consumer was active last.
-                    _ = input.ReadLittleEndian(sizeof(long));
-                }
-
+                input.CopyTo(_value, _type >= RdbTypes.StreamWithActiveTimes ? 2 * sizeof(long) : sizeof(long));
                 input.CopyTo(_value, 16 * CopyLength(_value));
             }
 
-            if (_type == 27 && ReadLength() > 0)
+            if (_type == RdbTypes.StreamWithReleasedEntries)
             {
-                throw new RdbFormatException("a stream has pending entries without a consumer (XNACK), which cannot be copied");
+                input.CopyTo(_value, 16 * CopyLength(_value));
             }
         }
 
-        if (_type >= 26)
+        if (_type >= RdbTypes.StreamWithProducers)
         {
-            SkipIdempotence();
+            CopyProducers();
         }
     }
 
-    /// <summary>Passes over what Redis 8.6 keeps for XADD with IDMP: two settings, the producers, and two counters.</summary>
-    private void SkipIdempotence()
+    /// <summary>Copies what a stream keeps for XADD with IDMP: two settings, the producers with their messages, and two counters.</summary>
+    private void CopyProducers()
     {
-        Skip(numbers: 2);
-        if (ReadLength() > 0)
+        CopyLengths(2);
+        for (var producers = CopyLength(_value); producers > 0; producers--)
         {
-            throw new RdbFormatException("a stream remembers messages of producers (XADD with IDMP), which cannot be copied");
+            CopyString(_value);
+            for (var messages = CopyLength(_value); messages > 0; messages--)
+            {
+                CopyString(_value);
+                CopyLengths(2);
+            }
         }
 
-        Skip(numbers: 2);
+        CopyLengths(2);
     }
 
     /// <summary>Copies a value of a module, or an array.</summary>

@@ -99,4 +99,13 @@ internal sealed class WaitedKey(int database, byte[] name)
 
     /// <summary>It is to be looked at.</summary>
     public bool IsReady { get; set; }
+
+    /// <summary>Its clients whose rule <see cref="WaitRule.EndsWithKey"/>.</summary>
+    public int Dependents { get; set; }
+
+    /// <summary>Has the key looked at when it expires, or when something becomes due in it.</summary>
+    public Timer? Alarm { get; set; }
+
+    /// <summary>The alarm has rung since the last look.</summary>
+    public bool HasRung { get; set; }
 }

@@ -20,9 +20,13 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private const int RetryMilliseconds = 100;
     private const int ShortNameBytes = 256;
 
+    // A node's clock may be ahead of the log's. Its alarm then rings again, but not sooner than this.
+    private const int AlarmMillisecondsMin = 5;
+
     private readonly Lock _lock = new();
     private readonly Store _store;
     private readonly Proposer _proposer;
+    private readonly Func<long>? _clusterMs;
     private readonly Timer _retry;
     private readonly Dictionary<byte[], WaitedKey> _keys = new(KeyComparer.Instance);
 
@@ -34,6 +38,9 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private long _lastNumber;
     private volatile int _count;
     private bool _isRunning;
+
+    // A bit for the length, modulo 64, of each key that has had dependents since the last idle moment. Most writes of strings need no lock so.
+    private ulong _dependedLengths;
 
     // The apply thread's: keys that entries have written and clients cannot see yet, in this order.
     private readonly List<WaitedKey> _written = [];
@@ -49,6 +56,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     {
         _store = store;
         _proposer = proposer;
+        _clusterMs = executor.ClusterMs;
         _retry = new Timer(static waiting => ((WaitingClients)waiting!).LookAtAll(), this, Timeout.Infinite, Timeout.Infinite);
         executor.AppliedKeys = this;
     }
@@ -71,6 +79,8 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
                 if (waited.Waiters.Last?.Value != waiter)
                 {
                     waiter.Places.Add((waited, waited.Waiters.AddLast(waiter)));
+                    waited.Dependents += waiter.Rule.EndsWithKey ? 1 : 0;
+                    Volatile.Write(ref _dependedLengths, _dependedLengths | (waiter.Rule.EndsWithKey ? 1UL << key.Length : 0));
                 }
             }
 
@@ -226,6 +236,15 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     }
 
     /// <inheritdoc/>
+    public void NoteLoss(int database, ReadOnlySpan<byte> key)
+    {
+        if ((Volatile.Read(ref _dependedLengths) & (1UL << key.Length)) != 0)
+        {
+            Note(database, key);
+        }
+    }
+
+    /// <inheritdoc/>
     public void NoteAll() => _isAllWritten = true;
 
     /// <inheritdoc/>
@@ -314,6 +333,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             _ = _keys.Remove(key.Name);
             _ = _late.Remove(key);
             _moves.Remove(key);
+            key.Alarm?.Dispose();
         }
     }
 
@@ -346,9 +366,11 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private void Finish(Waiter waiter, byte[] reply)
     {
         _count--;
+        _dependedLengths = _count == 0 ? 0 : _dependedLengths;
         foreach (var (key, place) in waiter.Places)
         {
             key.Waiters.Remove(place);
+            key.Dependents -= waiter.Rule.EndsWithKey ? 1 : 0;
             CloseIfUnused(key);
         }
 
@@ -444,7 +466,13 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private void Choose(WaitedKey key, StoreReadView view)
     {
         view.Database = key.Database;
-        if (!view.TryGetInfo(key.Key, out var info))
+        var exists = view.TryGetInfo(key.Key, out var info);
+        if (key.Dependents > 0)
+        {
+            ChooseDependents(key, exists ? info : null, view);
+        }
+
+        if (!exists)
         {
             return;
         }
@@ -485,6 +513,58 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             left--;
             Run(waiter, key, waiter.IsBlocked ? waiter.ArgsFor(key) : waiter.Args, view);
         }
+    }
+
+    /// <summary>Runs the commands that have lost their key, and sets the key's alarm.</summary>
+    /// <remarks>Only an entry moves the state's clock. So when the time has come, one command runs, and the next look finds what is due.</remarks>
+    private void ChooseDependents(WaitedKey key, KeyInfo? info, StoreReadView view)
+    {
+        var dueAtMs = info is { ExpireAtMs: > 0 and var expireAtMs } ? expireAtMs : long.MaxValue;
+        Waiter? first = null;
+        foreach (var waiter in key.Waiters)
+        {
+            if (!waiter.Rule.EndsWithKey || waiter.RunsFor is not null)
+            {
+                continue;
+            }
+
+            if (info?.Kind != waiter.Rule.Kind)
+            {
+                Run(waiter, key, waiter.Args, view);
+                continue;
+            }
+
+            var atMs = waiter.Rule.DueAtMs?.Invoke(view, key.Key, waiter.Args) ?? long.MaxValue;
+            (first, dueAtMs) = first is null || atMs < dueAtMs ? (waiter, Math.Min(atMs, dueAtMs)) : (first, dueAtMs);
+        }
+
+        var hasRung = key.HasRung;
+        key.HasRung = false;
+        if (first is null || dueAtMs == long.MaxValue || dueAtMs <= view.ClockMs)
+        {
+            return;
+        }
+
+        var leftMs = dueAtMs - (_clusterMs?.Invoke() ?? view.ClockMs);
+        if (hasRung && leftMs <= 0)
+        {
+            Run(first, key, first.Args, view);
+            return;
+        }
+
+        key.Alarm ??= new Timer(Ring, key, Timeout.Infinite, Timeout.Infinite);
+        _ = key.Alarm.Change(Math.Clamp(leftMs, AlarmMillisecondsMin, int.MaxValue), Timeout.Infinite);
+    }
+
+    private void Ring(object? key)
+    {
+        lock (_lock)
+        {
+            ((WaitedKey)key!).HasRung = true;
+            MarkReady((WaitedKey)key);
+        }
+
+        Start();
     }
 
     /// <param name="left">For each queue, how many of its clients can still find something.</param>

@@ -163,13 +163,13 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
     /// <summary>Both sites have written the same.</summary>
     /// <param name="toleranceMs">The times of expiry may differ by so much.</param>
-    private bool IsSame(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs, int toleranceMs = 0)
+    private bool IsSame(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs, int toleranceMs = 0, PayloadReader reader = PayloadReader.KvNode)
     {
         // The writer asks for some bytes more than it needs.
         using var own = new RespWriter { BytesMax = value.Length + TransferLimits.MirrorHeaderBytesMax };
         try
         {
-            return Math.Abs(MirrorMessage.WriteValue(own, view, key) - expireAtMs) <= toleranceMs && own.Written.SequenceEqual(value);
+            return Math.Abs(MirrorMessage.WriteValue(own, view, key, reader) - expireAtMs) <= toleranceMs && own.Written.SequenceEqual(value);
         }
         catch (ReplyTooLargeException)
         {
@@ -183,11 +183,11 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
         using var theirs = new RespWriter { BytesMax = int.MaxValue };
         var mark = view.Mark();
         var isStored = TryStore(key, value, expireAtMs);
-        _ = MirrorMessage.WriteValue(theirs, view, key);
+        _ = MirrorMessage.WriteValue(theirs, view, key, PayloadReader.OldestRedis);
         view.UndoTo(mark);
 
         // An old Redis says only how long the key has left.
-        return isStored && IsSame(key, theirs.Written, expireAtMs, toleranceMs: 10);
+        return isStored && IsSame(key, theirs.Written, expireAtMs, toleranceMs: 10, PayloadReader.OldestRedis);
     }
 
     private void Store(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)

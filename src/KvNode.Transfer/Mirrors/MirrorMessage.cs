@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -109,14 +110,14 @@ internal static class MirrorMessage
     /// <param name="payload">Empty after the call: there is no such key. <see cref="TooLong"/>: its type has no payloads.</param>
     /// <returns>When the key expires; 0: never.</returns>
     /// <exception cref="ReplyTooLargeException">The value is longer than the writer may be.</exception>
-    public static long WriteValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key)
+    public static long WriteValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key, PayloadReader reader = PayloadReader.KvNode)
     {
         if (!view.TryGetInfo(key, out var info))
         {
             return 0;
         }
 
-        if (ValueDump.TryWrite(payload, view, key, info.Kind))
+        if (ValueDump.TryWrite(payload, view, key, info.Kind, reader))
         {
             return info.ExpireAtMs;
         }
@@ -127,11 +128,11 @@ internal static class MirrorMessage
 
     /// <summary>The same, with <see cref="TooLong"/> for a value that is longer than the writer may be.</summary>
     /// <inheritdoc cref="WriteValue"/>
-    public static long ReadValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key)
+    public static long ReadValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key, PayloadReader reader = PayloadReader.KvNode)
     {
         try
         {
-            var expireAtMs = WriteValue(payload, view, key);
+            var expireAtMs = WriteValue(payload, view, key, reader);
             if (payload.Length <= payload.BytesMax)
             {
                 return expireAtMs;

@@ -104,7 +104,7 @@ internal sealed class RedisLink(IFeatureHost host, Mirror first) : MirrorLink(ho
         {
             var key = walk.Key.ToArray();
             using var value = new RespWriter { BytesMax = ValueBytesMax };
-            var expireAtMs = MirrorMessage.ReadValue(value, view, key);
+            var expireAtMs = MirrorMessage.ReadValue(value, view, key, PayloadReader.OldestRedis);
 
             // A payload that could crash the Redis is set aside, like one that is too long.
             var payload = value.Written.SequenceEqual(MirrorMessage.TooLong) || ValueDump.RefusalOf(view, key) is null ? value.Written : MirrorMessage.TooLong;

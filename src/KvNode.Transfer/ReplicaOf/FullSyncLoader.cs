@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -9,7 +10,8 @@ namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>All keys of a source, on their way into the log. They replace the cluster's own when all are there.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the full sync.</param>
-internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped) : ISourceCopy
+/// <param name="level">The cluster's level.</param>
+internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level) : ISourceCopy
 {
     private readonly SourceFile _input = new(connection);
     private readonly List<byte[]> _libraries = [];
@@ -74,6 +76,13 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         : file.Key.Length > CommandLimits.KeyBytesMax ? $"it has a key of {file.Key.Length} bytes, and here a key has at most {CommandLimits.KeyBytesMax}"
         : null;
 
+    /// <summary>The nodes of level 1 read no newer stream than that of Redis 7.2, and store none newer than that of 7.0.</summary>
+    private static byte[] Downgrade(RdbFile file)
+    {
+        var value = RdbStreamDowngrade.Of(file.Value, out var isLossy);
+        return !isLossy ? value : throw new SourceException($"its stream '{SourceCommands.NameOf(file.Key)}' uses XNACK or IDMP, which need cluster level 2");
+    }
+
     private void Add(RdbFile file)
     {
         if (file.IsLibrary)
@@ -82,13 +91,14 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
             return;
         }
 
+        var value = level < ClusterLevel.Second && RdbStreamDowngrade.IsNeeded(file.Value) ? Downgrade(file) : file.Value;
         Span<byte> time = stackalloc byte[20];
         _ = Utf8Formatter.TryFormat(file.ExpireAtMs, time, out var timeBytes);
         log.Begin(file.Database, words: file.IsFurtherPiece ? 5 : 4);
         log.Word("LOAD"u8);
         log.Word(file.Key);
         log.Word(time[..timeBytes]);
-        log.Word(file.Value);
+        log.Word(value);
         if (file.IsFurtherPiece)
         {
             log.Word("MORE"u8);

@@ -1,3 +1,4 @@
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using static KvNode.Transfer.ReplicaOf.PlainCommands;
 
@@ -34,13 +35,8 @@ internal static class PlainStreamCommands
             return [];
         }
 
-        if (options.IsAutomatic)
-        {
-            return null;
-        }
-
         // Only an entry that is there can be recorded, so the trim comes last.
-        var message = words[options.ProducerAt + 1];
+        var message = options.IsAutomatic ? StreamProducers.IdOfFields(args, options.End + 1) : words[options.ProducerAt + 1];
         byte[][] commands = [Encode("XADD"u8, [words[1], .. entry]), Encode("XIDMPRECORD"u8, [words[1], words[options.ProducerAt], message, entry[0]])];
         return trim.Length == 0 ? commands : [.. commands, Encode("XTRIM"u8, [words[1], .. trim])];
     }

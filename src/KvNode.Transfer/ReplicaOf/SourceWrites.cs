@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using Microsoft.Extensions.Logging;
@@ -36,7 +37,14 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
             throw new SourceException("it has deleted the keys of slots that another master has, so all keys are copied anew");
         }
 
-        if (Problem(spec, args, database) is not { } problem)
+        if (database < StoreLimits.Databases && NewerStreamChanges.IsOne(args))
+        {
+            if (NewerStreamChanges.CommandOf(args, host.Level) is { } command)
+            {
+                log.Add(database, command);
+            }
+        }
+        else if (Problem(spec, args, database) is not { } problem)
         {
             _rewritten.Reset();
             log.Add(database, RelativeTimes.TryReplaceInRestore(args, host.TimeMs, _rewritten) ? _rewritten.Written : args.Raw);

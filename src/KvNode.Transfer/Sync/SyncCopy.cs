@@ -16,6 +16,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     private readonly Dictionary<(byte, string), bool> _types = [];
     private SyncCheckpoint _checkpoint = start;
     private bool _holds;
+    private bool _hasNamedStreams;
 
     public void Dispose()
     {
@@ -150,7 +151,16 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
             Restore(database, key);
         }
 
-        if (!isTaken)
+        if (!isTaken && RdbStreamDowngrade.IsNeeded(value))
+        {
+            AddValue(database, key, RdbStreamDowngrade.Of(value, out var isLossy));
+            if (isLossy && !_hasNamedStreams)
+            {
+                _hasNamedStreams = true;
+                progress.Say("the target takes no stream of Redis 8: entries that XNACK has released go to a consumer with an empty name, and IDMP forgets its messages");
+            }
+        }
+        else if (!isTaken)
         {
             _items.Begin(database, key).Command("DEL"u8, key);
             _items.Add(database, key, value);

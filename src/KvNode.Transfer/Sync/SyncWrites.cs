@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 
@@ -198,7 +199,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <returns>Null: the target can do the same.</returns>
     private string? Refusal(CommandSpec spec, CommandArgs args) => spec.Name switch
     {
-        "EVAL" or "EVALSHA" => "a script may do something else at the target",
+        "EVAL" or "EVALSHA" when !NewerStreamChanges.IsOne(args) => "a script may do something else at the target",
         "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
         "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
         _ => rules.Databases.Count > 0 && spec.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,

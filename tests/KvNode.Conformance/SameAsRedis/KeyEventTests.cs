@@ -28,6 +28,7 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         "ZADD a 1 x 2 y; ZADD b 1 y; ZUNIONSTORE c 2 a b; ZINTERSTORE c 2 a b; ZDIFFSTORE c 2 a b; ZDIFFSTORE c 2 b a; ZRANGESTORE d a 0 -1; ZRANGESTORE d a 9 9; ZRANGESTORE d a 9 9; ZMPOP 2 n a MIN; ZMPOP 1 a MAX COUNT 9; ZUNIONSTORE b 1 b; ZUNIONSTORE q 1 nope",
         "GEOADD g 1 2 a; GEOADD g 1 2 a; GEOADD g 1 3 a; GEOADD g CH 5 5 b; GEOSEARCHSTORE h g FROMMEMBER a BYRADIUS 1 m; GEOSEARCHSTORE h g FROMLONLAT 80 80 BYRADIUS 1 m; GEORADIUS g 1 3 1 km STORE h; GEORADIUS g 80 80 1 m STORE h; GEORADIUSBYMEMBER g a 1 km STOREDIST h",
         "XADD s 1-1 a 1; XADD s NOMKSTREAM 2-1 a 1; XADD q NOMKSTREAM 2-1 a 1; XADD s MAXLEN 2 3-1 a 1; XADD s MAXLEN 9 4-1 a 1; XADD s MAXLEN 0 5-1 a 1; XADD s 6-1 a 1; XADD s 7-1 a 1; XDEL s 6-1; XDEL s 6-1; XTRIM s MAXLEN 5; XTRIM s MAXLEN 0; XSETID s 9-9; XADD s MINID 99 10-1 a 1",
+        "XADD s 9000000000000 a 1; XADD s IDMP p m * a 1; XADD s IDMP p m MAXLEN 0 * a 1; XADD s IDMP p n MAXLEN 2 * a 1; XCFGSET s IDMP-MAXSIZE 5; XIDMPRECORD s p m 9000000000000-2",
         "XGROUP CREATE s g $ MKSTREAM; XGROUP CREATE s h 0; XGROUP SETID s g 0; XGROUP CREATECONSUMER s g c; XGROUP CREATECONSUMER s g c; XGROUP DELCONSUMER s g nope; XGROUP DELCONSUMER s g c; XADD s 1-1 a 1; XADD s 2-1 a 1; XREADGROUP GROUP g c STREAMS s >; XREADGROUP GROUP g c STREAMS s >; XREADGROUP GROUP g d STREAMS s 0; XREADGROUP GROUP g e NOACK STREAMS s >; XCLAIM s g f 0 1-1; XCLAIM s g f 0 9-9; XAUTOCLAIM s g i 0 0; XACK s g 1-1; XGROUP DESTROY s g; XGROUP DESTROY s g",
         "MULTI; SET a 1; DEL a; LPUSH l 1; EXEC; EVAL return{redis.call('SET',KEYS[1],1),redis.call('DEL',KEYS[1]),redis.call('HSET','h','f','v')} 1 a; EVAL redis.call('SET',KEYS[1],1);return(nil)[1] 1 a; SELECT 5; SET a 1",
         $"RESTORE a 0 {Dump}; RESTORE a 0 {Dump}; RESTORE a 0 {Dump} REPLACE; RESTORE b 100000 {Dump}; RESTORE c 1 {Dump} ABSTTL; RESTORE b 1 {Dump} ABSTTL REPLACE; RESTORE d 0 x",
@@ -42,7 +43,8 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         var report = new StringBuilder();
         foreach (var script in Scripts)
         {
-            var expected = Events(fixture.Redis.Port, script);
+            // Since Redis 7.2 a consumer is made also when it gets nothing.
+            var expected = Events(fixture.Server(script.StartsWith('X') ? Oracle.Redis8 : Oracle.Redis7).Port, script);
             var found = Events(fixture.Node.Port, script);
             _ = expected == found ? report : report.Append(CultureInfo.InvariantCulture, $"\n{script}\n redis {expected}\n node  {found}");
         }
@@ -147,7 +149,8 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
 
     /// <summary>The others change settings and users, which ends connections.</summary>
     private static bool HasKeys(Family family) =>
-        family != ConnectionFamily.Family && family != MessageFamily.Family && family != OperationsFamily.Family && family != UserFamily.Family;
+        family != ConnectionFamily.Family && family != MessageFamily.Family && family != OperationsFamily.Family && family != UserFamily.Family
+        && family != StreamFamily.BesideValkey;
 
     /// <summary>One connection sends commands to an emptied server, another hears of their events.</summary>
     private sealed class Listener : IDisposable

@@ -116,8 +116,13 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     /// <summary>KVNODE_FAMILY names the only families to run, with commas between them.</summary>
     private static bool IsWanted(Family family) => Environment.GetEnvironmentVariable("KVNODE_FAMILY")?.Split(',').Contains(family.Name) ?? true;
 
-    /// <summary>The node's errors have Redis's texts, so beside Valkey only their first word counts.</summary>
-    private static string Comparable(Oracle oracle, string replies) => oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "$1") : replies;
+    /// <summary>The node's errors have Redis's texts, so beside Valkey only their first word counts. It estimates how far a stream's group has read
+    /// as Redis 8 does.</summary>
+    private static string Comparable(Oracle oracle, string replies) =>
+        oracle == Oracle.Redis8 ? replies : ReadCount().Replace(oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "$1") : replies, "$1");
+
+    [GeneratedRegex("(entries-read|lag)(\r\n[^\r]+|\"[,:] [^,\\]}]+)")]
+    private static partial Regex ReadCount();
 
     [GeneratedRegex("^(?<code>-[A-Z]+) [^\r]*", RegexOptions.Multiline)]
     private static partial Regex ErrorText();

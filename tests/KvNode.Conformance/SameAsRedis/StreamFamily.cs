@@ -1,3 +1,5 @@
+using KvNode.Testing;
+
 namespace KvNode.Conformance.SameAsRedis;
 
 /// <summary>Streams and their consumer groups. Automatic ids and times are not the same at two servers, so that other tests look at
@@ -41,6 +43,8 @@ internal static class StreamFamily
             Group + "RENAME s t; XPENDING t g; XRANGE t - +; COPY t u; XREADGROUP GROUP g bob STREAMS t >; XREADGROUP GROUP g bob STREAMS u >; XPENDING u g; XINFO GROUPS t; OBJECT ENCODING u; EXPIRE u 100; XADD u 9 a 1; TTL u; DEL t; XLEN t; XADD t 1 a 1; XINFO STREAM t; SET u 1; GET u",
             "XADD s 1 a 1; XADD s 2 a 1; XADD s 3 a 1; XGROUP CREATE s g 0; XDEL s 2; XINFO GROUPS s; XREADGROUP GROUP g c COUNT 1 STREAMS s >; XINFO GROUPS s; XREADGROUP GROUP g c STREAMS s >; XINFO GROUPS s; XADD s 4 a 1; XINFO GROUPS s; XGROUP CREATE s h 2; XGROUP CREATE s i 1; XGROUP CREATE s j 9; XINFO GROUPS s; XTRIM s MAXLEN 1; XINFO GROUPS s; XDEL s 4; XINFO GROUPS s",
             "MULTI; XADD s 1 a 1; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >; XACK s g 1; XLEN s; EXEC; EVAL return\\x20redis.call('xrange','s','-','+') 0; EVAL return\\x20redis.call('xadd','s','5-1','a','1') 0; EVAL return\\x20redis.call('xreadgroup','group','g','c','streams','s','>') 0; XPENDING s g",
+            "XREAD STREAMS s +; XADD s 1 a 1; XADD s 2 a 2; XADD s 3 a 3; XREAD COUNT 2 STREAMS s +; XREAD BLOCK 0 STREAMS x s + +; XREAD STREAMS s s + 0; XTRIM s MAXLEN 0; XREAD BLOCK 5 STREAMS s +; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s +",
+            Group + "XREADGROUP GROUP g new STREAMS s 0; XCLAIM s g claims 0 9; XAUTOCLAIM s g scans 900000 0; XREADGROUP GROUP g a STREAMS s >; XREADGROUP GROUP g polls STREAMS s >; XINFO GROUPS s; XDEL s 3-1; XSETID s 3-0; XSETID s 3-1",
         ],
         [
             // XSETID never goes back here: Redis keeps deleted entries with greater ids, and XTRIM stops at them.
@@ -53,5 +57,37 @@ internal static class StreamFamily
             "XREADGROUP GROUP g {field} STREAMS {key} 0", "XREADGROUP GROUP h {field} NOACK STREAMS {key} >", "XREADGROUP GROUP h {field} COUNT 1 STREAMS {key} {key} > {id}", "XACK {key} g {id} {id} {ms} {ms}",
             "XPENDING {key} g", "XPENDING {key} h", "XCLAIM {key} g {field} 0 {id} {ms} {ms} {ms}", "XCLAIM {key} g {field} 0 {ms} {id} FORCE JUSTID LASTID {id}", "XAUTOCLAIM {key} g {field} 0 {id} COUNT 2",
             "XAUTOCLAIM {key} g {field} 0 - JUSTID", "XINFO GROUPS {key}", "XINFO STREAM {key}", "DEL {key}", "COPY {key} {key} REPLACE", "RENAME {key} {key}",
-        ]);
+        ])
+    { Oracles = [Oracle.Redis8] };
+
+    /// <summary>The same without XINFO STREAM, which has fewer fields in Valkey.</summary>
+    public static Family BesideValkey { get; } = new(
+        "streams-valkey",
+        [.. Family.Scripts.Select(static script => string.Join("; ", script.Split("; ").Where(IsInValkey)))],
+        [.. Family.Random.Where(IsInValkey)])
+    { Oracles = [Oracle.Valkey9] };
+
+    /// <summary>The commands and options of Redis 8. <see cref="StreamStateTests"/> has the replies with times.</summary>
+    public static Family OfRedis8 { get; } = new(
+        "streams-8",
+        [
+            Group + "XDELEX x IDS 2 1 x; XDELEX x IDS 2 1; XDELEX s IDS 1 x; XDELEX s IDS 0 1; XDELEX s IDS x 1; XDELEX s IDS 1 7 8; XDELEX s IDS 1 7 ACKED; XDELEX s ACKED DELREF IDS 1 7; XDELEX s ACKED IDS 1; XDELEX s KEEPREF x IDS; XDELEX s IDS 1; XDELEX s ACKED IDS 5 1-1 1-1 2-1 3-1 9; XDELEX s IDS 1 7 IDS 1 2-1; XPENDING s g; XDELEX s DELREF IDS 2 2-1 3-1; XPENDING s g; XINFO STREAM s",
+            Group + "XACKDEL x g IDS 1 x; XACKDEL s x IDS 1 x; XACKDEL s g IDS 1 x; XACKDEL s g FOO 1 1; XGROUP CREATE s h 0; XACKDEL s g ACKED IDS 3 1-1 2-1 2-1; XREADGROUP GROUP h c STREAMS s >; XREADGROUP GROUP g c STREAMS s >; XACKDEL s h acked IDS 2 2-1 3-1; XACKDEL s h IDS 1 1-1; XACKDEL s g DELREF IDS 2 3-1 3-1; XINFO GROUPS s; XLEN s",
+            Group + "XADD s KEEPREF DELREF * a 1; XTRIM s ACKED DELREF MAXLEN 1; XTRIM s ACKED ACKED; XTRIM s MAXLEN 1 IDMP p m; XREADGROUP GROUP g c STREAMS s >; XACK s g 3-1; XTRIM s ACKED MAXLEN 0; XRANGE s - +; XINFO STREAM s; XADD s DELREF MAXLEN 1 4 a 1; XPENDING s g; XADD s ACKED MINID 9 5 a 1; XGROUP DESTROY s g; XTRIM s MINID 5 ACKED",
+            Group + "XNACK x g FOO IDS 1 1; XNACK s x FAIL IDS 1 1; XNACK s g FOO IDS 1 1; XNACK s g FAIL FOO 1 1; XNACK s g FAIL IDS 0 1; XNACK s g FAIL IDS 2 1; XNACK s g FAIL IDS 1 x; XNACK s g FAIL IDS 1 x FOO; XNACK s g FAIL IDS 1 1 RETRYCOUNT; XNACK s g FAIL IDS 1 1 RETRYCOUNT x; XNACK s g FAIL IDS 1 1 RETRYCOUNT -1; XNACK s g FAIL FORCE FORCE FORCE; XNACK s g FAIL IDS 1",
+            Group + "XNACK s g SILENT IDS 3 2-1 2-1 3-1; XNACK s g FATAL FORCE IDS 2 3-1 9; XNACK s g fail IDS 1 1-1 FORCE RETRYCOUNT 7; XPENDING s g; XPENDING s g - + 9; XPENDING s g IDLE 99999999999999 - + 9; XPENDING s g - + 9 ''; XCLAIM s g c 99999999999999 3-1 JUSTID; XGROUP DELCONSUMER s g ''; XACK s g 2-1; XINFO GROUPS s",
+            Group + "XREAD CLAIM 1 STREAMS s 0; XREADGROUP GROUP g c CLAIM x STREAMS s >; XREADGROUP GROUP g c CLAIM -1 STREAMS s >; XREADGROUP GROUP g alice CLAIM 0 STREAMS s 0; XREADGROUP GROUP g c CLAIM 500000 STREAMS s >; XREADGROUP GROUP g c CLAIM 500000 BLOCK 5 STREAMS s >",
+            "XADD s IDMP p m 5-1 a 1; XADD s IDMPAUTO p 5-* a 1; XADD s IDMP '' m * a 1; XADD s IDMP p '' * a 1; XADD s IDMPAUTO '' * a 1; XADD s IDMP p m IDMPAUTO p * a 1; XADD s IDMP p m; XADD s NOMKSTREAM IDMP p; XADD s IDMP p m * a; XADD s NOMKSTREAM IDMP p m * a 1; EXISTS s",
+            "XCFGSET s; XADD s 9000000000000 a 1; XCFGSET s; XCFGSET s FOO 1; XCFGSET s IDMP-DURATION; XCFGSET s IDMP-DURATION 0; XCFGSET s IDMP-DURATION 86401; XCFGSET s IDMP-MAXSIZE x; XCFGSET s IDMP-MAXSIZE 10001; XCFGSET s IDMP-MAXSIZE 2 IDMP-MAXSIZE 2; XCFGSET s IDMP-DURATION 2 IDMP-DURATION 2; XADD s IDMP p m * a 1; XCFGSET s IDMP-MAXSIZE 100; XADD s IDMP p m MAXLEN 0 * a 2; XINFO STREAM s; XCFGSET s idmp-maxsize 10000 idmp-duration 86400; XINFO STREAM s",
+            "XIDMPRECORD s p m 1; XIDMPRECORD s p m x; XIDMPRECORD s '' m 1; XADD s 9000000000000 a 1; XADD s * a 1; XIDMPRECORD s '' m 1; XIDMPRECORD s p '' 1; XIDMPRECORD s p m 1; XIDMPRECORD s p m 9000000000000; XIDMPRECORD s p m 9000000000000; XIDMPRECORD s p m 9000000000000-1; XADD s IDMP p m * a 1; XINFO STREAM s",
+            "SET k 1; XDELEX k FOO 1 1; XACKDEL k g FOO 1 1; XNACK k g FOO IDS 1 1; XCFGSET k FOO; XIDMPRECORD k p m 1; XIDMPRECORD k '' m 1; XADD k IDMP p m * a 1",
+        ],
+        [
+            .. Family.Random, "XDELEX {key} ACKED IDS 3 {id} {ms} {ms}", "XDELEX {key} DELREF IDS 2 {ms} {ms}", "XACKDEL {key} g ACKED IDS 3 {id} {ms} {ms}",
+            "XACKDEL {key} g DELREF IDS 2 {ms} {ms}", "XTRIM {key} ACKED MAXLEN {count}", "XTRIM {key} MINID {id} DELREF", "XADD {key} ACKED MINID {ms} {ms}-* {field} {int}",
+            "XNACK {key} g FAIL IDS 3 {id} {ms} {ms} FORCE", "XNACK {key} g SILENT IDS 2 {ms} {ms}", "XREAD STREAMS {key} {key} + {id}",
+        ])
+    { Oracles = [Oracle.Redis8] };
+
+    private static bool IsInValkey(string command) => !command.StartsWith("XINFO STREAM", StringComparison.Ordinal);
 }

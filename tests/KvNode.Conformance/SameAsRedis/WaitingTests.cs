@@ -46,7 +46,9 @@ public sealed class WaitingTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     {
         foreach (var protocol in (int[])[2, 3])
         {
-            Assert.Equal(Run(fixture.Redis.Port, script, protocol), Run(fixture.Node.Port, script, protocol));
+            // Since Redis 7.2 a consumer is made before it waits.
+            var redis = script.Contains("XREADGROUP", StringComparison.Ordinal) ? fixture.Server(Oracle.Redis8) : fixture.Redis;
+            Assert.Equal(Run(redis.Port, script, protocol), Run(fixture.Node.Port, script, protocol));
         }
     }
 
@@ -59,6 +61,42 @@ public sealed class WaitingTests(NodeFixture fixture) : IClassFixture<NodeFixtur
         {
             Assert.Equal(Run(fixture.Server(oracle).Port, script, protocol), Run(fixture.Node.Port, script, protocol));
         }
+    }
+
+    [Theory]
+    [InlineData("2> DEL s; 1<; 3<")]
+    [InlineData("2> FLUSHDB; 1<; 3<")]
+    [InlineData("2> FLUSHALL; 1<; 3<")]
+    [InlineData("2> RENAME s u; 1<; 3<")]
+    [InlineData("2> MOVE s 1; 1<; 3<")]
+    [InlineData("2> SWAPDB 0 1; 1<; 3<")]
+    [InlineData("2> PEXPIRE s 20; 1<; 3<", false)]
+    [InlineData("2> SET s x; 1<; 3<")]
+    [InlineData("2> SADD u m; 2> SUNIONSTORE s u; 1<; 3<")]
+    [InlineData("2> XADD u 1 a 1; 2> RENAME u s; 1<; 3<")]
+    [InlineData("2> MULTI; 2> DEL s; 2> XGROUP CREATE s g 0 MKSTREAM; 2> XGROUP CREATE s h 0; 2> EXEC; 2> XADD s 1 a 1; 1<; 3<", false)]
+    public void AConsumerIsWokenWhenItsStreamGoes(string script, bool hasSameEvents = true)
+    {
+        script = "2> XGROUP CREATE s g $ MKSTREAM; 2> XGROUP CREATE s h $; 2> XGROUP CREATE t h $ MKSTREAM; 1~ XREADGROUP GROUP g a BLOCK 0 STREAMS s >; "
+            + $"3~ XREADGROUP GROUP h b BLOCK 0 STREAMS t s > >; {script}; 2> PING";
+        var (expected, found) = (Run(fixture.Server(Oracle.Redis8).Port, script, 2), Run(fixture.Node.Port, script, 2));
+        Assert.Equal(hasSameEvents ? expected : expected.Split("PONG")[0], hasSameEvents ? found : found.Split("PONG")[0]);
+    }
+
+    [Fact]
+    public void AConsumerIsWokenByPdelAndByEntriesThatItCanClaim()
+    {
+        const string Begin = "2> XADD s 1 a 1; 2> XADD s 2 a 2; 2> XGROUP CREATE s g 0; 2> XREADGROUP GROUP g a STREAMS s >; ";
+        const string Claims = "1~ XREADGROUP GROUP g b CLAIM 500000 BLOCK 0 STREAMS s >; ";
+        Assert.Contains("1< -> -NOGROUP", Run(fixture.Node.Port, Begin + Claims + "2> PDEL s*; 1<", 2), StringComparison.Ordinal);
+        foreach (var change in (string[])["2> XNACK s g FAIL IDS 1 2", "2> XCLAIM s g a 0 1 IDLE 499950; 2> XDEL s 1; 2> XCLAIM s g a 0 2 IDLE 499900"])
+        {
+            // The first entry may be claimed before it is deleted.
+            Assert.Matches(@"1< -> \*1\r\n\*2\r\n\$1\r\ns\r\n\*[12]\r\n\*4\r\n", Run(fixture.Node.Port, $"{Begin}{Claims}{change}; 1<", 2));
+        }
+
+        var transcript = Run(fixture.Node.Port, "2> XGROUP CREATE s g 0 MKSTREAM; 1~ XREAD BLOCK 0 STREAMS s +; 2> MULTI; 2> XADD s 1 a 1; 2> XADD s 2 a 2; 2> EXEC; 1<", 2);
+        Assert.Contains("1< -> *1\r\n*2\r\n$1\r\ns\r\n*2\r\n", transcript, StringComparison.Ordinal);
     }
 
     [Fact]

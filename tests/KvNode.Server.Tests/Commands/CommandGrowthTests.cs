@@ -46,11 +46,12 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "GEOSEARCH geo FROMLONLAT 0 0 BYRADIUS 9000 km COUNT 3 ANY; GEOSEARCHSTORE new geo FROMLONLAT 1 0 BYBOX 1 1 km",
         "XADD stream * f v; XADD stream MAXLEN {n} * f v; XADD stream MINID 1000002 * f v; XLEN stream; XRANGE stream {id} + COUNT 2",
         "XREVRANGE stream + - COUNT 2; XRANGE stream3 - +; XDEL stream {id}; XDEL stream 1000000; XTRIM stream MINID 1000002; XTRIM stream MAXLEN {n}",
-        "XSETID stream 1900000; XREAD COUNT 2 STREAMS stream {id}; XREADGROUP GROUP new c COUNT 2 STREAMS stream >",
+        "XSETID stream 9900000; XREAD COUNT 2 STREAMS stream {id}; XREADGROUP GROUP new c COUNT 2 STREAMS stream >",
         "XREADGROUP GROUP g c COUNT 2 STREAMS stream 0; XGROUP CREATE stream h $; XGROUP CREATECONSUMER stream g d; XGROUP DELCONSUMER stream g idle",
         "XGROUP DESTROY stream new; XGROUP DESTROY stream3 g; XGROUP SETID stream g 0; XACK stream g 1000000; XPENDING stream g",
         "XPENDING stream g {id} + 2 c; XCLAIM stream g d 0 {id}; XAUTOCLAIM stream g d 0 0 COUNT 2; XINFO CONSUMERS stream g; XINFO GROUPS stream",
-        "XINFO STREAM stream; XINFO STREAM stream FULL",
+        "XINFO STREAM stream; XINFO STREAM stream FULL; XREAD STREAMS stream +; XDELEX stream DELREF IDS 1 {id}; XACKDEL stream g ACKED IDS 1 {id}",
+        "XNACK stream g FAIL IDS 1 {id}; XADD stream IDMP p m * f v; XCFGSET stream IDMP-MAXSIZE 5; XIDMPRECORD stream p m {id}",
         "DEL hash list set zset stream string; UNLINK zset; DELIF a string3; EXISTS string zset; TOUCH string zset; TYPE string; DBSIZE; RANDOMKEY",
         "EXPIRE string 9; PEXPIRE hash 9; EXPIREAT zset 1; PEXPIREAT list 1900000000000; PERSIST expiring; TTL string; PTTL set; EXPIRETIME string",
         "PEXPIRETIME stream; SCAN 0; KEYS hash*; KEYS !*; PDEL {name}*; PDEL ~*; RENAME zset set; RENAME string new; RENAMENX list new; MOVE hash 1",
@@ -75,7 +76,8 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "GEOSEARCH geo FROMLONLAT 0 0 BYRADIUS 900 km DESC; GEOSEARCHSTORE new geo FROMLONLAT 0 0 BYRADIUS 900 km",
         "XRANGE stream - +; XTRIM stream MINID {id}; XADD stream MAXLEN 1 * f v; XREAD STREAMS stream 0; XREADGROUP GROUP new c STREAMS stream >",
         "XREADGROUP GROUP g c STREAMS stream 0; XGROUP DESTROY stream g; XGROUP DELCONSUMER stream g c; XPENDING stream g - + {n}",
-        "XAUTOCLAIM stream g d 0 0 COUNT {n}; XINFO STREAM stream FULL COUNT 0",
+        "XAUTOCLAIM stream g d 0 0 COUNT {n}; XINFO STREAM stream FULL COUNT 0; XTRIM stream DELREF MAXLEN 1",
+        "XREADGROUP GROUP g d CLAIM 0 STREAMS stream >",
         "KEYS *; PDEL m*; FLUSHDB; FLUSHALL; COPY zset new; COPY string new; DUMP hash; DUMP stream; RESTORE new 0 {dump:list}; RESTORE new 0 {dump:stream}");
 
     /// <summary>Rows that have no case, and why.</summary>

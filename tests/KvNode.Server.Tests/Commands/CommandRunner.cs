@@ -105,7 +105,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
     public CommandTable Table { get; init; } = CommandTable.Default;
 
     /// <summary>The cluster level at which commands run.</summary>
-    public int Level { get; init; } = ClusterLevel.OfThisProgram;
+    public int Level { get; set; } = ClusterLevel.OfThisProgram;
 
     /// <summary>Its reply is a matter of chance.</summary>
     public static bool IsRandom(CommandSpec command) => command.Name is "RANDOMKEY" or "SRANDMEMBER" or "HRANDFIELD" or "ZRANDMEMBER";

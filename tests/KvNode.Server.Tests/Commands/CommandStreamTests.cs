@@ -35,7 +35,8 @@ public sealed class CommandStreamTests
         Assert.Equal("*0\r\n", runner.Run("XPENDING s g IDLE 7001 - + 9"));
         Assert.Equal("*0\r\n", runner.Run("XCLAIM s g c 7001 1-1"));
         Assert.Equal("*1\r\n$3\r\n1-1\r\n", runner.Run("XCLAIM s g c 7000 1-1 JUSTID"));
-        Assert.Equal("*2\r\n*6\r\n$4\r\nname\r\n$1\r\nc\r\n$7\r\npending\r\n:1\r\n$4\r\nidle\r\n:0\r\n*6\r\n$4\r\nname\r\n$1\r\nd\r\n$7\r\npending\r\n:0\r\n$4\r\nidle\r\n:0\r\n",
+        Assert.Equal("*2\r\n*8\r\n$4\r\nname\r\n$1\r\nc\r\n$7\r\npending\r\n:1\r\n$4\r\nidle\r\n:0\r\n$8\r\ninactive\r\n:0\r\n"
+            + "*8\r\n$4\r\nname\r\n$1\r\nd\r\n$7\r\npending\r\n:0\r\n$4\r\nidle\r\n:0\r\n$8\r\ninactive\r\n:0\r\n",
             runner.Run("XINFO CONSUMERS s g"));
     }
 

@@ -16,6 +16,9 @@ internal sealed class TestKeyspace : IDisposable
 
     public ValueLayouts Layouts { get; init; } = DataTypes.Layouts;
 
+    /// <summary>Later writes happen so long after <see cref="NowMs"/>.</summary>
+    public long PassedMs { get; set; }
+
     public Store Store => _store ??= Open();
 
     public long Count
@@ -71,10 +74,10 @@ internal sealed class TestKeyspace : IDisposable
     public void Write(Action<WriteView> write)
     {
         var view = Store.BeginBatch();
-        view.AdvanceClock(NowMs);
+        view.AdvanceClock(NowMs + PassedMs);
         view.BeginCommand();
         write(view);
-        Store.Publish(++_index, 1, NowMs);
+        Store.Publish(++_index, 1, NowMs + PassedMs);
     }
 
     public void Dispose()

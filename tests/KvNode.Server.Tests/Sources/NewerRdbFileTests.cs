@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using Xunit;
@@ -31,12 +32,16 @@ public sealed class NewerRdbFileTests
     }
 
     [Theory]
-    [InlineData($"0001{Id}40644064000000", "XNACK")]
-    [InlineData($"01{Id}004064406401017001016d01010100", "IDMP")]
-    public void WhatKvNodeCannotKeepIsNamed(string rest, string name)
+    [InlineData($"0001{Id}40644064000000")]
+    [InlineData($"01{Id}004064406401017001016d01010100")]
+    public void ReleasedEntriesAndMessagesOfProducersAreRead(string rest)
     {
         using var file = Open("REDIS0014", 27, rest);
-        Assert.Contains(name, Assert.Throws<RdbFormatException>(() => file.MoveNext()).Message, StringComparison.Ordinal);
+        Assert.True(file.MoveNext());
+        Assert.Equal(Convert.FromHexString("1b" + Entries + Group + rest), file.Value.ToArray());
+        Assert.Equal(RdbTypes.Stream, RdbStreamDowngrade.Of(file.Value, out var isLossy)[0]);
+        Assert.True(isLossy);
+        Assert.False(file.MoveNext());
     }
 
     private static RdbFile Open(string head, byte type, string rest)

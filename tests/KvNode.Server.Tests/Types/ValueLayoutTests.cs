@@ -25,7 +25,7 @@ public sealed class ValueLayoutTests : IDisposable
             (2, "list", 8, "l", false, ItemPacking.Numbered),
             (3, "set", 0, "m", false, ItemPacking.ByName),
             (4, "zset", 0, "ms", false, ItemPacking.ByValue),
-            (5, "stream", 80, "egpu", true, ItemPacking.None),
+            (5, "stream", 80, "egipqu", true, ItemPacking.None),
             (6, "hash", 40, "mntx", false, ItemPacking.None),
         ],
         DataTypes.All.OrderBy(static type => type.Layout.Tag).Select(static type =>

@@ -16,8 +16,9 @@ internal static class FirstCommands
     public static bool IsForbidden(CommandSpec spec) =>
         spec.Name is "BLPOP" or "BRPOP" or "BLMOVE" or "BRPOPLPUSH" or "BZPOPMIN" or "BZPOPMAX" or "WAIT" or "WAITAOF";
 
-    /// <summary>The error for XREAD and XREADGROUP with BLOCK; empty for all others.</summary>
-    public static ReadOnlySpan<byte> RefuseBlock(CommandSpec spec, CommandArgs args) => spec.Wait?.TryReadTime(args, out _) == true && spec.KeyWordFrom > 0
+    /// <summary>The error for XREAD and XREADGROUP with BLOCK; empty for all others. With CLAIM the command itself answers a syntax error.</summary>
+    public static ReadOnlySpan<byte> RefuseBlock(CommandSpec spec, CommandArgs args) =>
+        spec.Wait?.TryReadTime(args, out _) == true && spec.KeyWordFrom > 0 && spec.HasSecondLevelOption?.Invoke(args) != true
         ? (byte[])[.. "ERR "u8, .. args[0], .. " command is not allowed with BLOCK option from scripts"u8]
         : default;
 }

@@ -127,7 +127,7 @@ internal struct ClaimRequest
 /// <summary>Gives entries to one consumer, and writes them to the reply.</summary>
 internal ref struct Claims(int level)
 {
-    // The first entry makes the consumer: an empty claim leaves no trace.
+    // Its number is 0 until it was seen.
     private StreamConsumer _consumer;
     private DeliveryRoom _room = new(level);
 
@@ -145,6 +145,15 @@ internal ref struct Claims(int level)
     /// <summary>Entries in the reply.</summary>
     public long Count { get; private set; }
 
+    /// <summary>Notes that the consumer was there, and makes it if need be. Without this call only a claimed entry does so.</summary>
+    public void SeeConsumer(ref StreamValue stream, ref StreamGroup group)
+    {
+        if (_consumer.Number == 0)
+        {
+            _consumer = StreamGroupCommands.Seen(ref stream, ref group, Name, NowMs, level);
+        }
+    }
+
     public ClaimOutcome Take(ref StreamValue stream, ref StreamGroup group, StreamId id)
     {
         var isPending = stream.TryGetPending(group, id, out var before);
@@ -154,18 +163,15 @@ internal ref struct Claims(int level)
             return isPending ? Forget(ref stream, ref group, before.Consumer, id) : ClaimOutcome.None;
         }
 
-        if (isPending ? Request.IdleMsMin > 0 && NowMs - before.TimeMs < Request.IdleMsMin : !Request.Forces)
+        if (isPending ? Request.IdleMsMin > 0 && !before.IsReleased && NowMs - before.TimeMs < Request.IdleMsMin : !Request.Forces)
         {
             return ClaimOutcome.None;
         }
 
-        if (_consumer.Number == 0)
-        {
-            _consumer = StreamGroupCommands.Seen(ref stream, ref group, Name, NowMs);
-        }
-
-        var deliveries = Request.Deliveries != ClaimRequest.OneMore ? Request.Deliveries
-            : (isPending ? before.Count : 1) + (Request.JustIds ? 0 : 1);
+        SeeConsumer(ref stream, ref group);
+        _consumer.ActiveMs = NowMs;
+        var deliveries = isPending ? before.Count : 1;
+        deliveries = Request.Deliveries != ClaimRequest.OneMore ? Request.Deliveries : Request.JustIds ? deliveries : StreamDelivery.OneMore(deliveries, level);
         var deliveredMs = Request.DeliveredMs == ClaimRequest.Now ? NowMs : Request.DeliveredMs;
         stream.SetPending(ref group, ref _consumer, id, before.Consumer, deliveredMs, deliveries);
         Count++;
@@ -183,7 +189,7 @@ internal ref struct Claims(int level)
         return ClaimOutcome.Claimed;
     }
 
-    /// <summary>Writes the group, and the consumer if it got anything.</summary>
+    /// <summary>Writes the group, and the consumer if it was seen.</summary>
     public void Save(ref StreamValue stream, ref StreamGroup group)
     {
         if (_consumer.Number != 0)

@@ -10,6 +10,7 @@ internal struct DeliveryRoom(int level)
     // An id with the headers around it, and what a field or a value takes more than in the store.
     private const int EntryBytes = 64;
     private const int WordBytes = 8;
+    private const int NumbersBytes = 48;
 
     private long _entries;
     private long _bytes;
@@ -26,4 +27,7 @@ internal struct DeliveryRoom(int level)
         _bytes += entry.Length;
         _words += entry.IsEmpty ? 0 : StreamFields.ReadNumber(entry);
     }
+
+    /// <summary>The entry has its idle time and its deliveries behind it.</summary>
+    public void TakeNumbers() => _bytes += NumbersBytes;
 }

@@ -5,18 +5,22 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
-/// <summary>Reads the stream of a payload: what <see cref="RdbStreamWriter"/> writes, and the forms of Redis 5 and 7.2.</summary>
+/// <summary>Reads the stream of a payload: what <see cref="RdbStreamWriter"/> writes, and the forms of Redis 5 and 8.6.</summary>
 /// <remarks>The bytes may come from anybody. Methods return false when they are wrong.</remarks>
 internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, WorkMeter meter)
 {
     private readonly ReadOnlySpan<byte> _bytes = bytes;
     private readonly byte _type = bytes[0];
+
+    // The numbers of each consumer's group and its own, in the order of the payload.
+    private readonly List<(ulong Group, ulong Consumer)> _consumers = [];
     private RdbReader _reader;
 
     /// <summary>Fills a stream that is empty. When this fails, the caller takes back what was written.</summary>
     public bool TryStore(ref StreamValue stream)
     {
-        if (!TryReadEntries(ref stream) || !_reader.TryReadNumber(out var length) || !Accepts(length, stream.Length)
+        if ((_type > RdbTypes.StreamWithActiveTimes && rules.Level < ClusterLevel.Second)
+            || !TryReadEntries(ref stream) || !_reader.TryReadNumber(out var length) || !Accepts(length, stream.Length)
             || !TryReadId(out var last) || last < stream.LastId)
         {
             return false;
@@ -35,7 +39,29 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
             isRight = TryReadGroup(ref stream);
         }
 
-        return isRight && _reader.IsAtEnd;
+        return isRight && (_type < RdbTypes.StreamWithProducers || RdbStreamProducers.TryStore(ref _reader, ref stream))
+            && (_reader.IsAtEnd || TryReadActiveTimes(ref stream));
+    }
+
+    /// <summary>See <see cref="RdbStreamWriter.ActiveTimesMark"/>.</summary>
+    private bool TryReadActiveTimes(ref StreamValue stream)
+    {
+        var mark = RdbStreamWriter.ActiveTimesMark;
+        if (_type != RdbTypes.Stream || rules.Level < ClusterLevel.Second || !_reader.TryReadBytes(mark.Length, out var found) || !found.SequenceEqual(mark)
+            || _reader.BytesLeft != (long)_consumers.Count * sizeof(long))
+        {
+            return false;
+        }
+
+        foreach (var (number, consumerNumber) in _consumers)
+        {
+            var group = new StreamGroup { Number = number };
+            _ = TryReadTime(out var activeMs);
+            var consumer = stream.ConsumerAt(group, consumerNumber) with { ActiveMs = activeMs };
+            stream.Save(group, ref consumer);
+        }
+
+        return true;
     }
 
     /// <summary>Redis 7.0 loads a stream whose stored length is wrong, unless it has no nodes. The entries count, and not that number.</summary>
@@ -64,7 +90,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
 
         var group = stream.AddGroup(name);
         group.LastId = last;
-        var read = unchecked((ulong)stream.CountUpTo(last));
+        var read = unchecked((ulong)stream.CountUpTo(last, rules.Level));
         if (_type != RdbTypes.FirstStream && !_reader.TryReadNumber(out read))
         {
             return false;
@@ -79,6 +105,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
             isRight = TryReadConsumer(ref stream, ref group, deliveries);
         }
 
+        isRight = isRight && (_type != RdbTypes.StreamWithReleasedEntries || TryReadReleased(ref stream, ref group, deliveries));
         stream.Save(ref group);
         return isRight && deliveries.Count == 0;
     }
@@ -99,13 +126,30 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
     {
         using var scratch = new RdbScratch();
         if (!_reader.TryReadString(scratch, out var name) || name.Length > rules.NameBytesMax || stream.TryGetConsumer(group, name, out _)
-            || !TryReadTime(out var seenMs) || (_type == RdbTypes.StreamWithActiveTimes && !TryReadTime(out _)) || !_reader.TryReadCount(out var pending))
+            || !TryReadTime(out var seenMs))
         {
             return false;
         }
 
-        var consumer = stream.AddConsumer(ref group, name);
-        consumer.SeenMs = seenMs;
+        var activeMs = seenMs;
+        if ((_type >= RdbTypes.StreamWithActiveTimes && !TryReadTime(out activeMs)) || !_reader.TryReadCount(out var pending))
+        {
+            return false;
+        }
+
+        var consumer = stream.AddConsumer(ref group, name) with { SeenMs = seenMs, ActiveMs = rules.Level < ClusterLevel.Second ? seenMs : activeMs };
+        _consumers.Add((group.Number, consumer.Number));
+        return TryReadPending(ref stream, ref group, consumer, pending, deliveries);
+    }
+
+    private bool TryReadReleased(ref StreamValue stream, ref StreamGroup group, Dictionary<StreamId, (long TimeMs, long Count)> deliveries) =>
+        _reader.TryReadCount(out var released)
+        && (released == 0 || TryReadPending(ref stream, ref group, new StreamConsumer { Number = StreamConsumer.Nobody }, released, deliveries));
+
+    /// <summary>Reads the ids that are pending for a consumer, and saves it.</summary>
+    private bool TryReadPending(
+        ref StreamValue stream, ref StreamGroup group, StreamConsumer consumer, long pending, Dictionary<StreamId, (long TimeMs, long Count)> deliveries)
+    {
         for (; pending > 0; pending--)
         {
             if (!TryReadPlainId(out var id) || !deliveries.Remove(id, out var delivery))
@@ -113,7 +157,7 @@ internal ref struct RdbStreamReader(ReadOnlySpan<byte> bytes, RdbRules rules, Wo
                 return false;
             }
 
-            stream.SetPending(ref group, ref consumer, id, before: 0, delivery.TimeMs, delivery.Count);
+            stream.SetPending(ref group, ref consumer, id, before: 0, consumer.Number == StreamConsumer.Nobody ? 0 : delivery.TimeMs, delivery.Count);
         }
 
         stream.Save(group, ref consumer);

@@ -4,7 +4,7 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams;
 
-/// <summary>Writes a stream as Redis 7 does.</summary>
+/// <summary>Writes a stream as Redis 7.0, 7.2 or 8.8 does.</summary>
 /// <remarks>
 /// <code>
 /// nodes       how many; each: string of 16 bytes, the id that the node's entries are relative to | string, a list pack
@@ -12,9 +12,11 @@ namespace KvNode.Commands.Types.Streams;
 ///             each entry: flags, ms, number, how many fields, field, value, ..., how many elements
 /// stream      length | last id 2 | first id 2 | greatest deleted id 2 | entries added           all as lengths are written
 /// groups      how many; each: name | last id 2 | entries read | how many pending; each: id 16, time 8, deliveries
-///             how many consumers; each: name | seen at 8 | how many pending; each: id 16
+///             how many consumers; each: name | seen at 8 | from type 21 on: active at 8 | how many pending; each: id 16
+///             in type 27: how many released entries; each: id 16
+/// producers   from type 26 on, see <see cref="RdbStreamProducers"/>
 /// </code>
-/// Ids of 16 bytes are big-endian, times of 8 little-endian.
+/// Ids of 16 bytes are big-endian, times of 8 little-endian. Before type 27 the released entries belong to a consumer with an empty name.
 /// </remarks>
 internal static class RdbStreamWriter
 {
@@ -22,10 +24,50 @@ internal static class RdbStreamWriter
     private const int NodeEntriesMax = 100;
     private const int NodeBytesMax = 4096;
 
+    /// <summary>PERSISTED. Behind a value of type 19 these bytes may stand, then the active time of each consumer. Redis ignores them.</summary>
+    public static ReadOnlySpan<byte> ActiveTimesMark => "KVAT"u8;
+
+    /// <summary>The oldest type that holds all of a stream.</summary>
+    public static byte TypeOf(ref StreamValue stream)
+    {
+        var type = StreamProducers.Of(ref stream).IsUnused ? RdbTypes.Stream : RdbTypes.StreamWithReleasedEntries;
+        using var groups = stream.ScanGroups();
+        while (type != RdbTypes.StreamWithReleasedEntries && groups.MoveNext())
+        {
+            var group = stream.GroupAt(groups.Number);
+            type = ReleasedEntries.CountOf(stream, group) > 0 ? RdbTypes.StreamWithReleasedEntries : type;
+            using var consumers = stream.ScanConsumers(group);
+            while (type == RdbTypes.Stream && consumers.MoveNext())
+            {
+                var consumer = stream.ConsumerAt(group, consumers.Number);
+                type = consumer.ActiveMs == consumer.SeenMs ? type : RdbTypes.StreamWithActiveTimes;
+            }
+        }
+
+        return type;
+    }
+
+    /// <summary>Writes what follows <see cref="ActiveTimesMark"/>, and the mark.</summary>
+    public static void WriteActiveTimes(RespWriter to, in StreamValue stream)
+    {
+        to.Raw(ActiveTimesMark);
+        using var groups = stream.ScanGroups();
+        while (groups.MoveNext())
+        {
+            var group = stream.GroupAt(groups.Number);
+            using var consumers = stream.ScanConsumers(group);
+            while (consumers.MoveNext())
+            {
+                WriteTime(to, stream.ConsumerAt(group, consumers.Number).ActiveMs);
+            }
+        }
+    }
+
     /// <summary>Writes the value without its type byte.</summary>
+    /// <param name="type">19, 21 or 27.</param>
     /// <param name="written">Called after each small step, and may take the bytes out of the writer. Then only one node is in memory, and the
     /// entries are read twice, because the number of nodes stands first.</param>
-    public static void Write(RespWriter to, ref StreamValue stream, Action? written)
+    public static void Write(RespWriter to, ref StreamValue stream, byte type, Action? written)
     {
         using (var nodes = new RespWriter { BytesMax = to.BytesMax })
         {
@@ -38,7 +80,17 @@ internal static class RdbStreamWriter
             _ = WriteNodes(to, ref stream, written);
         }
 
-        WriteRest(to, ref stream, written);
+        WriteRest(to, ref stream, type, written);
+        if (type == RdbTypes.StreamWithReleasedEntries)
+        {
+            RdbStreamProducers.Write(to, ref stream);
+        }
+    }
+
+    public static void WriteId(RespWriter to, StreamId id)
+    {
+        RdbWriter.WriteNumber(to, id.Ms);
+        RdbWriter.WriteNumber(to, id.Number);
     }
 
     /// <returns>The number of nodes.</returns>
@@ -74,7 +126,7 @@ internal static class RdbStreamWriter
     }
 
     /// <summary>Writes what stands behind the nodes.</summary>
-    private static void WriteRest(RespWriter to, ref StreamValue stream, Action? written)
+    private static void WriteRest(RespWriter to, ref StreamValue stream, byte type, Action? written)
     {
         RdbWriter.WriteLength(to, stream.Length);
         WriteId(to, stream.LastId);
@@ -86,7 +138,9 @@ internal static class RdbStreamWriter
         while (groups.MoveNext())
         {
             RdbWriter.WriteString(to, groups.Name);
-            WriteGroup(to, stream, stream.GroupAt(groups.Number), written);
+            var group = stream.GroupAt(groups.Number);
+            WriteGroup(to, stream, group, written);
+            WriteConsumers(to, ref stream, group, type, written);
             written?.Invoke();
         }
     }
@@ -124,41 +178,71 @@ internal static class RdbStreamWriter
         WriteId(to, group.LastId);
         RdbWriter.WriteNumber(to, unchecked((ulong)group.EntriesRead));
         RdbWriter.WriteLength(to, group.PendingCount);
-        using (var pending = stream.ScanPending(group, default, StreamId.Last))
+        using var pending = stream.ScanPending(group, default, StreamId.Last);
+        while (pending.MoveNext())
         {
-            while (pending.MoveNext())
-            {
-                _ = stream.TryGetPending(group, pending.Id, out var delivery);
-                WritePlainId(to, pending.Id);
-                WriteTime(to, delivery.TimeMs);
-                RdbWriter.WriteLength(to, delivery.Count);
-                written?.Invoke();
-            }
-        }
-
-        RdbWriter.WriteLength(to, group.ConsumerCount);
-        using var consumers = stream.ScanConsumers(group);
-        while (consumers.MoveNext())
-        {
-            var consumer = stream.ConsumerAt(group, consumers.Number);
-            RdbWriter.WriteString(to, consumers.Name);
-            WriteTime(to, consumer.SeenMs);
-            RdbWriter.WriteLength(to, consumer.PendingCount);
-            using var pending = stream.ScanPending(group, consumer, default, StreamId.Last);
-            while (pending.MoveNext())
-            {
-                WritePlainId(to, pending.Id);
-                written?.Invoke();
-            }
-
+            _ = stream.TryGetPending(group, pending.Id, out var delivery);
+            WritePlainId(to, pending.Id);
+            WriteTime(to, delivery.TimeMs);
+            RdbWriter.WriteLength(to, delivery.Count);
             written?.Invoke();
         }
     }
 
-    private static void WriteId(RespWriter to, StreamId id)
+    private static void WriteConsumers(RespWriter to, ref StreamValue stream, in StreamGroup group, byte type, Action? written)
     {
-        RdbWriter.WriteNumber(to, id.Ms);
-        RdbWriter.WriteNumber(to, id.Number);
+        var released = ReleasedEntries.Of(ref stream, group);
+        var nameless = type == RdbTypes.StreamWithReleasedEntries ? [] : released;
+        var addsNameless = nameless.Length > 0 && !stream.TryGetConsumer(group, default, out _);
+        RdbWriter.WriteLength(to, group.ConsumerCount + (addsNameless ? 1 : 0));
+        if (addsNameless)
+        {
+            RdbWriter.WriteString(to, default);
+            WriteConsumer(to, stream, group, default, nameless, type, written);
+        }
+
+        using var consumers = stream.ScanConsumers(group);
+        while (consumers.MoveNext())
+        {
+            RdbWriter.WriteString(to, consumers.Name);
+            WriteConsumer(to, stream, group, stream.ConsumerAt(group, consumers.Number), consumers.Name.IsEmpty ? nameless : [], type, written);
+        }
+
+        if (type == RdbTypes.StreamWithReleasedEntries)
+        {
+            RdbWriter.WriteLength(to, released.Length);
+            WriteIds(to, released);
+        }
+    }
+
+    /// <param name="further">They count as its pending entries too.</param>
+    private static void WriteConsumer(
+        RespWriter to, in StreamValue stream, in StreamGroup group, in StreamConsumer consumer, (StreamId Id, StreamDelivery)[] further, byte type, Action? written)
+    {
+        WriteTime(to, consumer.SeenMs);
+        if (type >= RdbTypes.StreamWithActiveTimes)
+        {
+            WriteTime(to, consumer.ActiveMs);
+        }
+
+        RdbWriter.WriteLength(to, consumer.PendingCount + further.Length);
+        using var pending = stream.ScanPending(group, consumer, default, StreamId.Last);
+        while (pending.MoveNext())
+        {
+            WritePlainId(to, pending.Id);
+            written?.Invoke();
+        }
+
+        WriteIds(to, further);
+        written?.Invoke();
+    }
+
+    private static void WriteIds(RespWriter to, (StreamId Id, StreamDelivery)[] entries)
+    {
+        foreach (var (id, _) in entries)
+        {
+            WritePlainId(to, id);
+        }
     }
 
     private static void WritePlainId(RespWriter to, StreamId id)

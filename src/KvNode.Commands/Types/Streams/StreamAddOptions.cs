@@ -3,7 +3,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The options of XADD and XTRIM.</summary>
-/// <remarks><code>[NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]]</code></remarks>
+/// <remarks><code>[NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer | IDMP producer message] [MAXLEN | MINID [= | ~] threshold [LIMIT count]]</code></remarks>
 internal struct StreamAddOptions
 {
     // Redis's default: 100 nodes of 100 entries each.
@@ -29,6 +29,14 @@ internal struct StreamAddOptions
 
     public bool NeedsKey { get; private set; }
 
+    public ReferenceMode Mode { get; private set; }
+
+    /// <summary>The argument that names the producer; 0: there is none.</summary>
+    public int ProducerAt { get; private set; }
+
+    /// <summary>The fields give the message its id. Otherwise the id stands behind the producer.</summary>
+    public bool IsMessageAutomatic { get; private set; }
+
     public readonly bool Trims => _lengthMax != None || _idMin is not null;
 
     /// <summary>How many entries go, the first ones first, and the last id that may go.</summary>
@@ -41,10 +49,22 @@ internal struct StreamAddOptions
     }
 
     /// <summary>False for the common forms of XADD, which trim nothing or at most <see cref="ApproximateMax"/> entries.</summary>
-    public static bool MayTrimMany(CommandArgs args) => !IsId(args[2]) && !(args.Count > 5 && args[3] is [(byte)'~'] && IsId(args[5]));
+    public static bool MayTrimMany(CommandArgs args) =>
+        !IsId(args[2]) && !(args.Count > 5 && args[3] is [(byte)'~'] && IsId(args[5]) && args[2] is [(byte)'M' or (byte)'m', ..]);
+
+    public static bool AreOfSecondLevel(CommandArgs args, bool isAdd)
+    {
+        if (IsId(args[2]))
+        {
+            return false;
+        }
+
+        using var nobody = new RespWriter();
+        return TryRead(args, nobody, isAdd, ClusterLevel.Second, out var options) && (options.Mode != ReferenceMode.None || options.ProducerAt > 0);
+    }
 
     /// <summary>Reads the options; false after the error.</summary>
-    public static bool TryRead(CommandArgs args, RespWriter reply, bool isAdd, out StreamAddOptions options)
+    public static bool TryRead(CommandArgs args, RespWriter reply, bool isAdd, int level, out StreamAddOptions options)
     {
         options = new StreamAddOptions { _limit = None, _lengthMax = None };
         for (var i = 2; i < args.Count && options.IdAt == 0; i++)
@@ -71,6 +91,17 @@ internal struct StreamAddOptions
             else if (isAdd && Is(args[i], "NOMKSTREAM"u8))
             {
                 options.NeedsKey = true;
+            }
+            else if (level >= ClusterLevel.Second && options.Mode == ReferenceMode.None && StreamReferences.ModeOf(args[i]) is not ReferenceMode.None and var mode)
+            {
+                options.Mode = mode;
+            }
+            else if (level >= ClusterLevel.Second && isAdd && ((hasMore && Is(args[i], "IDMPAUTO"u8)) || (i + 2 < args.Count && Is(args[i], "IDMP"u8))))
+            {
+                if (!options.TryReadProducer(args, ref i, reply))
+                {
+                    return false;
+                }
             }
             else if (!isAdd)
             {
@@ -123,6 +154,19 @@ internal struct StreamAddOptions
         return true;
     }
 
+    private bool TryReadProducer(CommandArgs args, ref int at, RespWriter reply)
+    {
+        IsMessageAutomatic = Is(args[at], "IDMPAUTO"u8);
+        var error = ProducerAt > 0 ? "ERR syntax error, IDMP/IDMPAUTO specified multiple times"u8
+            : args[at + 1].IsEmpty && IsMessageAutomatic ? "ERR syntax error, IDMPAUTO requires a non-empty producer ID"u8
+            : args[at + 1].IsEmpty ? "ERR syntax error, IDMP requires a non-empty producer ID"u8
+            : !IsMessageAutomatic && args[at + 2].IsEmpty ? "ERR syntax error, IDMP requires a non-empty idempotent ID"u8
+            : default;
+        ProducerAt = at + 1;
+        at += IsMessageAutomatic ? 1 : 2;
+        return error.IsEmpty || reply.Refuse(error);
+    }
+
     private bool TryReadLimit(ReadOnlySpan<byte> text, RespWriter reply) =>
         (CommandNumbers.TryParse(text, out _limit) && _limit >= 0)
             || reply.Refuse(_limit < 0 ? "ERR The LIMIT argument must be >= 0."u8 : RespError.NotInteger);
@@ -137,7 +181,8 @@ internal struct StreamAddOptions
 
     private readonly bool Agree(bool isAdd, RespWriter reply)
     {
-        var error = _limit > 0 && !Trims ? "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"u8
+        var error = ProducerAt > 0 && Id is not null ? "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs"u8
+            : _limit > 0 && !Trims ? "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"u8
             : !isAdd && !Trims ? "ERR syntax error, XTRIM must be called with a trimming strategy"u8
             : _limit != None && !_isApproximate ? "ERR syntax error, LIMIT cannot be used without the special ~ option"u8
             : default;

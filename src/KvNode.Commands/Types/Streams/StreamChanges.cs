@@ -91,17 +91,21 @@ internal static class StreamChanges
 
     /// <summary>An entry is pending for a consumer, whoever had it before.</summary>
     public static void SetPending(
-        this ICommandSink sink, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, ReadOnlySpan<byte> consumer, StreamId id, long timeMs, long count)
+        this ICommandSink sink, ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, ReadOnlySpan<byte> consumer, StreamId id, in StreamDelivery delivery)
     {
-        if (sink.Begin("XCLAIM"u8, 11) is { } command)
+        if (delivery.IsReleased)
+        {
+            sink.Release(key, group, id, delivery.Count);
+        }
+        else if (sink.Begin("XCLAIM"u8, 11) is { } command)
         {
             command.Pair(key, group);
             command.Pair(consumer, "0"u8);
             StreamIds.Write(command, id);
             command.Bulk("TIME"u8);
-            command.Bulk(timeMs);
+            command.Bulk(delivery.TimeMs);
             command.Bulk("RETRYCOUNT"u8);
-            command.Bulk(count);
+            command.Bulk(delivery.Count);
             command.Pair("JUSTID"u8, "FORCE"u8);
         }
     }

@@ -54,6 +54,7 @@ internal static class StreamClaimCommands
         {
             group.LastId = request.LastId > group.LastId ? request.LastId : group.LastId;
             var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
+            Begin(ref claims, ref stream, ref group, cx);
             var start = cx.Reply.Length;
             for (var i = 5; i < request.IdsEnd && !claims.IsFull; i++)
             {
@@ -79,11 +80,21 @@ internal static class StreamClaimCommands
         if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
+            Begin(ref claims, ref stream, ref group, cx);
             ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < ClusterLevel.Second ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
             claims.Save(ref stream, ref group);
         }
 
         stream.Dispose();
+    }
+
+    /// <summary>A claim that gets nothing makes its consumer too. A source's does not, because it may only stand for the end of a pending entry.</summary>
+    private static void Begin(ref Claims claims, ref StreamValue stream, ref StreamGroup group, in WriteContext cx)
+    {
+        if (cx.Level >= ClusterLevel.Second && !cx.State.IsReplaying)
+        {
+            claims.SeeConsumer(ref stream, ref group);
+        }
     }
 
     /// <summary>Claims entries in order, and says where the next call goes on.</summary>
@@ -126,7 +137,7 @@ internal static class StreamClaimCommands
             : Math.Min(count * AttemptsFactor, group.PendingCount) * StreamCommands.EntryCost;
     }
 
-    private static bool TryFindGroup(in StreamValue stream, ref WriteContext cx, out StreamGroup group)
+    public static bool TryFindGroup(in StreamValue stream, ref WriteContext cx, out StreamGroup group)
     {
         var isFound = stream.TryGetGroup(cx.Args[2], out group);
         if (!isFound)

@@ -17,12 +17,28 @@ internal sealed class StreamCodec : IRdbCodec
         new(RdbTypes.Stream, RdbForm.Stream),
         new(RdbTypes.FirstStream, RdbForm.Stream),
         new(RdbTypes.StreamWithActiveTimes, RdbForm.Stream),
+        new(RdbTypes.StreamWithProducers, RdbForm.Stream),
+        new(RdbTypes.StreamWithReleasedEntries, RdbForm.Stream),
     ];
 
     public void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step)
     {
         var stream = db.Stream(key);
-        RdbStreamWriter.Write(to, ref stream, step);
+        RdbStreamWriter.Write(to, ref stream, RdbTypes.Stream, step);
+    }
+
+    /// <summary>Only a stream that uses XNACK or IDMP needs Redis 8.8. Active times alone must not keep a stream from Redis 7.0.</summary>
+    public void WritePayload(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, PayloadReader reader)
+    {
+        var stream = db.Stream(key);
+        var needed = reader == PayloadReader.OldestRedis ? RdbTypes.Stream : RdbStreamWriter.TypeOf(ref stream);
+        var type = reader == PayloadReader.Unknown && needed == RdbTypes.StreamWithActiveTimes ? RdbTypes.Stream : needed;
+        RdbWriter.WriteType(to, type);
+        RdbStreamWriter.Write(to, ref stream, type, written: null);
+        if (type != needed)
+        {
+            RdbStreamWriter.WriteActiveTimes(to, stream);
+        }
     }
 
     /// <summary>Looks for an entry that no payload can bring to every server, see <see cref="ListPack.IsAmbiguous"/>.</summary>

@@ -23,13 +23,15 @@ internal static class StreamCommands
         new WriteCommand("XADD", -5, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
             "Adds an entry to a stream, which it makes if need be. Returns the entry's id.", Add)
         {
-            Syntax = "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+            Syntax = "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO producer-id | IDMP producer-id message-id] "
+                + "[<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
             Complexity = "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
             KeyNotes = "UPDATE instead of INSERT because of the optional trimming feature",
             Tips = ["nondeterministic_output"],
             OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)),
+            HasSecondLevelOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: true),
             Event = NotifyAdd,
         },
         new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
@@ -52,7 +54,7 @@ internal static class StreamCommands
         },
         new WriteCommand("XTRIM", -4, KeySpec.At(1), CommandFlags.None, "stream", "Deletes the first entries; returns how many.", Trim)
         {
-            Syntax = "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+            Syntax = "key <MAXLEN | MINID> [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
             Complexity = "O(N), with N being the number of evicted entries.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
@@ -62,6 +64,7 @@ internal static class StreamCommands
             PlainArgumentsMax = 0,
             Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
             Level1Work = StreamEstimates.OfTrim,
+            HasSecondLevelOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: false),
             Event = KeyEvent.Plain("xtrim"),
         },
         new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
@@ -99,7 +102,7 @@ internal static class StreamCommands
 
     private static void Add(ref WriteContext cx)
     {
-        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: true, out var options))
+        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: true, cx.Level, out var options))
         {
             return;
         }
@@ -117,7 +120,7 @@ internal static class StreamCommands
             return;
         }
 
-        using var stream = cx.Stream(cx.Args[1]);
+        var stream = cx.Stream(cx.Args[1]);
         if (stream.IsWrongType)
         {
             return;
@@ -129,7 +132,16 @@ internal static class StreamCommands
             return;
         }
 
-        if (!TryChooseId(options, stream.LastId, (ulong)cx.NowMs, cx.Reply, out var id))
+        AddTo(ref stream, ref cx, options);
+        stream.Dispose();
+    }
+
+    private static void AddTo(ref StreamValue stream, ref WriteContext cx, in StreamAddOptions options)
+    {
+        var message = options.ProducerAt == 0 ? default
+            : options.IsMessageAutomatic ? StreamProducers.IdOfFields(cx.Args, options.IdAt + 1) : cx.Args[options.ProducerAt + 1];
+        if ((!message.IsEmpty && !StreamProducerCommands.IsNew(ref stream, cx.Args[options.ProducerAt], message, cx.NowMs, cx.Reply))
+            || !TryChooseId(options, stream.LastId, (ulong)cx.NowMs, cx.Reply, out var id))
         {
             return;
         }
@@ -142,8 +154,14 @@ internal static class StreamCommands
         }
 
         stream.Add(id, entry.Bytes);
+        if (!message.IsEmpty)
+        {
+            StreamProducerCommands.Remember(ref stream, cx.Args[options.ProducerAt], message, id, cx.NowMs);
+        }
+
         var (count, last) = options.Trims ? options.Removed(stream.Length) : default;
-        if (count <= 0 || StreamCaps.HasRemovedAll(cx, stream.RemoveFirst(Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: true)), last)))
+        if (count <= 0
+            || StreamCaps.HasRemovedAll(cx, StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: true)), last)))
         {
             StreamIds.Write(cx.Reply, id);
         }
@@ -294,19 +312,20 @@ internal static class StreamCommands
 
     private static void Trim(ref WriteContext cx)
     {
-        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: false, out var options))
+        if (!StreamAddOptions.TryRead(cx.Args, cx.Reply, isAdd: false, cx.Level, out var options))
         {
             return;
         }
 
-        using var stream = cx.Stream(cx.Args[1]);
+        var stream = cx.Stream(cx.Args[1]);
         if (stream.IsWrongType)
         {
             return;
         }
 
         var (count, last) = options.Removed(stream.Length);
-        var removed = stream.RemoveFirst(Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: false)), last);
+        var removed = StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: false)), last);
+        stream.Dispose();
         if (StreamCaps.HasRemovedAll(cx, removed))
         {
             cx.Reply.Integer(removed);
@@ -317,7 +336,7 @@ internal static class StreamCommands
     {
         using var nobody = new RespWriter();
         using var stream = db.Stream(args[1]);
-        if (stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd, out var options) || !options.Trims)
+        if (stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd, ClusterLevel.OfThisProgram, out var options) || !options.Trims)
         {
             return 0;
         }
@@ -343,6 +362,8 @@ internal static class StreamCommands
         }
 
         var error = !stream.Exists ? RespError.NoSuchKey
+            : id < stream.GreatestDeletedId && cx.Level >= ClusterLevel.Second && !cx.State.IsReplaying
+                ? "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"u8
             : id < stream.LastId && HasEntry(stream.Scan(id.Next, StreamId.Last))
                 ? "ERR The ID specified in XSETID is smaller than the target stream top item"u8
             : entriesAdded >= 0 && entriesAdded < stream.Length
@@ -403,6 +424,12 @@ internal static class StreamCommands
     {
         foreach (var key in events.Changed)
         {
+            // A message that came again has changed only a counter.
+            if (StreamValue.EntriesAddedIn(events.MetadataOf(key)) == StreamValue.EntriesAddedIn(key.Metadata))
+            {
+                continue;
+            }
+
             events.Plain("xadd"u8, key);
             if (StreamValue.LengthIn(events.MetadataOf(key)) <= StreamValue.LengthIn(key.Metadata))
             {

@@ -20,14 +20,15 @@ internal static class StreamGroupCommands
     ];
 
     /// <summary>Finds a consumer, which it makes if need be, and notes that it was there.</summary>
-    public static StreamConsumer Seen(ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, long nowMs)
+    public static StreamConsumer Seen(ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, long nowMs, int level)
     {
         if (!stream.TryGetConsumer(group, name, out var consumer))
         {
-            consumer = stream.AddConsumer(ref group, name);
+            consumer = stream.AddConsumer(ref group, name) with { ActiveMs = StreamConsumer.Never };
         }
 
         consumer.SeenMs = nowMs;
+        consumer.ActiveMs = level < ClusterLevel.Second ? nowMs : consumer.ActiveMs;
         return consumer;
     }
 
@@ -104,7 +105,7 @@ internal static class StreamGroupCommands
 
         var group = stream.AddGroup(cx.Args[3]);
         group.LastId = id;
-        group.EntriesRead = entriesRead;
+        group.EntriesRead = Bounded(entriesRead, stream.EntriesAdded, cx);
         stream.Save(ref group);
         cx.Reply.Ok();
     }
@@ -121,7 +122,7 @@ internal static class StreamGroupCommands
             && (TryReadEnd(cx.Args[4], out var id) || TryReadId(ref cx, stream.LastId, out id)))
         {
             group.LastId = id;
-            group.EntriesRead = entriesRead;
+            group.EntriesRead = Bounded(entriesRead, stream.EntriesAdded, cx);
             stream.Save(ref group);
             cx.Reply.Ok();
         }
@@ -157,6 +158,7 @@ internal static class StreamGroupCommands
         {
             var consumer = stream.AddConsumer(ref group, cx.Args[4]);
             consumer.SeenMs = cx.NowMs;
+            consumer.ActiveMs = cx.Level < ClusterLevel.Second ? cx.NowMs : StreamConsumer.Never;
             stream.Save(group, ref consumer);
             stream.Save(ref group);
         }
@@ -182,6 +184,10 @@ internal static class StreamGroupCommands
 
         cx.Reply.Integer(pending);
     }
+
+    /// <summary>A group has read no more entries than were ever added. A source decides that by itself.</summary>
+    private static long Bounded(long entriesRead, long entriesAdded, in WriteContext cx) =>
+        cx.Level < ClusterLevel.Second || cx.State.IsReplaying ? entriesRead : Math.Min(entriesRead, entriesAdded);
 
     /// <summary>The cost of the pending entries: those of the consumer, or of the whole group if the arguments name none.</summary>
     private static long EstimatePending(CommandArgs args, KeyspaceView db)

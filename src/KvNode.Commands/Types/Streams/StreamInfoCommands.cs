@@ -48,7 +48,7 @@ internal static class StreamInfoCommands
         CommandHelp.Row("XINFO", "stream", "5.0.0"),
     ];
 
-    private static bool IsThere(in StreamValue stream, RespWriter reply) =>
+    public static bool IsThere(in StreamValue stream, RespWriter reply) =>
         !stream.IsWrongType && (stream.Exists || reply.Refuse(RespError.NoSuchKey));
 
     private static void Consumers(ref ReadContext cx)
@@ -70,16 +70,20 @@ internal static class StreamInfoCommands
         while (consumers.MoveNext())
         {
             var consumer = stream.ConsumerAt(group, consumers.Number);
-            cx.Reply.MapHeader(3);
+            cx.Reply.MapHeader(cx.Level < ClusterLevel.Second ? 3 : 4);
             cx.Reply.Pair("name"u8, consumers.Name);
             cx.Reply.Pair("pending"u8, consumer.PendingCount);
             cx.Reply.Pair("idle"u8, Math.Max(cx.NowMs - consumer.SeenMs, 0));
+            if (cx.Level >= ClusterLevel.Second)
+            {
+                cx.Reply.Pair("inactive"u8, consumer.ActiveMs == StreamConsumer.Never ? -1 : Math.Max(cx.NowMs - consumer.ActiveMs, 0));
+            }
         }
     }
 
     private static void Groups(ref ReadContext cx)
     {
-        using var stream = cx.Stream(cx.Args[2]);
+        var stream = cx.Stream(cx.Args[2]);
         if (!IsThere(stream, cx.Reply))
         {
             return;
@@ -96,7 +100,7 @@ internal static class StreamInfoCommands
             cx.Reply.Pair("pending"u8, group.PendingCount);
             PairOfId(cx.Reply, "last-delivered-id"u8, group.LastId);
             PairOrNull(cx.Reply, "entries-read"u8, group.EntriesRead == StreamGroup.UnknownCount ? null : group.EntriesRead);
-            PairOrNull(cx.Reply, "lag"u8, stream.LagOf(group));
+            PairOrNull(cx.Reply, "lag"u8, stream.LagOf(group, cx.Level));
         }
     }
 
@@ -105,7 +109,7 @@ internal static class StreamInfoCommands
         var stream = cx.Stream(cx.Args[2]);
         if (IsThere(stream, cx.Reply) && TryReadOptions(cx.Args, cx.Reply, out var isFull, out var count))
         {
-            cx.Reply.MapHeader(isFull ? 9 : 10);
+            cx.Reply.MapHeader((isFull ? 9 : 10) + (cx.Level < ClusterLevel.Second ? 0 : 6));
             var nodes = (stream.Length + NodeEntriesMax - 1) / NodeEntriesMax;
             cx.Reply.Pair("length"u8, stream.Length);
             cx.Reply.Pair("radix-tree-keys"u8, nodes);
@@ -114,9 +118,14 @@ internal static class StreamInfoCommands
             PairOfId(cx.Reply, "max-deleted-entry-id"u8, stream.GreatestDeletedId);
             cx.Reply.Pair("entries-added"u8, stream.EntriesAdded);
             PairOfId(cx.Reply, "recorded-first-entry-id"u8, stream.FirstId);
+            if (cx.Level >= ClusterLevel.Second)
+            {
+                WriteProducers(ref stream, cx.Reply, cx.NowMs);
+            }
+
             if (isFull)
             {
-                WriteContent(ref stream, cx.Reply, count);
+                WriteContent(ref stream, cx.Reply, count, cx.Level);
             }
             else
             {
@@ -133,7 +142,19 @@ internal static class StreamInfoCommands
         stream.Dispose();
     }
 
-    private static void WriteContent(ref StreamValue stream, RespWriter reply, long count)
+    private static void WriteProducers(ref StreamValue stream, RespWriter reply, long nowMs)
+    {
+        var producers = StreamProducers.Of(ref stream);
+        var live = producers.CountLive(ref stream, nowMs);
+        reply.Pair("idmp-duration"u8, producers.DurationSeconds);
+        reply.Pair("idmp-maxsize"u8, producers.MessagesMax);
+        reply.Pair("pids-tracked"u8, live.Producers);
+        reply.Pair("iids-tracked"u8, live.Messages);
+        reply.Pair("iids-added"u8, producers.Added);
+        reply.Pair("iids-duplicates"u8, producers.Duplicates);
+    }
+
+    private static void WriteContent(ref StreamValue stream, RespWriter reply, long count, int level)
     {
         reply.Bulk("entries"u8);
         using (var entries = stream.Scan(default, StreamId.Last))
@@ -147,30 +168,40 @@ internal static class StreamInfoCommands
         while (groups.MoveNext())
         {
             var group = stream.GroupAt(groups.Number);
-            reply.MapHeader(7);
+            reply.MapHeader(level < ClusterLevel.Second ? 7 : 8);
             reply.Pair("name"u8, groups.Name);
             PairOfId(reply, "last-delivered-id"u8, group.LastId);
             PairOrNull(reply, "entries-read"u8, group.EntriesRead == StreamGroup.UnknownCount ? null : group.EntriesRead);
-            PairOrNull(reply, "lag"u8, stream.LagOf(group));
+            PairOrNull(reply, "lag"u8, stream.LagOf(group, level));
             reply.Pair("pel-count"u8, group.PendingCount);
+            if (level >= ClusterLevel.Second)
+            {
+                reply.Pair("nacked-count"u8, ReleasedEntries.CountOf(stream, group));
+            }
+
             reply.Bulk("pending"u8);
             using var pending = stream.ScanPending(group, default, StreamId.Last);
             WritePending(stream, group, pending, reply, count, withConsumer: true);
             reply.Bulk("consumers"u8);
-            WriteConsumers(stream, group, reply, count);
+            WriteConsumers(stream, group, reply, count, level);
         }
     }
 
-    private static void WriteConsumers(in StreamValue stream, in StreamGroup group, RespWriter reply, long count)
+    private static void WriteConsumers(in StreamValue stream, in StreamGroup group, RespWriter reply, long count, int level)
     {
         reply.ArrayHeader(group.ConsumerCount);
         using var consumers = stream.ScanConsumers(group);
         while (consumers.MoveNext())
         {
             var consumer = stream.ConsumerAt(group, consumers.Number);
-            reply.MapHeader(4);
+            reply.MapHeader(level < ClusterLevel.Second ? 4 : 5);
             reply.Pair("name"u8, consumers.Name);
             reply.Pair("seen-time"u8, consumer.SeenMs);
+            if (level >= ClusterLevel.Second)
+            {
+                reply.Pair("active-time"u8, consumer.ActiveMs);
+            }
+
             reply.Pair("pel-count"u8, consumer.PendingCount);
             reply.Bulk("pending"u8);
             using var pending = stream.ScanPending(group, consumer, default, StreamId.Last);
@@ -239,7 +270,8 @@ internal static class StreamInfoCommands
         using var first = stream.Scan(default, StreamId.Last);
         using var last = stream.Scan(default, StreamId.Last, isDescending: true);
         return StreamCommands.CostOf(first, isFull ? count : 1)
-            + (isFull ? (db.CountItems(args[2]) - stream.Length) * CommandCost.StepCost : StreamCommands.CostOf(last, 1));
+            + (isFull ? (db.CountItems(args[2]) - stream.Length) * CommandCost.StepCost
+                : StreamCommands.CostOf(last, 1) + StreamProducerCommands.EstimateMessages(args[2], db));
     }
 
     private static long EstimateNames(CommandArgs args, KeyspaceView db, bool inGroup)

@@ -161,7 +161,7 @@ internal static class StreamPendingCommands
         while (listed < request.Count && pending.MoveNext())
         {
             _ = stream.TryGetPending(group, pending.Id, out var delivery);
-            if (request.IdleMsMin != 0 && nowMs - delivery.TimeMs < request.IdleMsMin)
+            if (request.IdleMsMin != 0 && !delivery.IsReleased && nowMs - delivery.TimeMs < request.IdleMsMin)
             {
                 continue;
             }
@@ -169,7 +169,7 @@ internal static class StreamPendingCommands
             reply.ArrayHeader(4);
             StreamIds.Write(reply, pending.Id);
             reply.Bulk(stream.NameOfConsumer(group, delivery.Consumer));
-            reply.Integer(Math.Max(nowMs - delivery.TimeMs, 0));
+            reply.Integer(delivery.IsReleased ? -1 : Math.Max(nowMs - delivery.TimeMs, 0));
             reply.Integer(delivery.Count);
             listed++;
         }

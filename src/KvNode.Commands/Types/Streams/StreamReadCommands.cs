@@ -20,14 +20,15 @@ internal static class StreamReadCommands
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
             KeyWordFrom = 1,
             LeavesItems = true,
-            Work = EstimateRead,
+            Work = static (args, db) => EstimateRead(args, db, ClusterLevel.OfThisProgram),
+            Level1Work = static (args, db) => EstimateRead(args, db, ClusterLevel.First),
             Long = Begin,
             Wait = StreamWaits.Reads,
         },
         new WriteCommand("XREADGROUP", -7, KeySpec.None, CommandFlags.Blocking | CommandFlags.MovableKeys, "stream",
             "Delivers entries that no consumer of a group has got yet, or returns what is pending for the consumer.", ReadGroup)
         {
-            Syntax = "<GROUP group consumer> [COUNT count] [BLOCK milliseconds] [NOACK] <STREAMS key [key ...] id [id ...]>",
+            Syntax = "<GROUP group consumer> [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
             Complexity = "O(N) with N being the number of elements being returned.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
@@ -36,6 +37,7 @@ internal static class StreamReadCommands
             PlainArgumentsMax = 0,
             Work = EstimateDeliveries,
             Level1Work = StreamEstimates.OfDeliveries,
+            HasSecondLevelOption = StreamReadRequest.HasClaim,
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,
         },
@@ -43,7 +45,7 @@ internal static class StreamReadCommands
 
     private static void Read(ref ReadContext cx)
     {
-        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: false, out var request) || !AreReadable(ref cx, request))
+        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: false, cx.Level, out var request) || !AreReadable(ref cx, request))
         {
             return;
         }
@@ -72,7 +74,7 @@ internal static class StreamReadCommands
     /// <summary>The numbers of streams and of their entries stand before them. So it counts them first, and walks over them again.</summary>
     private static IEnumerator<Pause>? Begin(ref ReadContext cx)
     {
-        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: false, out var request) || !AreReadable(ref cx, request))
+        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: false, cx.Level, out var request) || !AreReadable(ref cx, request))
         {
             return null;
         }
@@ -81,10 +83,9 @@ internal static class StreamReadCommands
         for (var i = request.KeysAt; i < request.KeysAt + request.Streams; i++)
         {
             using var stream = cx.Db.Stream(cx.Args[i]);
-            if (StreamIds.TryParse(cx.Args[i + request.Streams], missing: 0, out var after) && after < stream.LastId
-                && stream.CountOf(after.Next, StreamId.Last, request.Count) is > 0 and var count)
+            if (FirstAfter(stream, cx.Args[i + request.Streams]) is { } first && stream.CountOf(first, StreamId.Last, request.Count) is > 0 and var count)
             {
-                found.Add(new Part(cx.Args[i].ToArray(), after.Next, count));
+                found.Add(new Part(cx.Args[i].ToArray(), first, count));
             }
         }
 
@@ -113,7 +114,19 @@ internal static class StreamReadCommands
     }
 
     private static StreamCursor EntriesAfter(StreamValue stream, ReadOnlySpan<byte> text) =>
-        StreamIds.TryParse(text, missing: 0, out var id) && id < stream.LastId ? stream.Scan(id.Next, StreamId.Last) : default;
+        FirstAfter(stream, text) is { } first ? stream.Scan(first, StreamId.Last) : default;
+
+    /// <summary>The id from which on XREAD returns entries; null: it returns none. With <c>+</c> it returns the last entry.</summary>
+    private static StreamId? FirstAfter(StreamValue stream, ReadOnlySpan<byte> text)
+    {
+        if (text is [(byte)'+'])
+        {
+            using var last = stream.Scan(default, StreamId.Last, isDescending: true);
+            return last.MoveNext() ? last.Id : null;
+        }
+
+        return StreamIds.TryParse(text, missing: 0, out var id) && id < stream.LastId ? id.Next : null;
+    }
 
     private static bool AreReadable(ref ReadContext cx, in StreamReadRequest request)
     {
@@ -131,7 +144,7 @@ internal static class StreamReadCommands
                 return cx.Reply.Refuse("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."u8);
             }
 
-            if (id is not [(byte)'$'] && !StreamIds.TryRead(id, cx.Reply, out _))
+            if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second) && !StreamIds.TryRead(id, cx.Reply, out _))
             {
                 return false;
             }
@@ -140,15 +153,16 @@ internal static class StreamReadCommands
         return true;
     }
 
-    private static long EstimateRead(CommandArgs args, KeyspaceView db)
+    private static long EstimateRead(CommandArgs args, KeyspaceView db, int level)
     {
         using var nobody = new RespWriter();
         var cost = 0L;
-        _ = StreamReadRequest.TryRead(args, nobody, isGroup: false, out var request);
+        _ = StreamReadRequest.TryRead(args, nobody, isGroup: false, level, out var request);
         for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
         {
             using var stream = db.Stream(args[i]);
-            using var entries = stream.IsWrongType ? default : EntriesAfter(stream, args[i + request.Streams]);
+            var id = args[i + request.Streams];
+            using var entries = stream.IsWrongType || (id is [(byte)'+'] && level < ClusterLevel.Second) ? default : EntriesAfter(stream, id);
             cost += StreamCommands.CostOf(entries, request.Count);
         }
 
@@ -191,17 +205,27 @@ internal static class StreamReadCommands
 
     private static void ReadGroup(ref WriteContext cx)
     {
-        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: true, out var request) || !HaveGroups(ref cx, request))
+        if (!StreamReadRequest.TryRead(cx.Args, cx.Reply, isGroup: true, cx.Level, out var request) || !HaveGroups(ref cx, request))
         {
             return;
         }
 
         var start = cx.Reply.Length;
         var served = 0;
-        var room = new DeliveryRoom(cx.Level);
-        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && !room.IsFull; i++)
+        var delivery = new GroupDelivery(cx, request);
+        for (var i = request.KeysAt; i < request.KeysAt + request.Streams && !delivery.IsFull; i++)
         {
-            served += Serve(ref cx, request, i, ref room) ? 1 : 0;
+            var mark = cx.Reply.Length;
+            BeginStream(cx.Reply, cx.Args[i]);
+            var stream = cx.Db.Stream(cx.Args[i]);
+            if (delivery.TryServe(ref stream, cx.Args[i + request.Streams]))
+            {
+                served++;
+            }
+            else
+            {
+                cx.Reply.Truncate(mark);
+            }
         }
 
         End(cx.Reply, start, served);
@@ -224,10 +248,11 @@ internal static class StreamReadCommands
             }
 
             var id = cx.Args[i + request.Streams];
-            if (id is [(byte)'$'])
+            if (id is [(byte)'$'] || (id is [(byte)'+'] && cx.Level >= ClusterLevel.Second))
             {
-                return cx.Reply.Refuse("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "u8
-                    + "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."u8);
+                return cx.Reply.Refuse([
+                    .. "ERR The "u8, .. id, .. " ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "u8,
+                    .. "specifying a proper ID, or use the > ID to get new messages. The "u8, .. id, .. " ID would just return an empty result set."u8]);
             }
 
             if (id is not [(byte)'>'] && !StreamIds.TryRead(id, cx.Reply, out _))
@@ -237,34 +262,6 @@ internal static class StreamReadCommands
         }
 
         return ShortNames.Fit(cx.Args[request.GroupAt + 1], cx.Level, cx.Reply);
-    }
-
-    /// <summary>Delivers from one stream.</summary>
-    /// <returns>False when there was nothing new.</returns>
-    private static bool Serve(ref WriteContext cx, in StreamReadRequest request, int keyAt, ref DeliveryRoom room)
-    {
-        var stream = cx.Db.Stream(cx.Args[keyAt]);
-        _ = stream.TryGetGroup(cx.Args[request.GroupAt], out var group);
-        var start = cx.Reply.Length;
-        BeginStream(cx.Reply, cx.Args[keyAt]);
-        var name = cx.Args[request.GroupAt + 1];
-        var isServed = true;
-        if (IsNew(cx.Args[keyAt + request.Streams], out var after))
-        {
-            isServed = TryDeliver(ref stream, ref group, name, request, cx.Reply, cx.NowMs, ref room);
-        }
-        else
-        {
-            DeliverAgain(ref stream, ref group, name, after, request.Count, cx.Reply, cx.NowMs, ref room);
-        }
-
-        if (!isServed)
-        {
-            cx.Reply.Truncate(start);
-        }
-
-        stream.Dispose();
-        return isServed;
     }
 
     /// <summary>The last possible id asks for new entries too, as in Redis.</summary>
@@ -277,78 +274,11 @@ internal static class StreamReadCommands
     public static StreamCursor NewEntries(ref StreamValue stream, in StreamGroup group) =>
         group.LastId < stream.LastId ? stream.Scan(group.LastId.Next, StreamId.Last) : default;
 
-    private static bool TryDeliver(
-        ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, in StreamReadRequest request, RespWriter reply, long nowMs,
-        ref DeliveryRoom room)
-    {
-        using var entries = NewEntries(ref stream, group);
-        if (!entries.MoveNext())
-        {
-            return false;
-        }
-
-        var consumer = StreamGroupCommands.Seen(ref stream, ref group, name, nowMs);
-        var start = reply.Length;
-        var delivered = 0L;
-        do
-        {
-            var id = entries.Id;
-            StreamReplies.WriteEntry(reply, id, entries.Value);
-            room.Take(entries.Value);
-            stream.CountRead(ref group, id);
-            delivered++;
-            if (!request.IsWithoutAcknowledgement)
-            {
-                // XGROUP SETID can make a group read what is pending already.
-                _ = stream.TryGetPending(group, id, out var before);
-                stream.SetPending(ref group, ref consumer, id, before.Consumer, nowMs, count: 1);
-            }
-        }
-        while (delivered < request.Count && !room.IsFull && entries.MoveNext());
-
-        reply.InsertArrayHeader(start, delivered);
-        stream.Save(group, ref consumer);
-        stream.Save(ref group);
-        return true;
-    }
-
-    /// <summary>Returns what is pending for the consumer. Of an entry that was deleted only the id is left.</summary>
-    private static void DeliverAgain(
-        ref StreamValue stream, ref StreamGroup group, ReadOnlySpan<byte> name, StreamId after, long most, RespWriter reply, long nowMs,
-        ref DeliveryRoom room)
-    {
-        var consumer = StreamGroupCommands.Seen(ref stream, ref group, name, nowMs);
-        var start = reply.Length;
-        var delivered = 0L;
-        using var pending = stream.ScanPending(group, consumer, after.Next, StreamId.Last);
-        for (; delivered < most && !room.IsFull && pending.MoveNext(); delivered++)
-        {
-            var id = pending.Id;
-            if (!stream.TryGet(id, out var entry))
-            {
-                reply.ArrayHeader(2);
-                StreamIds.Write(reply, id);
-                reply.NullArray();
-                room.Take(default);
-                continue;
-            }
-
-            StreamReplies.WriteEntry(reply, id, entry);
-            room.Take(entry);
-            _ = stream.TryGetPending(group, id, out var before);
-            stream.SetPending(ref group, ref consumer, id, before.Consumer, nowMs, before.Count + 1);
-        }
-
-        reply.InsertArrayHeader(start, delivered);
-        stream.Save(group, ref consumer);
-        stream.Save(ref group);
-    }
-
     private static long EstimateDeliveries(CommandArgs args, KeyspaceView db)
     {
         using var nobody = new RespWriter();
         var cost = 0L;
-        _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, out var request);
+        _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, ClusterLevel.OfThisProgram, out var request);
         for (var i = request.KeysAt; i < request.KeysAt + request.Streams; i++)
         {
             var stream = db.Stream(args[i]);
@@ -364,12 +294,15 @@ internal static class StreamReadCommands
                 continue;
             }
 
+            // The first CLAIM of a group sorts all its pending entries.
+            cost += request.ClaimIdleMs < 0 ? 0 : Math.Min(group.PendingCount, group.Queues.HasOwned ? request.Count : long.MaxValue) * StreamCommands.EntryCost;
+
             // Once the command is known to be long, the group's lag stands for the entries.
             using var entries = cost > CommandLimits.PromptCostMax ? default : NewEntries(ref stream, group);
             cost += StreamCommands.CostOf(entries, request.Count);
             if (cost > CommandLimits.PromptCostMax)
             {
-                cost += Math.Min(Math.Clamp(stream.LagOf(group) ?? long.MaxValue, 0, stream.Length), request.Count) * StreamCommands.EntryCost;
+                cost += Math.Min(Math.Clamp(stream.LagOf(group, ClusterLevel.OfThisProgram) ?? long.MaxValue, 0, stream.Length), request.Count) * StreamCommands.EntryCost;
             }
         }
 

@@ -4,7 +4,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Commands.Types.Streams;
 
 /// <summary>The arguments of XREAD and XREADGROUP.</summary>
-/// <remarks><code>[GROUP group consumer] [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]</code></remarks>
+/// <remarks><code>[GROUP group consumer] [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]</code></remarks>
 internal struct StreamReadRequest
 {
     /// <summary>The group's name among the arguments, with the consumer's behind it; 0 for XREAD.</summary>
@@ -16,6 +16,9 @@ internal struct StreamReadRequest
     /// <summary>How long to wait: 0 for as long as it takes, -1 not at all.</summary>
     public long BlockMs { get; private set; }
 
+    /// <summary>Pending entries that have been idle for so long come first; -1: none do.</summary>
+    public long ClaimIdleMs { get; private set; }
+
     public bool IsWithoutAcknowledgement { get; private set; }
 
     /// <summary>The first key among the arguments. Behind the keys stand as many ids.</summary>
@@ -24,12 +27,12 @@ internal struct StreamReadRequest
     public int Streams { get; private set; }
 
     /// <summary>Reads the arguments; false after the error.</summary>
-    public static bool TryRead(CommandArgs args, RespWriter reply, bool isGroup, out StreamReadRequest request)
+    public static bool TryRead(CommandArgs args, RespWriter reply, bool isGroup, int level, out StreamReadRequest request)
     {
-        request = new StreamReadRequest { Count = long.MaxValue, BlockMs = -1 };
+        request = new StreamReadRequest { Count = long.MaxValue, BlockMs = -1, ClaimIdleMs = -1 };
         for (var i = 1; i < args.Count && request.KeysAt == 0; i++)
         {
-            if (!request.TryReadOption(args, ref i, reply, isGroup))
+            if (!request.TryReadOption(args, ref i, reply, isGroup, level))
             {
                 return false;
             }
@@ -39,9 +42,15 @@ internal struct StreamReadRequest
             || reply.Refuse(request.KeysAt == 0 ? RespError.Syntax : "ERR Missing GROUP option for XREADGROUP"u8);
     }
 
+    public static bool HasClaim(CommandArgs args)
+    {
+        using var nobody = new RespWriter();
+        return TryRead(args, nobody, isGroup: true, ClusterLevel.Second, out var request) && request.ClaimIdleMs >= 0;
+    }
+
     private static bool Is(ReadOnlySpan<byte> word, ReadOnlySpan<byte> option) => Ascii.EqualsIgnoreCase(word, option);
 
-    private bool TryReadOption(CommandArgs args, ref int at, RespWriter reply, bool isGroup)
+    private bool TryReadOption(CommandArgs args, ref int at, RespWriter reply, bool isGroup, int level)
     {
         var more = args.Count - at - 1;
         ReadOnlySpan<byte> error = default;
@@ -60,7 +69,17 @@ internal struct StreamReadRequest
         {
             (KeysAt, Streams) = (at + 1, more / 2);
             error = more % 2 == 0 ? default
-                : "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."u8;
+                : level < ClusterLevel.Second ? "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."u8
+                : isGroup ? "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."u8
+                : "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."u8;
+        }
+        else if (more > 0 && level >= ClusterLevel.Second && Is(args[at], "CLAIM"u8))
+        {
+            var isNumber = CommandNumbers.TryParse(args[++at], out var idleMs);
+            error = !isGroup ? "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."u8
+                : !isNumber ? "ERR min-idle-time is not an integer or out of range"u8
+                : idleMs < 0 ? "ERR min-idle-time must be a positive integer"u8 : default;
+            ClaimIdleMs = idleMs;
         }
         else if (more > 1 && Is(args[at], "GROUP"u8))
         {

@@ -7,9 +7,10 @@ namespace KvNode.Commands.Types.Streams;
 internal static class StreamReplies
 {
     /// <summary>The id, and an array of fields and values.</summary>
-    public static void WriteEntry(RespWriter reply, StreamId id, ReadOnlySpan<byte> entry)
+    /// <param name="further">The caller adds so many elements.</param>
+    public static void WriteEntry(RespWriter reply, StreamId id, ReadOnlySpan<byte> entry, int further = 0)
     {
-        reply.ArrayHeader(2);
+        reply.ArrayHeader(2 + further);
         StreamIds.Write(reply, id);
         var fields = new StreamFields(entry);
         reply.ArrayHeader(fields.Words);

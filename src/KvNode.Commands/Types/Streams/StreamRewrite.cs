@@ -4,7 +4,8 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;
 
-/// <summary>Writes a whole stream as commands: its entries, its ids, then each group with its consumers and what is pending for them.</summary>
+/// <summary>Writes a whole stream as commands: its entries, its ids, then each group with its consumers and what is pending for them, then
+/// the messages of its producers.</summary>
 /// <remarks>Replicas get groups and consumers in the order of their names. A snapshot can be read only in the order of their numbers.</remarks>
 internal static class StreamRewrite
 {
@@ -38,9 +39,18 @@ internal static class StreamRewrite
                 while (pending.MoveNext())
                 {
                     _ = stream.TryGetPending(group, pending.Id, out var delivery);
-                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery.TimeMs, delivery.Count);
+                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery);
                 }
             }
+
+            Release(key, groups.Name, ReleasedEntries.Of(ref stream, group), sink);
+        }
+
+        byte[] producer = [];
+        using var items = stream.Items.Scan(StreamProducers.Kind, default);
+        while (items.MoveNext() && items.Name[0] <= StreamProducers.ProducerMark)
+        {
+            WriteProducerItem(key, items.Name, items.Value, ref producer, sink);
         }
     }
 
@@ -64,7 +74,8 @@ internal static class StreamRewrite
         }
 
         sink.SetIds(key, lastId, entriesAdded, greatestDeletedId);
-        byte[] group = [], consumer = [];
+        byte[] group = [], consumer = [], producer = [];
+        var released = new ReleasedEntries();
         for (; hasMore && items.Kind == StreamValue.GroupKind; hasMore = items.MoveNext())
         {
             // The name of an item has the group's number, then the consumer's. Its length tells what the item is.
@@ -72,7 +83,9 @@ internal static class StreamRewrite
             switch (items.Name.Length)
             {
                 case StreamValue.NumberBytes:
-                    group = value.ToArray();
+                    var name = value.ToArray();
+                    Release(key, group, released.Take(), sink);
+                    group = name;
                     break;
                 case StreamValue.NumberBytes + 1:
                     sink.AddGroup(key, group, StreamId.Read(value), entriesRead: BinaryPrimitives.ReadInt64BigEndian(value[(2 * StreamId.Bytes)..]));
@@ -82,10 +95,51 @@ internal static class StreamRewrite
                     sink.AddConsumer(key, group, consumer);
                     break;
                 case (2 * StreamValue.NumberBytes) + StreamId.Bytes:
-                    var (timeMs, count) = (BinaryPrimitives.ReadInt64BigEndian(value), BinaryPrimitives.ReadInt64BigEndian(value[sizeof(long)..]));
-                    sink.SetPending(key, group, consumer, StreamId.Read(items.Name[^StreamId.Bytes..]), timeMs, count);
+                    var delivery = StreamDelivery.Read(BinaryPrimitives.ReadUInt64BigEndian(items.Name[StreamValue.NumberBytes..]), value);
+                    var id = StreamId.Read(items.Name[^StreamId.Bytes..]);
+                    if (delivery.IsReleased)
+                    {
+                        released.Add(id, delivery);
+                    }
+                    else
+                    {
+                        sink.SetPending(key, group, consumer, id, delivery);
+                    }
+
                     break;
             }
+        }
+
+        Release(key, group, released.Take(), sink);
+        for (; hasMore && items.Kind == StreamProducers.Kind && items.Name[0] <= StreamProducers.ProducerMark; hasMore = items.MoveNext())
+        {
+            var name = items.Name.ToArray();
+            WriteProducerItem(key, name, items.Read(items.ValueLength), ref producer, sink);
+        }
+    }
+
+    private static void Release(ReadOnlySpan<byte> key, ReadOnlySpan<byte> group, (StreamId Id, StreamDelivery Delivery)[] entries, ICommandSink sink)
+    {
+        foreach (var (id, delivery) in entries)
+        {
+            sink.Release(key, group, id, delivery.Count);
+        }
+    }
+
+    /// <param name="producer">The name from the last item of a producer.</param>
+    private static void WriteProducerItem(ReadOnlySpan<byte> key, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, ref byte[] producer, ICommandSink sink)
+    {
+        if (name.Length > StreamProducers.ProducerNameBytes)
+        {
+            sink.AddMessage(key, producer, value, StreamProducers.EntryOf(name));
+        }
+        else if (name[0] == StreamProducers.ProducerMark)
+        {
+            producer = value[StreamProducers.ProducerStateBytes..].ToArray();
+        }
+        else if (StreamProducers.Read(value) is { HasDefaultSettings: false } settings)
+        {
+            sink.Configure(key, settings.DurationSeconds, settings.MessagesMax);
         }
     }
 

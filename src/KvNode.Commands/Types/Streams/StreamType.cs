@@ -8,7 +8,7 @@ internal sealed class StreamType : DataType
 {
     public const ValueKind Tag = (ValueKind)5;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egpu", MetadataBytes = 80, MayBeEmpty = true };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egipqu", MetadataBytes = 80, MayBeEmpty = true };
 
     public override ReadOnlySpan<byte> Name => "stream"u8;
 
@@ -20,6 +20,9 @@ internal sealed class StreamType : DataType
         .. StreamPendingCommands.Table,
         .. StreamClaimCommands.Table,
         .. StreamInfoCommands.Table,
+        .. StreamDeleteCommands.Table,
+        .. StreamReleaseCommands.Table,
+        .. StreamProducerCommands.Table,
     ];
 
     public override IRdbCodec Rdb { get; } = new StreamCodec();

@@ -14,7 +14,6 @@ internal ref partial struct StreamValue
     public const int NumberBytes = sizeof(ulong);
     private const int GroupStateBytes = (2 * StreamId.Bytes) + (3 * sizeof(long));
     private const int ConsumerStateBytes = StreamId.Bytes + (2 * sizeof(long));
-    private const int DeliveryBytes = 2 * sizeof(long);
 
     /// <summary>Number of consumer groups.</summary>
     public long GroupCount
@@ -44,6 +43,7 @@ internal ref partial struct StreamValue
             EntriesRead = BinaryPrimitives.ReadInt64BigEndian(state[32..]),
             Pending = new PendingIds { First = StreamId.Read(state[StreamId.Bytes..]), Count = BinaryPrimitives.ReadInt64BigEndian(state[40..]) },
             ConsumerCount = BinaryPrimitives.ReadInt64BigEndian(state[48..]),
+            Queues = DeliveryQueues.Read(state[GroupStateBytes..]),
         };
     }
 
@@ -63,6 +63,7 @@ internal ref partial struct StreamValue
         BinaryPrimitives.WriteUInt64BigEndian(name, group.Number);
         name[^1] = StateMark;
         FindFirst(PendingKind, name[..NumberBytes], ref group.Pending);
+        group.Queues.FindFirst(_items, group.Number);
         if (_items.Changes is { } changes)
         {
             using var paused = _items.Meter.Pause();
@@ -72,13 +73,14 @@ internal ref partial struct StreamValue
             }
         }
 
-        Span<byte> state = stackalloc byte[GroupStateBytes];
+        Span<byte> state = stackalloc byte[GroupStateBytes + DeliveryQueues.Bytes];
         group.LastId.Write(state);
         group.Pending.First.Write(state[StreamId.Bytes..]);
         BinaryPrimitives.WriteInt64BigEndian(state[32..], group.EntriesRead);
         BinaryPrimitives.WriteInt64BigEndian(state[40..], group.PendingCount);
         BinaryPrimitives.WriteInt64BigEndian(state[48..], group.ConsumerCount);
-        _ = _items.Put(GroupKind, name, state);
+        group.Queues.Write(state[GroupStateBytes..]);
+        _ = _items.Put(GroupKind, name, group.Queues.IsUsed ? state : state[..GroupStateBytes]);
     }
 
     /// <summary>Removes a group with its consumers and all that is pending.</summary>
@@ -89,6 +91,7 @@ internal ref partial struct StreamValue
         RemoveAll(GroupKind, group.Number);
         RemoveAll(PendingKind, group.Number);
         RemoveAll(NameKind, group.Number);
+        RemoveAll(DeliveryQueues.Kind, group.Number);
         GroupCount--;
     }
 
@@ -110,10 +113,12 @@ internal ref partial struct StreamValue
         Span<byte> name = stackalloc byte[(2 * NumberBytes) + 1];
         WriteNumbers(name, group.Number, number);
         name[^1] = StateMark;
-        _ = _items.TryGet(GroupKind, name, out var state);
-        return new StreamConsumer
+
+        // The owner of released entries has no state before the first one.
+        return !_items.TryGet(GroupKind, name, out var state) ? new StreamConsumer { Number = number } : new StreamConsumer
         {
             Number = number,
+            ActiveMs = BinaryPrimitives.ReadInt64BigEndian(state[(state.Length > ConsumerStateBytes ? ConsumerStateBytes : 16)..]),
             SeenMs = BinaryPrimitives.ReadInt64BigEndian(state[16..]),
             Pending = new PendingIds { First = StreamId.Read(state), Count = BinaryPrimitives.ReadInt64BigEndian(state[24..]) },
         };
@@ -155,11 +160,12 @@ internal ref partial struct StreamValue
         name[^1] = StateMark;
         FindFirst(GroupKind, name[..^1], ref consumer.Pending);
 
-        Span<byte> state = stackalloc byte[ConsumerStateBytes];
+        Span<byte> state = stackalloc byte[ConsumerStateBytes + sizeof(long)];
         consumer.Pending.First.Write(state);
         BinaryPrimitives.WriteInt64BigEndian(state[16..], consumer.SeenMs);
         BinaryPrimitives.WriteInt64BigEndian(state[24..], consumer.PendingCount);
-        _ = _items.Put(GroupKind, name, state);
+        BinaryPrimitives.WriteInt64BigEndian(state[ConsumerStateBytes..], consumer.ActiveMs);
+        _ = _items.Put(GroupKind, name, consumer.ActiveMs == consumer.SeenMs ? state[..ConsumerStateBytes] : state);
     }
 
     /// <summary>Removes a consumer with all that is pending for it. The caller saves the group.</summary>
@@ -212,8 +218,7 @@ internal ref partial struct StreamValue
 
         var consumer = BinaryPrimitives.ReadUInt64BigEndian(owner);
         _ = _items.TryGet(GroupKind, NamePending(name, group, consumer, id), out var value);
-        delivery = new StreamDelivery(
-            consumer, BinaryPrimitives.ReadInt64BigEndian(value), BinaryPrimitives.ReadInt64BigEndian(value[sizeof(long)..]));
+        delivery = StreamDelivery.Read(consumer, value);
         return true;
     }
 
@@ -237,12 +242,19 @@ internal ref partial struct StreamValue
             group.Pending.Add(id);
             consumer.Pending.Add(id);
         }
+        else
+        {
+            Dequeue(ref group, before, id);
+        }
 
-        Span<byte> value = stackalloc byte[DeliveryBytes];
-        BinaryPrimitives.WriteInt64BigEndian(value, timeMs);
-        BinaryPrimitives.WriteInt64BigEndian(value[sizeof(long)..], count);
-        _ = _items.Put(GroupKind, NamePending(name, group, consumer.Number, id), value);
-        _items.Changes?.SetPending(_items.Key, NameOfGroup(group), NameOfConsumer(group, consumer.Number), id, timeMs, count);
+        var delivery = new StreamDelivery(consumer.Number, timeMs, count, group.Queues.Takes(consumer.Number) ? group.Queues.NextOrder() : 0);
+        _ = _items.Put(GroupKind, NamePending(name, group, consumer.Number, id), delivery.Write(stackalloc byte[StreamDelivery.BytesMax]));
+        if (delivery.Order != 0)
+        {
+            group.Queues.Add(ref _items, group.Number, id, delivery);
+        }
+
+        _items.Changes?.SetPending(_items.Key, NameOfGroup(group), NameOfConsumer(group, consumer.Number), id, delivery);
     }
 
     /// <summary>Ends that an entry is pending for its consumer. The caller saves the group and the consumer.</summary>
@@ -252,13 +264,37 @@ internal ref partial struct StreamValue
         DeletePending(ref group, ref consumer, id);
     }
 
+    /// <summary>The same for whoever has the entry. The caller saves the group.</summary>
+    /// <returns>False when the entry was not pending.</returns>
+    public bool TryAcknowledge(ref StreamGroup group, StreamId id)
+    {
+        var isPending = TryGetPending(group, id, out var delivery);
+        if (isPending)
+        {
+            var owner = ConsumerAt(group, delivery.Consumer);
+            RemovePending(ref group, ref owner, id);
+            Save(group, ref owner);
+        }
+
+        return isPending;
+    }
+
     private void DeletePending(ref StreamGroup group, ref StreamConsumer consumer, StreamId id)
     {
+        Dequeue(ref group, consumer.Number, id);
         Span<byte> name = stackalloc byte[(2 * NumberBytes) + StreamId.Bytes];
         _ = _items.Delete(PendingKind, NamePending(name, group, id));
         _ = _items.Delete(GroupKind, NamePending(name, group, consumer.Number, id));
         group.Pending.Remove(id);
         consumer.Pending.Remove(id);
+    }
+
+    private void Dequeue(ref StreamGroup group, ulong owner, StreamId id)
+    {
+        if (group.Queues.Takes(owner) && TryGetPending(group, id, out var delivery))
+        {
+            group.Queues.Remove(ref _items, group.Number, id, delivery);
+        }
     }
 
     private readonly void FindFirst(byte kind, scoped ReadOnlySpan<byte> prefix, ref PendingIds pending)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common;
 using KvNode.Storage;
@@ -42,6 +43,10 @@ internal ref partial struct StreamValue : ICollectionValue
 
     public readonly bool Exists => _items.Exists;
 
+    /// <summary>For <see cref="DeliveryQueues"/> and <see cref="StreamProducers"/>, which keep items of their own kinds.</summary>
+    [UnscopedRef]
+    public ref Collection Items => ref _items;
+
     /// <summary>Number of entries.</summary>
     public long Length
     {
@@ -80,6 +85,9 @@ internal ref partial struct StreamValue : ICollectionValue
 
     /// <summary>The number of entries, from a stream's metadata; 0 when that is empty.</summary>
     public static long LengthIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[LengthAt..]);
+
+    /// <summary>The same for the entries that were ever added.</summary>
+    public static long EntriesAddedIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[EntriesAddedAt..]);
 
     /// <summary>The same for the groups and consumers that it ever had.</summary>
     public static long NamesGivenIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[NextNumberAt..]);
@@ -135,8 +143,7 @@ internal ref partial struct StreamValue : ICollectionValue
         var isRemoved = TryGet(id, out _);
         if (isRemoved)
         {
-            RemoveKnown(id);
-            _items.Changes?.RemoveEntry(_items.Key, id);
+            RemoveTrimmed(id);
         }
 
         if (isRemoved && id > GreatestDeletedId)
@@ -145,6 +152,13 @@ internal ref partial struct StreamValue : ICollectionValue
         }
 
         return isRemoved;
+    }
+
+    /// <summary>Removes an entry that is there. It does not count as a deleted one.</summary>
+    public void RemoveTrimmed(StreamId id)
+    {
+        RemoveKnown(id);
+        _items.Changes?.RemoveEntry(_items.Key, id);
     }
 
     /// <summary>Removes entries from the front, as trimming does: they do not count as deleted ones.</summary>
@@ -237,6 +251,8 @@ internal ref partial struct StreamValue : ICollectionValue
         using var groups = _items.Scan(GroupKind, default);
         using var pending = _items.Scan(PendingKind, default);
         using var names = _items.Scan(NameKind, default);
+        using var messages = _items.Scan(StreamProducers.Kind, default);
+        using var queues = _items.Scan(DeliveryQueues.Kind, default);
         _items.IsSilent = true;
         _items.Clear();
         _items.Create();
@@ -250,6 +266,8 @@ internal ref partial struct StreamValue : ICollectionValue
         PutAll(GroupKind, groups);
         PutAll(PendingKind, pending);
         PutAll(NameKind, names);
+        PutAll(StreamProducers.Kind, messages);
+        PutAll(DeliveryQueues.Kind, queues);
         _items.IsSilent = false;
         (Length, FirstId, _isFirstGone) = (Length - removed, first ?? default, false);
         return true;
@@ -268,7 +286,7 @@ internal ref partial struct StreamValue : ICollectionValue
             bytesLeft -= StreamId.Bytes + entries.Value.Length;
         }
 
-        foreach (var kind in (ReadOnlySpan<byte>)[GroupKind, PendingKind, NameKind])
+        foreach (var kind in (ReadOnlySpan<byte>)[GroupKind, PendingKind, NameKind, StreamProducers.Kind, DeliveryQueues.Kind])
         {
             using var items = _items.Scan(kind, default);
             while (bytesLeft >= 0 && items.MoveNext())
@@ -338,7 +356,9 @@ internal readonly struct StreamCursor : IDisposable
 
     public StreamCursor(ItemCursor items) => _items = items;
 
-    public StreamId Id => StreamId.Read(_items!.Name[^StreamId.Bytes..]);
+    public StreamId Id => StreamId.Read(Name[^StreamId.Bytes..]);
+
+    public ReadOnlySpan<byte> Name => _items!.Name;
 
     /// <summary>An entry's fields, for <see cref="StreamFields"/>. Valid until the next call on this cursor.</summary>
     public ReadOnlySpan<byte> Value => _items!.Value;

@@ -22,20 +22,22 @@ internal static class StreamWaits
     public static WaitRule Deliveries { get; } = new(StreamType.Tag, static (args, out time) => TryReadTime(args, isGroup: true, out time), CountDeliveries)
     {
         TriesFirst = true,
-        Queue = static args => Convert.ToHexString(args[Find(args).Group]),
+        EndsWithKey = true,
+        Queue = static args => $"{Convert.ToHexString(args[Find(args).Group])} {Find(args).ClaimIdleMs}",
+        DueAtMs = ClaimableAtMs,
     };
 
     private static bool TryReadTime(CommandArgs args, bool isGroup, out long milliseconds)
     {
         using var nobody = new RespWriter();
-        var isRight = StreamReadRequest.TryRead(args, nobody, isGroup, out var request);
+        var isRight = StreamReadRequest.TryRead(args, nobody, isGroup, ClusterLevel.OfThisProgram, out var request);
         milliseconds = request.BlockMs;
         return isRight && milliseconds >= 0;
     }
 
     private static long CountEntries(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args)
     {
-        var (_, keys) = Find(args);
+        var (_, keys, _) = Find(args);
         var streams = (args.Length - keys) / 2;
         using var stream = view.Stream(key);
         for (var i = keys; i < keys + streams; i++)
@@ -55,8 +57,29 @@ internal static class StreamWaits
     {
         using var stream = view.Stream(key);
         return !stream.TryGetGroup(args[Find(args).Group], out var group) ? 1
-            : group.LastId < stream.LastId ? Count(stream.Scan(group.LastId.Next, StreamId.Last), EntriesMax)
-            : 0;
+            : (group.LastId < stream.LastId ? Count(stream.Scan(group.LastId.Next, StreamId.Last), EntriesMax) : 0)
+                + (ClaimableAtMs(view, key, args) <= view.ClockMs ? 1 : 0);
+    }
+
+    /// <summary>When CLAIM takes the first pending entry. If that entry was deleted, the command finds nothing, and takes it out of its queue.</summary>
+    private static long ClaimableAtMs(KeyspaceView view, ReadOnlySpan<byte> key, byte[][] args)
+    {
+        var (groupAt, _, idleMs) = Find(args);
+        if (idleMs < 0)
+        {
+            return long.MaxValue;
+        }
+
+        var stream = view.Stream(key);
+        if (!stream.TryGetGroup(args[groupAt], out var group) || group.PendingCount == 0)
+        {
+            return long.MaxValue;
+        }
+
+        using var released = group.Queues.Scan(stream.Items, group.Number, isReleased: true);
+        using var owned = group.Queues.Scan(stream.Items, group.Number, isReleased: false);
+        var firstMs = Math.Min(released.MoveNext() ? 0 : long.MaxValue, owned.MoveNext() ? QueuePosition.At(owned).TimeMs : long.MaxValue);
+        return !group.Queues.HasOwned ? 0 : firstMs > long.MaxValue - idleMs ? long.MaxValue : firstMs + idleMs;
     }
 
     private static int Count(StreamCursor entries, int most)
@@ -73,17 +96,17 @@ internal static class StreamWaits
         }
     }
 
-    /// <summary>The id <c>$</c> means the last entry at the moment when the command came.</summary>
+    /// <summary>The id <c>$</c> means the last entry at the moment when the command came. So does <c>+</c> if it has found no entry.</summary>
     private static byte[][] FixIds(byte[][] args, KeyspaceView view)
     {
-        var (_, keys) = Find(args);
+        var (_, keys, _) = Find(args);
         var streams = (args.Length - keys) / 2;
         byte[][] words = [.. args];
         Span<byte> text = stackalloc byte[StreamIds.TextBytesMax];
         for (var i = keys; i < keys + streams; i++)
         {
             using var stream = view.Stream(args[i]);
-            if (args[i + streams] is [(byte)'$'] && !stream.IsWrongType)
+            if (args[i + streams] is [(byte)'$' or (byte)'+'] && !stream.IsWrongType)
             {
                 words[i + streams] = text[..StreamIds.Format(text, stream.LastId)].ToArray();
             }
@@ -92,18 +115,20 @@ internal static class StreamWaits
         return words;
     }
 
-    /// <summary>The places of the group's name and of the first key. The arguments are right: the command has run.</summary>
-    private static (int Group, int Keys) Find(byte[][] args)
+    /// <summary>The places of the group's name and of the first key, and the time of CLAIM or -1. The arguments are right: the command has run.</summary>
+    private static (int Group, int Keys, long ClaimIdleMs) Find(byte[][] args)
     {
         var group = 0;
+        var idleMs = -1L;
         var at = 1;
         while (!Ascii.EqualsIgnoreCase(args[at], "STREAMS"u8))
         {
             var isGroup = Ascii.EqualsIgnoreCase(args[at], "GROUP"u8);
             group = isGroup ? at + 1 : group;
+            idleMs = Ascii.EqualsIgnoreCase(args[at], "CLAIM"u8) && CommandNumbers.TryParse(args[at + 1], out var given) ? given : idleMs;
             at += isGroup ? 3 : Ascii.EqualsIgnoreCase(args[at], "NOACK"u8) ? 1 : 2;
         }
 
-        return (group, at + 1);
+        return (group, at + 1, idleMs);
     }
 }

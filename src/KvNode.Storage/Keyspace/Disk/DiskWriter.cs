@@ -303,7 +303,7 @@ internal sealed partial class DiskWriter : IDisposable
     private void RaiseLevelFor(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var isOfSecondLevel = table == Tables.Items
-            ? key.Length > Layout.FirstLevelItemBytesMax
+            ? key.Length > Layout.FirstLevelItemBytesMax || Layout.HasSecondLevelKind(key)
             : table is < Tables.KeyTables or Tables.Replicated && !value.IsEmpty && ValueHead.IsOfSecondLevel(value);
         if (isOfSecondLevel && !_hasRaisedLevel)
         {

@@ -31,8 +31,8 @@ internal static class Layout
     /// <summary>PERSISTED in sys "level" of a new store.</summary>
     public const uint FirstLevel = 1;
 
-    /// <summary>PERSISTED in sys "level" once the store has held an item beyond <see cref="FirstLevelItemBytesMax"/>, or a value for which
-    /// <see cref="ValueHead.IsOfSecondLevel"/> holds.</summary>
+    /// <summary>PERSISTED in sys "level" once the store has held an item beyond <see cref="FirstLevelItemBytesMax"/>, or a record for which
+    /// <see cref="HasSecondLevelKind"/> or <see cref="ValueHead.IsOfSecondLevel"/> holds.</summary>
     public const uint SecondLevel = 2;
 
     /// <summary>The highest cluster level whose records this program knows.</summary>
@@ -89,6 +89,9 @@ internal static class Layout
     public const int StateBytes = 64;
 
     public static ReadOnlySpan<byte> FormatMagic => "KVND"u8;
+
+    /// <summary>Programs of <see cref="FirstLevel"/> do not know the kind of the item with this key, and would not keep such items true.</summary>
+    public static bool HasSecondLevelKind(ReadOnlySpan<byte> key) => key.Length >= ItemPrefixBytes && key[ItemPrefixBytes - 1] is (byte)'i' or (byte)'q';
 
     public static int KeyBytesMaxOf(int table) => table == Tables.Items ? ItemBytesMax : TableKeyBytesMax;
 

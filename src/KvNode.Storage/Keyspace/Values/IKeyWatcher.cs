@@ -22,6 +22,9 @@ public interface IWrittenKeys
     /// <summary>The key may hold a new value.</summary>
     void Note(int database, ReadOnlySpan<byte> key);
 
-    /// <summary>Any key may hold a new value.</summary>
+    /// <summary>The key may lose its value. It is called for each string that is stored, so it must be cheap.</summary>
+    void NoteLoss(int database, ReadOnlySpan<byte> key);
+
+    /// <summary>Any key may hold a new value, or none.</summary>
     void NoteAll();
 }

@@ -62,6 +62,7 @@ public static class PatternRemoval
 
                 view.KeyWatcher?.Changing(database, key);
                 view.Watcher?.Remove(database, key);
+                view.WrittenKeys?.NoteLoss(database, key);
                 if (ranged > 0 || (singles >= singlesMax && singles * PassedPerMatchMax >= passed))
                 {
                     ranged++;

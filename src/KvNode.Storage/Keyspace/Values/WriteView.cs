@@ -218,6 +218,7 @@ public sealed partial class WriteView : KeyspaceView
 
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
+        WrittenKeys?.NoteLoss(Database, key);
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         return true;
     }
@@ -237,6 +238,7 @@ public sealed partial class WriteView : KeyspaceView
         using var paused = Meter.Pause();
         KeyWatcher?.Clearing(Database);
         Watcher?.Clear(Database);
+        WrittenKeys?.NoteAll();
         using var keys = Scan();
         for (var passed = 0; keys.Records.Step(); passed++)
         {
@@ -320,6 +322,7 @@ public sealed partial class WriteView : KeyspaceView
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
         PutAgain(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs);
+        WrittenKeys?.NoteLoss(Database, key);
         Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
         TellMove(key, database, newKey);
         return true;
@@ -440,6 +443,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
         KeyWatcher?.Changing(database, key);
+        WrittenKeys?.NoteLoss(database, key);
     }
 
     /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>

@@ -10,7 +10,7 @@ internal static class StreamEstimates
     {
         using var nobody = new RespWriter();
         using var stream = db.Stream(args[1]);
-        return stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd: false, out var options) ? 0
+        return stream.IsWrongType || !StreamAddOptions.TryRead(args, nobody, isAdd: false, ClusterLevel.First, out var options) ? 0
             : Math.Clamp(options.Removed(stream.Length).Count, 0, Math.Min(StreamCaps.RemovedMax, stream.Length)) * StreamCommands.EntryCost;
     }
 
@@ -18,7 +18,7 @@ internal static class StreamEstimates
     {
         using var nobody = new RespWriter();
         var cost = 0L;
-        _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, out var request);
+        _ = StreamReadRequest.TryRead(args, nobody, isGroup: true, ClusterLevel.First, out var request);
         for (var i = request.KeysAt; i < request.KeysAt + request.Streams && cost <= CommandLimits.PromptCostMax; i++)
         {
             var stream = db.Stream(args[i]);
