@@ -24,25 +24,28 @@ internal sealed class CostInFlight
     /// <summary>Completes when the writes that came before have entered the log. Pair with <see cref="EndTurn"/>.</summary>
     public Task WaitForTurnAsync()
     {
-        using var locked = _lock.EnterScope();
-        if (!_isTurnTaken)
+        lock (_lock)
         {
-            _isTurnTaken = true;
-            return Task.CompletedTask;
-        }
+            if (!_isTurnTaken)
+            {
+                _isTurnTaken = true;
+                return Task.CompletedTask;
+            }
 
-        var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _waiting.Enqueue(turn);
-        return turn.Task;
+            var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _waiting.Enqueue(turn);
+            return turn.Task;
+        }
     }
 
     /// <summary>For the write that has the turn.</summary>
-    /// <returns>Null: there is room. Otherwise it completes when the caller should ask again.</returns>
-    public Task? FindRoom(long cost)
+    /// <param name="change">Without room, it completes when the caller should ask again.</param>
+    public bool TryFindRoom(long cost, out Task change)
     {
         using var locked = _lock.EnterScope();
-        return Volatile.Read(ref _cost) + Math.Min(cost, CountedCostMax) <= CommandLimits.CostInFlightMax ? null
-            : (_removed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        var hasRoom = Volatile.Read(ref _cost) + Math.Min(cost, CountedCostMax) <= CommandLimits.CostInFlightMax;
+        change = hasRoom ? Task.CompletedTask : (_removed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+        return hasRoom;
     }
 
     public void EndTurn()

@@ -138,7 +138,7 @@ internal sealed class ClientConnection : IDisposable
             while (!Output.Closed)
             {
                 var cost = findCost();
-                if (inFlight.FindRoom(cost.Work) is not { } change)
+                if (inFlight.TryFindRoom(cost.Work, out var change))
                 {
                     propose(cost);
                     return true;

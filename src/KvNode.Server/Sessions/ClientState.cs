@@ -5,7 +5,6 @@ using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;

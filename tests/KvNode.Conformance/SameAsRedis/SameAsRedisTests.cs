@@ -119,9 +119,9 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     /// <summary>The node's errors have Redis's texts, so beside Valkey only their first word counts. It estimates how far a stream's group has read
     /// as Redis 8 does.</summary>
     private static string Comparable(Oracle oracle, string replies) =>
-        oracle == Oracle.Redis8 ? replies : ReadCount().Replace(oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "$1") : replies, "$1");
+        oracle == Oracle.Redis8 ? replies : ReadCount().Replace(oracle == Oracle.Valkey9 ? ErrorText().Replace(replies, "${code}") : replies, "${name}");
 
-    [GeneratedRegex("(entries-read|lag)(\r\n[^\r]+|\"[,:] [^,\\]}]+)")]
+    [GeneratedRegex("(?<name>entries-read|lag)(?:\r\n[^\r]+|\"[,:] [^,\\]}]+)")]
     private static partial Regex ReadCount();
 
     [GeneratedRegex("^(?<code>-[A-Z]+) [^\r]*", RegexOptions.Multiline)]

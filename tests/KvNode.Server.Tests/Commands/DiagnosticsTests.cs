@@ -2,7 +2,6 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
-using KvNode.Server.Admin;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;

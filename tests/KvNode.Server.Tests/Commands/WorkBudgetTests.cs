@@ -158,14 +158,14 @@ public sealed class WorkBudgetTests : IDisposable
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(5)]
-    public void TheRepliesOfARefusedTransactionAreDropped(int reads)
+    public async Task TheRepliesOfARefusedTransactionAreDropped(int reads)
     {
         _ = Ask("SETRANGE long 600000 x");
         FillAndLimit();
         _node.HoldBatches();
         var answer = _client.Begin(Lines(["INCR n", "MULTI", "INCR n", .. Enumerable.Repeat("GET long", reads), "SUNIONSTORE target set", "EXEC", "INCR n"]));
         _node.ReleaseBatches();
-        Assert.Matches($@"^:1\r\n\+OK\r\n(\+QUEUED\r\n)+{Aborted}[^\r]*\r\n:2\r\n$", answer.GetAwaiter().GetResult());
+        Assert.Matches($@"^:1\r\n\+OK\r\n(\+QUEUED\r\n)+{Aborted}[^\r]*\r\n:2\r\n$", await answer);
     }
 
     [Fact]

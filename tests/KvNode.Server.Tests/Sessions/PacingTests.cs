@@ -119,12 +119,12 @@ public sealed class PacingTests
         var inFlight = new CostInFlight();
         inFlight.Add(CommandLimits.CostInFlightMax / 2);
         Assert.True(inFlight.WaitForTurnAsync().IsCompleted);
-        var room = inFlight.FindRoom(long.MaxValue);
+        Assert.False(inFlight.TryFindRoom(long.MaxValue, out var room));
         Assert.False(inFlight.HasRoomFor(1));
         var later = inFlight.WaitForTurnAsync();
         inFlight.Remove(CommandLimits.CostInFlightMax / 2);
-        Assert.True(room?.IsCompleted);
-        Assert.Null(inFlight.FindRoom(long.MaxValue));
+        Assert.True(room.IsCompleted);
+        Assert.True(inFlight.TryFindRoom(long.MaxValue, out _));
         Assert.False(later.IsCompleted);
         inFlight.EndTurn();
         Assert.True(later.IsCompleted);

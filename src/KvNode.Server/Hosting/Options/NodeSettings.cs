@@ -1,5 +1,4 @@
 using System.Globalization;
-using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Storage;
 
