@@ -38,7 +38,9 @@ public sealed class StreamStateTests : IDisposable
         Run("XADD s 1 a 1", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c CLAIM 9000 STREAMS s >");
         var revision = _runner.Run("GETREV s");
         Wait(700);
+        _runner.Store.Store.Checkpoint();
         Assert.Equal("_\r\n", _runner.Run("XREADGROUP GROUP g c CLAIM 701 STREAMS s >"));
+        _runner.Store.Store.Checkpoint();
         Assert.EndsWith("idle\r\n:0\r\n$8\r\ninactive\r\n:700\r\n", _runner.Run("XINFO CONSUMERS s g"), StringComparison.Ordinal);
         Assert.Equal(revision, _runner.Run("GETREV s"));
         Assert.EndsWith(":700\r\n:1\r\n", _runner.Run("XREADGROUP GROUP g c CLAIM 700 STREAMS s >"), StringComparison.Ordinal);

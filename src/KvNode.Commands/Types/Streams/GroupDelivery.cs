@@ -64,12 +64,16 @@ internal ref struct GroupDelivery(scoped in WriteContext cx, StreamReadRequest r
             _reply.InsertArrayHeader(start, _delivered);
         }
 
-        // A consumer that only polls leaves the head as it is, so WATCH, tracking and mirrors see no change.
+        // A consumer that only polls leaves the revision as it is, so WATCH, tracking and mirrors see no change.
         stream.Save(_group, ref _consumer);
         if (isServed || stream.Items.Items != items || _group.Queues.HasOwned != hadQueue || _group.Queues.IsFirstGone)
         {
             stream.Save(ref _group);
             stream.Dispose();
+        }
+        else
+        {
+            stream.Items.SaveUnnoticed();
         }
 
         return isServed;

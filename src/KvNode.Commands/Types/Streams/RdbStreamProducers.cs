@@ -91,5 +91,5 @@ internal static class RdbStreamProducers
         return true;
     }
 
-    private static bool Fits(ReadOnlySpan<byte> name) => name.Length is > 0 and <= StreamValue.EntryBytesMax - StreamProducers.ProducerStateBytes;
+    private static bool Fits(ReadOnlySpan<byte> name) => name.Length is > 0 and <= StreamProducers.NameBytesMax;
 }

@@ -147,7 +147,7 @@ internal static class StreamCommands
         }
 
         using var entry = new StreamEntry(cx.Args, options.IdAt + 1);
-        if (entry.IsTooLong)
+        if (entry.IsTooLong || (options.ProducerAt > 0 && cx.Args[options.ProducerAt].Length > StreamProducers.NameBytesMax))
         {
             cx.Reply.Error(TooLarge);
             return;

@@ -134,7 +134,8 @@ internal static class StreamProducerCommands
         // A source has decided that the message is new, and may have trimmed its entry. The state's clock stands still while the cluster follows it.
         var isReplaying = cx.State.IsReplaying;
         var isKnown = StreamProducers.TryFind(ref stream, producer, message, out var known);
-        var error = isReplaying ? default
+        var error = producer.Length > StreamProducers.NameBytesMax ? "ERR producer ID is too large to be stored"u8
+            : isReplaying ? default
             : !stream.TryGet(entry, out _) ? "ERR No such message in stream"u8
             : isKnown && known != entry && !StreamProducers.Of(ref stream).HasExpired(known, cx.NowMs)
                 ? "ERR IID already exists for this producer with a different stream ID"u8

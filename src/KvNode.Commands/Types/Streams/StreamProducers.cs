@@ -27,6 +27,9 @@ internal struct StreamProducers
     /// <summary>Before the name in a producer's item stand the number of its messages, and a bound of their entries' ids.</summary>
     public const int ProducerStateBytes = sizeof(long) + StreamId.Bytes;
 
+    /// <summary>The longest name of a producer. Its item must not be longer than any other value.</summary>
+    public const int NameBytesMax = StoreLimits.ValueBytesMax - ProducerStateBytes;
+
     private const int HashBytes = 16;
     private const int LookupNameBytes = 1 + (2 * HashBytes);
     private const int MessageNameBytes = LookupNameBytes + StreamId.Bytes;

@@ -351,6 +351,15 @@ public ref struct Collection
         }
     }
 
+    /// <summary>Ends a change that has only replaced values of items in records. The key keeps its revision, and no watcher hears of it.</summary>
+    /// <remarks>The head is stored again, because a flush writes the items only of those collections whose heads are in the buffer.</remarks>
+    public void SaveUnnoticed()
+    {
+        Invariant.Check(_id != 0, "a change that nobody notices is of a collection in records");
+        _isChanged = false;
+        Writer().StoreHead(_key, _info, _id, Items, Metadata);
+    }
+
     private static MergedCursor ScanId(KeyspaceView view, ulong id)
     {
         Span<byte> bounds = stackalloc byte[2 * sizeof(ulong)];

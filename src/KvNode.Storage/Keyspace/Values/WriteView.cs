@@ -529,6 +529,13 @@ public sealed partial class WriteView : KeyspaceView
     {
         Meter.Write(key.Length);
         BeginPut(Database, key);
+        StoreHead(key, info, id, count, metadata);
+        WrittenKeys?.Note(Database, key);
+    }
+
+    /// <summary>The same, but it tells no watcher and charges nothing.</summary>
+    internal void StoreHead(ReadOnlySpan<byte> key, in KeyInfo info, ulong id, long count, ReadOnlySpan<byte> metadata)
+    {
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.Write(head, info, id, count, metadata);
         var hash = WriteBuffer.Hash(Table, key);
@@ -536,8 +543,6 @@ public sealed partial class WriteView : KeyspaceView
         {
             Layers.Top.Put(++Layers.Sequence, Table, key, hash, head[..length]);
         }
-
-        WrittenKeys?.Note(Database, key);
     }
 
     /// <summary>Writes the head of a collection with its items. The items go on with the copy that is stored.</summary>
