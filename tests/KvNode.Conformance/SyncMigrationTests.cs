@@ -25,7 +25,7 @@ public sealed class SyncMigrationTests : IDisposable
         var cluster = _servers.StartCluster(masters: 2, oracle: oracle);
         var target = _servers.Start();
         var numbers = string.Join(' ', Enumerable.Range(0, 1000));
-        _ = Do(cluster[0], "SET {b}n 1 PXAT 99999999999999", "RPUSH {b}short a", $"RPUSH {{b}}long {numbers}", "SADD {b}set a", "SET {b}gone 1");
+        _ = Do(cluster[0], "SET {b}n 1 PXAT 99999999999999", "RPUSH {b}short a", $"RPUSH {{b}}long {numbers}", "SADD {b}set a", "SET {b}gone 1", "XADD {b}log 1-1 a 1", "XGROUP CREATE {b}log g 0");
         Array.ForEach(cluster, master => SyncOnce(master, target));
         using var node = NodeProcess.Start(_directory.Sub("data"));
         using var follower = node.Connect(Patience);
@@ -36,12 +36,12 @@ public sealed class SyncMigrationTests : IDisposable
         for (var from = 0; from < 2; from++)
         {
             var (old, next) = (cluster[from], cluster[1 - from]);
-            _ = Do(old, "INCR {b}n", "RPUSH {b}short old", "DEL {b}gone");
+            _ = Do(old, "INCR {b}n", "RPUSH {b}short old", "DEL {b}gone", "XREADGROUP GROUP g c STREAMS {b}log >");
             Move(oracle, old, next);
             _ = Do(next, "INCR {b}n", "RPUSH {b}short new");
             _ = SyncOnce(cluster[1], target);
             _ = SyncOnce(cluster[0], target);
-            foreach (var read in (string[])["MGET {b}n {b}gone", "PEXPIRETIME {b}n", "LRANGE {b}short 0 -1", "LRANGE {b}long 0 -1", "SMEMBERS {b}set"])
+            foreach (var read in (string[])["MGET {b}n {b}gone", "PEXPIRETIME {b}n", "LRANGE {b}short 0 -1", "LRANGE {b}long 0 -1", "SMEMBERS {b}set", "XRANGE {b}log - +", "XPENDING {b}log g"])
             {
                 Assert.Equal(Do(next, read), Do(target, read));
             }

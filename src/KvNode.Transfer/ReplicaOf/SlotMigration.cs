@@ -28,6 +28,9 @@ internal static class SlotMigration
 
     public static bool IsTrim(CommandArgs args) => args.Count > 2 && Ascii.EqualsIgnoreCase(args[0], "TRIMSLOTS"u8);
 
+    /// <summary>Valkey's command that deletes the keys of a slot.</summary>
+    public static bool IsFlush(CommandArgs args) => args.Count > 2 && Ascii.EqualsIgnoreCase(args[0], "CLUSTER"u8) && Ascii.EqualsIgnoreCase(args[1], "FLUSHSLOT"u8);
+
     /// <exception cref="SourceException">They are no slots.</exception>
     public static SlotRange[] SlotsOfTrim(CommandArgs args) => Ranges(WordsOf(args)[3..]);
 

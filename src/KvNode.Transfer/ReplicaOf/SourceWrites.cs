@@ -31,10 +31,10 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
             return;
         }
 
-        if (SlotMigration.IsTrim(args))
+        if (SlotMigration.IsTrim(args) || SlotMigration.IsFlush(args))
         {
             log.Commit(log.Position with { Phase = SourcePhase.Connect });
-            throw new SourceException("it has deleted the keys of slots that another master has, so all keys are copied anew");
+            throw new SourceException("it has deleted the keys of whole slots, so all keys are copied anew");
         }
 
         if (database < StoreLimits.Databases && NewerStreamChanges.IsOne(args))

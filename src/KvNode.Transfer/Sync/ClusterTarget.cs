@@ -41,6 +41,8 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public bool HasFieldTimes { get; init; }
 
+    public bool HasNewestStreams { get; init; }
+
     public int Count { get; private set; }
 
     public int Bytes => _bytes + (_open is null ? 0 : _open.Bytes - _openedAt);

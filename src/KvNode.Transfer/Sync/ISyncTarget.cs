@@ -15,6 +15,9 @@ internal interface ISyncTarget : IDisposable
     /// <summary>Has TTLs of hash fields, or does not say it.</summary>
     bool HasFieldTimes { get; }
 
+    /// <summary>Has the streams of Redis 8.8, or does not say it.</summary>
+    bool HasNewestStreams { get; }
+
     /// <summary>Commands that wait for <see cref="Commit"/>.</summary>
     int Count { get; }
 

@@ -29,6 +29,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public bool HasFieldTimes { get; init; }
 
+    public bool HasNewestStreams { get; init; }
+
     public int Count => _gathering.Count;
 
     public int Bytes => _gathering.Bytes;

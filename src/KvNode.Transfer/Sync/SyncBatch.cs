@@ -63,7 +63,7 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
             var isWhole = CommandReader.TryParse(_commands.Written[start..], ref ranges, out var args, out var length);
             Invariant.Check(isWhole, "a batch consists of whole commands");
             start += length;
-            if (replies[i].IsError)
+            if (replies[i].IsError && !IsKnownMessage(args, replies[i]))
             {
                 if (!refusals.Skips)
                 {
@@ -89,6 +89,10 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
         _commands.Raw(rest);
         Count--;
     }
+
+    /// <summary>The source had forgotten a producer's message and has taken it again. A target that catches up still remembers the first one.</summary>
+    private static bool IsKnownMessage(CommandArgs args, ServerReply error) =>
+        Ascii.EqualsIgnoreCase(args[0], "XIDMPRECORD"u8) && error.Text.AsSpan().StartsWith("ERR IID already exists"u8);
 
     private CommandArgs Find(int index, out int start)
     {

@@ -50,16 +50,30 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     /// <returns>False: only RESTORE can bring this value, and it may.</returns>
     public bool TryMake(int database, byte[] key, ReadOnlySpan<byte> value, Action? added = null)
     {
-        if (!RdbTypes.IsStream(value[0]) || !IsAmbiguous(value))
+        if (!RdbTypes.IsStream(value[0]))
         {
             return TryAdd(database, key, value, added);
         }
 
+        if (!target.HasNewestStreams && RdbStreamDowngrade.IsNeeded(value))
+        {
+            value = RdbStreamDowngrade.Of(value, out var isLossy);
+            if (isLossy)
+            {
+                refusals.Add("XNACK or IDMP in a stream", "the target does not know them");
+            }
+        }
+
+        var isAmbiguous = IsAmbiguous(value);
         using var payload = new RespWriter { BytesMax = int.MaxValue };
-        payload.Raw(StreamCodec.WithoutEntries(value));
+        payload.Raw(isAmbiguous ? StreamCodec.WithoutEntries(value) : value);
         RdbPayload.Close(payload);
         Begin(database, key).Command("RESTORE"u8.ToArray(), key, "0"u8.ToArray(), payload.Written.ToArray());
-        AddEntries(database, key, value, added);
+        if (isAmbiguous)
+        {
+            AddEntries(database, key, value, added);
+        }
+
         return true;
     }
 

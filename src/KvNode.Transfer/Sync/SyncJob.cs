@@ -72,10 +72,10 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
 
         // A KvNode with --cluster-mode has no slots of its own.
         var about = connection.Ask("INFO");
-        var hasFieldTimes = !connection.Lacks("HPEXPIREAT");
+        var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
         return about.Field("cluster_enabled") == "1" && about.Field("kvnode_version") is null
-            ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes }
-            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes };
+            ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
+            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams };
     }
 
     public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)

@@ -64,6 +64,24 @@ public sealed class RedisMirrorTests : IDisposable
         Assert.Equal("0", Figure("set_aside"));
     });
 
+    [Theory]
+    [InlineData(Oracle.Redis8)]
+    [InlineData(Oracle.Valkey9)]
+    public void AllTypesComeFromANewerServer(Oracle oracle)
+    {
+        _webdis.Dispose();
+        _redis.Dispose();
+        _redis = RedisProcess.Start(oracle);
+        _webdis = StartWebdis();
+        using var client = _node.Connect();
+        using var redis = _redis.Connect();
+        NewerWrites.Round(redis, oracle, number: 1);
+        NewerWrites.Round(client, oracle, number: 2, isPlain: true);
+        Assert.Equal("+OK", client.Text("RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{_port}", "", "BOTH"));
+        WaitUntilEqual();
+        Assert.Equal("0", Figure("set_aside"));
+    }
+
     [Fact]
     public void OneSiteWinsAndADeletionReachesTheOther()
     {

@@ -21,6 +21,8 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 
     public bool HasFieldTimes => real.HasFieldTimes;
 
+    public bool HasNewestStreams => real.HasNewestStreams;
+
     public int Count => 0;
 
     public int Bytes => 0;
