@@ -49,7 +49,7 @@ public sealed class RdbExportTests : IClassFixture<NodeFixture>, IDisposable
             var (ours, theirs) = (_node.Call("XINFO", "STREAM", key, "FULL", "COUNT", 0), loaded.Call("XINFO", "STREAM", key, "FULL", "COUNT", 0));
             foreach (var field in (string[])["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "entries", "groups"])
             {
-                Assert.Equal(ours.Field(field)!.ToString(), theirs.Field(field)!.ToString());
+                Assert.Equal(StreamTests.Print(ours.Field(field)!, withTimes: true), StreamTests.Print(theirs.Field(field)!, withTimes: true));
             }
         }
     }

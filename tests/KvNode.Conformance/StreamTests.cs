@@ -56,7 +56,7 @@ public sealed class StreamTests(NodeFixture fixture) : IClassFixture<NodeFixture
     private static bool IsNewer(string field) =>
         field is "lag" or "active-time" or "nacked-count" or "idmp-duration" or "idmp-maxsize" or "pids-tracked" or "iids-tracked" or "iids-added" or "iids-duplicates";
 
-    private static string Print(RespValue value, bool withTimes)
+    internal static string Print(RespValue value, bool withTimes)
     {
         if (value.Items is not { } items)
         {
