@@ -227,9 +227,9 @@ public sealed class ScriptTests
     [Theory]
     [InlineData("return redis.call('xread', 'block', 0, 'streams', 's', '$')", "xread")]
     [InlineData("return redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', 's', '>')", "XREADGROUP")]
-    public void AScriptDoesNotWait(string source, string name)
+    public void AtLevel1AScriptMayNotAskToWait(string source, string name)
     {
-        using var node = new LoneNode();
+        using var node = new LoneNode { Level = 1 };
         using var client = node.Connect();
         Assert.StartsWith(
             $"-ERR {name} command is not allowed with BLOCK option from scripts", client.Ask("EVAL", source, "0"), StringComparison.Ordinal);

@@ -15,7 +15,7 @@ public sealed class LongReplyTests
 
     private static readonly string[] Forms =
     [
-        "GET string", "GETRANGE string # #", "SUBSTR string # #",
+        "GET string", "GETREV string", "DUMP string", "DUMP hash", "GETRANGE string # #", "SUBSTR string # #",
         "MGET s1 s2 string #", "HGETALL hash", "HKEYS hash", "HVALS hash", "HGETALL s1", "SMEMBERS s1", "LRANGE list # #", "LRANGE list x 1",
         "SINTER s1 s2", "SUNION s1 s2 none", "SDIFF s1 s2", "SDIFF s1 s2 s1", "SUNION s1 hash", "SORT_RO list", "SORT_RO z1 BY none DESC", "SORT_RO s1 DESC LIMIT # #", "SORT_RO list BY none ALPHA GET # GET string",
         "ZRANGE z1 # #", "ZRANGE z1 # # REV WITHSCORES", "ZRANGE z1 9223372036854775807 -9223372036854775808", "ZREVRANGE z2 # #", "ZRANGE z1 # # BYSCORE WITHSCORES", "ZRANGE z1 # (# BYSCORE REV LIMIT # #", "ZRANGEBYSCORE z2 # # LIMIT # #",
