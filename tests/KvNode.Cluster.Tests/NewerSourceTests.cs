@@ -1,4 +1,3 @@
-using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
