@@ -13,6 +13,12 @@ gate_spent=0
 failures=0
 declare -A pid port group
 
+# The rate limiter that the rows EVALSHA run.
+script="local n = redis.call('INCR', KEYS[1])
+if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
+return n"
+sha=$(printf %s "$script" | sha1sum | cut -d' ' -f1)
+
 say() { printf '%s\n' "$*" >&2; }
 
 require() { # command package

@@ -141,10 +141,6 @@ say "loaded $KEYS keys into: $SERVERS"
 times() { printf "$2 %.0s" $(seq "$1"); }
 key=key:__rand_int__
 value=$(printf "%0${VALUE_BYTES}d" 0)
-script="local n = redis.call('INCR', KEYS[1])
-if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
-return n"
-sha=$(printf %s "$script" | sha1sum | cut -d' ' -f1)
 for name in $SERVERS; do redis-cli -p "${port[$name]}" script load "$script" >/dev/null; done
 
 any_wanted() { # operations...

@@ -12,10 +12,6 @@ known="set get hset hgetall zadd zrange lpush evalsha"
 OPERATIONS=${OPERATIONS:-$known}
 scale=$([ "${1:-}" = quick ] && echo 10 || echo 1)
 
-script="local n = redis.call('INCR', KEYS[1])
-if n == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
-return n"
-sha=$(printf %s "$script" | sha1sum | cut -d' ' -f1)
 value=$(printf "%0${VALUE_BYTES}d" 0)
 fields="name __rand_int__ mail __rand_int__ city __rand_int__ plan __rand_int__ seen __rand_int__"
 
