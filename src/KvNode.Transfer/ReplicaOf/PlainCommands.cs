@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 
@@ -37,8 +38,6 @@ internal static class PlainCommands
 
     public static bool Is(ReadOnlySpan<byte> word, ReadOnlySpan<byte> name) => Ascii.EqualsIgnoreCase(word, name);
 
-    private static bool IsTimeOption(ReadOnlySpan<byte> word) => Is(word, "PXAT"u8) || Is(word, "EXAT"u8) || Is(word, "PX"u8) || Is(word, "EX"u8);
-
     private static byte[][]? OfSet(CommandArgs args)
     {
         for (var i = 3; i + 1 < args.Count; i++)
@@ -72,7 +71,7 @@ internal static class PlainCommands
         var (at, time) = (2, Array.Empty<byte[]>());
         for (; at + 1 < args.Count && !Is(args[at], "FIELDS"u8); at++)
         {
-            if (IsTimeOption(args[at]))
+            if (ExpiryOptions.UnitOf(args[at]) != ExpiryUnit.None)
             {
                 time = [args[at].ToArray(), args[++at].ToArray()];
             }
