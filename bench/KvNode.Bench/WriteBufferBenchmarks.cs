@@ -97,7 +97,7 @@ public class WriteBufferBenchmarks
     private int Scattered(int i) => (int)((uint)i * 2_654_435_761U % (uint)Keys);
 
     private void Put(ulong sequence, ReadOnlySpan<byte> key) =>
-        _buffer.Put(sequence, Tables.Replicated, key, WriteBuffer.Hash(Tables.Replicated, key), default, _value);
+        _buffer.Put(sequence, Tables.Replicated, key, KeyHash.Of(Tables.Replicated, key), default, _value);
 
     private int Get(byte[] keys, bool scattered)
     {
@@ -105,7 +105,7 @@ public class WriteBufferBenchmarks
         for (var i = 0; i < Operations; i++)
         {
             var key = Key(keys, scattered ? Scattered(i) : i);
-            found += (int)_buffer.TryGet(2, Tables.Replicated, key, WriteBuffer.Hash(Tables.Replicated, key), out _);
+            found += (int)_buffer.TryGet(2, Tables.Replicated, key, KeyHash.Of(Tables.Replicated, key), out _);
         }
 
         return found;

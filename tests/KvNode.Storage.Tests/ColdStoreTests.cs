@@ -51,7 +51,7 @@ public sealed class ColdStoreTests : IDisposable
         var disk = new ColdDisk(_store);
         using var view = _store.OpenView();
         Assert.True(SpinWait.SpinUntil(
-            () => Enumerable.Range(0, Keys).All(i => view.Exists(Key(i))) && view.Layers.Disk.Leaves!.TryGet(0, Key(7), WriteBuffer.Hash(0, Key(7)), out _),
+            () => Enumerable.Range(0, Keys).All(i => view.Exists(Key(i))) && view.Layers.Disk.Leaves!.TryGet(0, Key(7), KeyHash.Of(0, Key(7)), out _),
             TimeSpan.FromMinutes(1)));
         disk.Evict();
         view.Cold = new ColdPages();

@@ -51,8 +51,8 @@ public sealed class StoreDamageTests : IDisposable
             using (var disk = DiskKeyspace.Open(_directory.Path, options))
             {
                 var reader = disk.RentReader();
-                Assert.True(reader.TryGetStored(0, "kept"u8, WriteBuffer.Hash(0, "kept"u8), out var kept) && kept.Length == 100);
-                Assert.True(reader.TryGetStored(0, "kept too"u8, WriteBuffer.Hash(0, "kept too"u8), out _));
+                Assert.True(reader.TryGetStored(0, "kept"u8, KeyHash.Of(0, "kept"u8), out var kept) && kept.Length == 100);
+                Assert.True(reader.TryGetStored(0, "kept too"u8, KeyHash.Of(0, "kept too"u8), out _));
                 disk.ReturnReader(reader);
             }
 

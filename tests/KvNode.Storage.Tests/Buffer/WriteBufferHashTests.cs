@@ -37,11 +37,11 @@ public sealed class WriteBufferHashTests
         // The table keeps 16 bits of a hash: look for keys that have the same ones.
         var buffer = new WriteBuffer();
         var twins = new List<byte[]>();
-        var tag = WriteBuffer.Hash(WriteBufferSupport.Table, WriteBufferSupport.Number(0)) >> 48;
+        var tag = KeyHash.Of(WriteBufferSupport.Table, WriteBufferSupport.Number(0)) >> 48;
         for (var i = 0L; i < 4_000_000; i++)
         {
             var key = WriteBufferSupport.Number(i);
-            if (WriteBuffer.Hash(WriteBufferSupport.Table, key) >> 48 == tag)
+            if (KeyHash.Of(WriteBufferSupport.Table, key) >> 48 == tag)
             {
                 twins.Add(key);
                 buffer.Put(1, key, key);
@@ -84,7 +84,7 @@ public sealed class WriteBufferHashTests
             for (var i = 0; i < 1000; i++)
             {
                 BinaryPrimitives.WriteInt32LittleEndian(key.AsSpan(8), i);
-                hashes.Add(WriteBuffer.Hash(WriteBufferSupport.Table, key));
+                hashes.Add(KeyHash.Of(WriteBufferSupport.Table, key));
             }
 
             Assert.Equal(1000, hashes.Count);
@@ -97,14 +97,14 @@ public sealed class WriteBufferHashTests
         for (var length = 0; length <= 100; length++)
         {
             var key = new byte[length];
-            var hash = WriteBuffer.Hash(WriteBufferSupport.Table, key);
-            Assert.NotEqual(hash, WriteBuffer.Hash(WriteBufferSupport.Table, new byte[length + 1]));
+            var hash = KeyHash.Of(WriteBufferSupport.Table, key);
+            Assert.NotEqual(hash, KeyHash.Of(WriteBufferSupport.Table, new byte[length + 1]));
             for (var at = 0; at < length; at++)
             {
                 for (var bit = 0; bit < 8; bit++)
                 {
                     key[at] ^= (byte)(1 << bit);
-                    Assert.NotEqual(hash, WriteBuffer.Hash(WriteBufferSupport.Table, key));
+                    Assert.NotEqual(hash, KeyHash.Of(WriteBufferSupport.Table, key));
                     key[at] ^= (byte)(1 << bit);
                 }
             }

@@ -49,7 +49,7 @@ internal static class WriteBufferSupport
     public static BufferLookup Put(this WriteBuffer buffer, ulong sequence, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var before = buffer.TryGet(ulong.MaxValue, key, out _);
-        buffer.Put(sequence, Table, key, WriteBuffer.Hash(Table, key), value[..(value.Length / 2)], value[(value.Length / 2)..]);
+        buffer.Put(sequence, Table, key, KeyHash.Of(Table, key), value[..(value.Length / 2)], value[(value.Length / 2)..]);
         return before;
     }
 
@@ -57,13 +57,13 @@ internal static class WriteBufferSupport
     public static BufferLookup Delete(this WriteBuffer buffer, ulong sequence, ReadOnlySpan<byte> key)
     {
         var before = buffer.TryGet(ulong.MaxValue, key, out _);
-        buffer.Delete(sequence, Table, key, WriteBuffer.Hash(Table, key));
+        buffer.Delete(sequence, Table, key, KeyHash.Of(Table, key));
         return before;
     }
 
     public static BufferLookup TryGet(
         this WriteBuffer buffer, ulong sequence, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value) =>
-        buffer.TryGet(sequence, Table, key, WriteBuffer.Hash(Table, key), out value);
+        buffer.TryGet(sequence, Table, key, KeyHash.Of(Table, key), out value);
 
     public static BufferCursor OpenCursor(this WriteBuffer buffer, ulong sequence) => buffer.OpenCursor(sequence, Table);
 

@@ -99,7 +99,7 @@ public sealed class LeafIndexTests
     {
         try
         {
-            return reader.TryGetStored(table, key, WriteBuffer.Hash(table, key), out var stored) ? Encoding.Latin1.GetString(stored) : null;
+            return reader.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? Encoding.Latin1.GetString(stored) : null;
         }
         catch (Exception e) when (e is ArgumentException or DiskFormatException)
         {
@@ -111,7 +111,7 @@ public sealed class LeafIndexTests
     {
         var reader = disk.RentReader();
         var leaves = disk.LeavesOf(disk.NewestTransaction);
-        var found = Enumerable.Range(0, Keys).Count(number => leaves!.TryGet(0, Key(number), WriteBuffer.Hash(0, Key(number)), out _));
+        var found = Enumerable.Range(0, Keys).Count(number => leaves!.TryGet(0, Key(number), KeyHash.Of(0, Key(number)), out _));
         disk.ReturnReader(reader);
         return found > Keys / 2;
     }

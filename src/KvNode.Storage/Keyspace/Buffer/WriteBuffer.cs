@@ -150,9 +150,6 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The same with the items of collections. Only when nothing is written any more.</summary>
     public int Records => _table.Count;
 
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static ulong Hash(byte table, ReadOnlySpan<byte> key) => KeyHash.Of(table, key);
-
     /// <summary>Adds a key to <see cref="Expiring"/>, and counts its memory. Writer only.</summary>
     public void AddExpiring(byte[] place)
     {
@@ -210,7 +207,7 @@ internal sealed unsafe class WriteBuffer
     /// <param name="isNew">The collection has no item of this name.</param>
     public void PutItem(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
     {
-        Put(sequence, Tables.Items, name, Hash(Tables.Items, name), value);
+        Put(sequence, Tables.Items, name, KeyHash.Of(Tables.Items, name), value);
         var key = _pendingKey;
         if (_isPendingNew && isNew)
         {
@@ -254,7 +251,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Notes that an item is gone. Writer only.</summary>
     public void DeleteItem(ulong sequence, ReadOnlySpan<byte> name)
     {
-        Delete(sequence, Tables.Items, name, Hash(Tables.Items, name));
+        Delete(sequence, Tables.Items, name, KeyHash.Of(Tables.Items, name));
         if (_pendingKey->Place == ItemPlace.Fresh && ItemsOf(name) is var list && SkipList.NoteDeleted(list))
         {
             _listsToSweep.Enqueue((nint)list);
@@ -308,7 +305,7 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>Whether any write of the buffer was of this key.</summary>
     public bool Knows(byte table, ReadOnlySpan<byte> key) =>
-        Volatile.Read(ref _table).Find(table, key, Hash(table, key), out _) != null;
+        Volatile.Read(ref _table).Find(table, key, KeyHash.Of(table, key), out _) != null;
 
     /// <summary>Begins to fetch the slot of a key from memory. Called for many keys, each step then finds in the cache what
     /// the one before it has fetched: slot, key, newest version. Any thread.</summary>
@@ -585,7 +582,7 @@ internal sealed unsafe class WriteBuffer
             hashes = hashes[..Math.Min(items.Length, SlotsAhead)];
             for (var i = 0; i < hashes.Length; i++)
             {
-                hashes[i] = Hash(Tables.Items, BufferKey.Bytes((BufferKey*)items[i]));
+                hashes[i] = KeyHash.Of(Tables.Items, BufferKey.Bytes((BufferKey*)items[i]));
                 PrefetchSlot(hashes[i]);
             }
 
@@ -602,14 +599,14 @@ internal sealed unsafe class WriteBuffer
     {
         Span<byte> id = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(id, collectionId);
-        return Volatile.Read(ref _table).Find(Tables.Items, id, Hash(Tables.Items, id), out _);
+        return Volatile.Read(ref _table).Find(Tables.Items, id, KeyHash.Of(Tables.Items, id), out _);
     }
 
     // The list is found by the collection's id alone, which no item has as its key.
     private BufferKey* ItemsOf(ReadOnlySpan<byte> name)
     {
         var id = name[..sizeof(ulong)];
-        var hash = Hash(Tables.Items, id);
+        var hash = KeyHash.Of(Tables.Items, id);
         var found = _table.Find(Tables.Items, id, hash, out var slot);
         if (found == null)
         {
@@ -635,7 +632,7 @@ internal sealed unsafe class WriteBuffer
             if (slot != 0)
             {
                 var key = (BufferKey*)(slot & AddressMask);
-                larger.Insert(Hash(key->Table, BufferKey.Bytes(key)), slot);
+                larger.Insert(KeyHash.Of(key->Table, BufferKey.Bytes(key)), slot);
             }
         }
 

@@ -97,7 +97,7 @@ internal sealed class DiskReader(
 
     /// <summary>Reads a value or an item, verifies it, and leaves its checksum out.</summary>
     /// <exception cref="DiskFormatException">It does not match its checksum.</exception>
-    /// <param name="hash">As from <see cref="WriteBuffer.Hash"/>.</param>
+    /// <param name="hash">As from <see cref="KeyHash.Of(byte, ReadOnlySpan{byte})"/>.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryGetStored(byte table, scoped ReadOnlySpan<byte> key, ulong hash, out ReadOnlySpan<byte> stored) =>
         IsFound(FindStored(table, key, hash, out stored));

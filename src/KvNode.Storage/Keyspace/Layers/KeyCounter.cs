@@ -168,7 +168,7 @@ internal sealed class KeyCounter(bool isOfTimed)
             var key = ExpiryKey.UserKey(expiring.Key);
             due += ExpiryKey.Table(expiring.Key) != table ? default
                 : !isOfTimed ? new KeyCounts(1, 1)
-                : disk.TryGetStored(table, key, WriteBuffer.Hash(table, key), out var stored) ? CountOf(stored) : default;
+                : disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? CountOf(stored) : default;
         }
 
         return due;

@@ -99,7 +99,7 @@ internal sealed class KeyDraw
     /// <summary>The buffer that decides about a key; null: the disk does.</summary>
     private static WriteBuffer? NewestBuffer(LayerStack layers, byte table, ReadOnlySpan<byte> key)
     {
-        var hash = WriteBuffer.Hash(table, key);
+        var hash = KeyHash.Of(table, key);
         return layers.Top.TryGet(layers.Sequence, table, key, hash, out _) != BufferLookup.Missing ? layers.Top
             : layers.Flushing?.TryGet(layers.Sequence, table, key, hash, out _) is BufferLookup.Value or BufferLookup.Tombstone ? layers.Flushing
             : null;

@@ -109,7 +109,7 @@ internal sealed class LayerStack
     /// <summary>The same as of an earlier moment, which these layers still show.</summary>
     public bool TryGetKey(byte table, ReadOnlySpan<byte> key, ulong sequence, out ReadOnlySpan<byte> stored)
     {
-        var hash = WriteBuffer.Hash(table, key);
+        var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value)
             && !(_hasRanges && IsInDeletedRange(table, key, hash, sequence, stored));
@@ -118,7 +118,7 @@ internal sealed class LayerStack
     /// <summary>As <see cref="TryGetKey(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
     public bool TryWarmKey(byte table, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> stored)
     {
-        var hash = WriteBuffer.Hash(table, key);
+        var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value)
             && !(_hasRanges && IsInDeletedRange(table, key, hash, Sequence, stored));

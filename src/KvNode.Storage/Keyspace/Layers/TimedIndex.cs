@@ -38,7 +38,7 @@ internal static class TimedIndex
     public static KeyCounts ReadCounts(DiskReader disk, byte table)
     {
         var name = NameCounts(table);
-        return disk.TryGetStored(Tables.Items, name, WriteBuffer.Hash(Tables.Items, name), out var record) ? Parse(record) : default;
+        return disk.TryGetStored(Tables.Items, name, KeyHash.Of(Tables.Items, name), out var record) ? Parse(record) : default;
     }
 
     /// <summary>Adds to the counts of the tables. A table without such keys has no record.</summary>

@@ -37,7 +37,7 @@ internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, Database
         while (Step())
         {
             if (_ranges.FindDeleting(Table, Key, written: 0, _keys!.StoredHead) == _ranges[_index]
-                && buffer.LastWrite(ulong.MaxValue, Table, Key, WriteBuffer.Hash(Table, Key)) == 0)
+                && buffer.LastWrite(ulong.MaxValue, Table, Key, KeyHash.Of(Table, Key)) == 0)
             {
                 return true;
             }

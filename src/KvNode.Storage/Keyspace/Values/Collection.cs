@@ -149,7 +149,7 @@ public ref struct Collection
 
         view.Meter.Lookup(member.Length);
         var name = id == 0 ? default : view.NameItem(id, kind, member);
-        var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, WriteBuffer.Hash(Tables.Items, name), out value);
+        var isFound = id == 0 ? inline.TryGet(kind, member, out value) : view.Layers.TryGetItem(id, name, KeyHash.Of(Tables.Items, name), out value);
         view.Meter.Read(isFound ? value.Length : 0);
         return isFound;
     }

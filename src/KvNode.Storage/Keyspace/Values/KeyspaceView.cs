@@ -188,7 +188,7 @@ public abstract class KeyspaceView
     /// <see cref="FetchExpected"/>, then run the commands: their cache misses overlap. Changes no result.</summary>
     public void Expect(ReadOnlySpan<byte> key)
     {
-        var hash = WriteBuffer.Hash(Table, key);
+        var hash = KeyHash.Of(Table, key);
         _expected[_expectedCount++] = hash;
         Layers.Top.PrefetchSlot(hash);
         LeavesToFetch?.PrefetchSlots(hash);

@@ -69,7 +69,7 @@ public static class PatternRemoval
                 }
                 else
                 {
-                    layers.Top.Delete(++layers.Sequence, table, key, WriteBuffer.Hash(table, key));
+                    layers.Top.Delete(++layers.Sequence, table, key, KeyHash.Of(table, key));
                     singles++;
                 }
             }

@@ -147,6 +147,6 @@ public readonly unsafe struct StringValue
     internal bool TryGetChunk(int index, out ReadOnlySpan<byte> chunk)
     {
         var name = StringChunks.Name(stackalloc byte[StringChunks.NameBytes], Id, index);
-        return Layers!.TryGetItem(Id, name, WriteBuffer.Hash(Tables.Items, name), out chunk);
+        return Layers!.TryGetItem(Id, name, KeyHash.Of(Tables.Items, name), out chunk);
     }
 }

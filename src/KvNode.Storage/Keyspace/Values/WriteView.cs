@@ -161,7 +161,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <returns>False when nothing was done. <see cref="SetString"/> with the whole string has the same effect, and the same charge.</returns>
     public bool TrySetPart(ReadOnlySpan<byte> key, int offset, ReadOnlySpan<byte> part)
     {
-        if (!Layers.Top.TryGetOwn(_published, Table, key, WriteBuffer.Hash(Table, key), out var stored)
+        if (!Layers.Top.TryGetOwn(_published, Table, key, KeyHash.Of(Table, key), out var stored)
             || !ValueHead.IsWholeString(stored) || ValueHead.IsDue(stored, ClockMs)
             || ValueHead.Payload(stored).Length - offset < part.Length)
         {
@@ -219,7 +219,7 @@ public sealed partial class WriteView : KeyspaceView
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
         WrittenKeys?.NoteLoss(Database, key);
-        Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
+        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
         return true;
     }
 
@@ -255,7 +255,7 @@ public sealed partial class WriteView : KeyspaceView
 
             if (keys.IsLive)
             {
-                Layers.Top.Delete(++Layers.Sequence, Table, keys.Key, WriteBuffer.Hash(Table, keys.Key));
+                Layers.Top.Delete(++Layers.Sequence, Table, keys.Key, KeyHash.Of(Table, keys.Key));
             }
         }
     }
@@ -323,7 +323,7 @@ public sealed partial class WriteView : KeyspaceView
         KeyWatcher?.Changing(Database, key);
         PutAgain(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs);
         WrittenKeys?.NoteLoss(Database, key);
-        Layers.Top.Delete(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key));
+        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
         TellMove(key, database, newKey);
         return true;
     }
@@ -434,7 +434,7 @@ public sealed partial class WriteView : KeyspaceView
             NoteExpiry(table, key, expireAtMs);
         }
 
-        Layers.Top.Put(++Layers.Sequence, table, key, WriteBuffer.Hash(table, key), head[..length], payload);
+        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head[..length], payload);
         WrittenKeys?.Note(database, key);
     }
 
@@ -495,7 +495,7 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
     internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
-        Layers.Top.TryGetOwn(_published, Tables.Items, name, WriteBuffer.Hash(Tables.Items, name), out value);
+        Layers.Top.TryGetOwn(_published, Tables.Items, name, KeyHash.Of(Tables.Items, name), out value);
 
     /// <summary>Stores a whole string. The caller has called <see cref="BeginPut"/>, and charges the meter.</summary>
     internal void PutWhole(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)
@@ -505,14 +505,14 @@ public sealed partial class WriteView : KeyspaceView
         NoteLength(value.Length);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
         var length = ValueHead.Write(head, new KeyInfo(ValueKind.String, Revision, expireAtMs));
-        Layers.Top.Put(++Layers.Sequence, table, key, WriteBuffer.Hash(table, key), head[..length], value);
+        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head[..length], value);
     }
 
     /// <summary>The same for the head of a string in chunks. It goes over the one before if that is of this batch.</summary>
     internal void PutChunked(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
     {
         var table = TableOf(database);
-        var hash = WriteBuffer.Hash(table, key);
+        var hash = KeyHash.Of(table, key);
         NoteLength(StringChunks.LengthOf(head));
         if (!Layers.Top.TryOverwrite(_published, table, key, hash, head))
         {
@@ -538,7 +538,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.Write(head, info, id, count, metadata);
-        var hash = WriteBuffer.Hash(Table, key);
+        var hash = KeyHash.Of(Table, key);
         if (!Layers.Top.TryOverwrite(_published, Table, key, hash, head[..length]))
         {
             Layers.Top.Put(++Layers.Sequence, Table, key, hash, head[..length]);
@@ -552,7 +552,7 @@ public sealed partial class WriteView : KeyspaceView
         BeginPut(Database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.WriteInline(head, info, items.Items, metadata);
-        Layers.Top.Put(++Layers.Sequence, Table, key, WriteBuffer.Hash(Table, key), head[..length], items.Bytes);
+        Layers.Top.Put(++Layers.Sequence, Table, key, KeyHash.Of(Table, key), head[..length], items.Bytes);
         Drafts.Return(items.Draft);
         items.MoveTo(Layers.Top.LastValue[length..]);
         WrittenKeys?.Note(Database, key);
