@@ -8,6 +8,7 @@ namespace KvNode.Commands.Settings;
 /// b q s    scripts          c  settings, and cursors of scripts    u  users
 /// f g m n  functions        i  slot indexes                        v  moving keys
 /// p        the source       r  the stream for replicas             w  mirrors
+/// k        the slot table   h  records of shards                   j o  moves of slots, and their copies
 /// </code></remarks>
 internal readonly ref struct SystemDatabase(KeyspaceView view)
 {

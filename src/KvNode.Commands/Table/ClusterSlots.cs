@@ -1,12 +1,16 @@
+using System.Buffers.Binary;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
 
-/// <summary>Redis Cluster's slots, for clients that follow <c>-MOVED</c>: here all of them belong to the leader.</summary>
+/// <summary>Redis Cluster's slots. The <see cref="SlotTable"/> says which of them a shard serves.</summary>
 internal static class ClusterSlots
 {
     public const int Count = 16_384;
 
+    private const int StepBytes = 8;
+
+    // At 256 * n + b: the CRC of the byte b with n zeros behind it. So the lookups for eight bytes do not wait for each other.
     private static readonly ushort[] Table = MakeTable();
 
     /// <summary>CRC-16/XMODEM, modulo 16384, of the key's hash tag: what stands between the first <c>{</c> and the next
@@ -20,13 +24,28 @@ internal static class ClusterSlots
             key = length > 0 ? key.Slice(open + 1, length) : key;
         }
 
-        ushort crc = 0;
-        foreach (var octet in key)
+        var table = new ReadOnlySpan<ushort>(Table, 0, 256 * StepBytes);
+        var crc = 0;
+        for (; key.Length >= StepBytes; key = key[StepBytes..])
         {
-            crc = (ushort)((crc << 8) ^ Table[(crc >> 8) ^ octet]);
+            var bytes = BinaryPrimitives.ReadUInt64BigEndian(key) ^ ((ulong)crc << 48);
+            crc = table[(byte)bytes] ^ table[256 + (byte)(bytes >> 8)] ^ table[512 + (byte)(bytes >> 16)] ^ table[768 + (byte)(bytes >> 24)]
+                ^ table[1024 + (byte)(bytes >> 32)] ^ table[1280 + (byte)(bytes >> 40)] ^ table[1536 + (byte)(bytes >> 48)] ^ table[1792 + (byte)(bytes >> 56)];
         }
 
-        return crc % Count;
+        if (key.Length >= 4)
+        {
+            var bytes = BinaryPrimitives.ReadUInt32BigEndian(key) ^ ((uint)crc << 16);
+            crc = table[(byte)bytes] ^ table[256 + (byte)(bytes >> 8)] ^ table[512 + (byte)(bytes >> 16)] ^ table[768 + (byte)(bytes >> 24)];
+            key = key[4..];
+        }
+
+        foreach (var octet in key)
+        {
+            crc = (ushort)(crc << 8) ^ table[(byte)((crc >> 8) ^ octet)];
+        }
+
+        return crc & (Count - 1);
     }
 
     /// <summary>The slot of a command's first key; 0 for one that names none.</summary>
@@ -39,16 +58,16 @@ internal static class ClusterSlots
     // Polynomial x^16 + x^12 + x^5 + 1, most significant bit first.
     private static ushort[] MakeTable()
     {
-        var table = new ushort[256];
-        for (var octet = 0; octet < table.Length; octet++)
+        var table = new ushort[256 * StepBytes];
+        for (var at = 0; at < table.Length; at++)
         {
-            var crc = octet << 8;
+            var crc = at < 256 ? at << 8 : table[at - 256];
             for (var bit = 0; bit < 8; bit++)
             {
                 crc = (crc & 0x8000) != 0 ? (crc << 1) ^ 0x1021 : crc << 1;
             }
 
-            table[octet] = (ushort)crc;
+            table[at] = (ushort)crc;
         }
 
         return table;

@@ -4,6 +4,7 @@ using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
+using KvNode.Transfer.Shards;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
 #else
@@ -24,6 +25,7 @@ internal static class TransferFeatures
         Feature.Of<SyncFeature>(),
         Feature.Of<ReplicasFeature>(),
         Feature.Of<MirrorsFeature>(),
+        Feature.Of<ShardsFeature>(),
     ];
 
     public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out));
@@ -52,12 +54,12 @@ internal sealed class TransferFeatures : IFeature
     public void Load(Storage.KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        foreach (var letter in "iprvw"u8)
+        foreach (var letter in "hijkoprvw"u8)
         {
             using var keys = view.Scan(new Storage.KeyRange { Start = [letter], End = [(byte)(letter + 1)], HasEnd = true });
             if (keys.MoveNext())
             {
-                throw new InvalidDataException($"the cluster has used Codis's slots, REPLICAOF, replicas or mirrors, and {Missing}");
+                throw new InvalidDataException($"the cluster has used Codis's slots, REPLICAOF, replicas, mirrors or shards, and {Missing}");
             }
         }
     }

@@ -5,14 +5,6 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.ReplicaOf;
 
-/// <summary>Slots from the first to the last, both included.</summary>
-internal readonly record struct SlotRange(int First, int Last)
-{
-    public bool Contains(int slot) => slot >= First && slot <= Last;
-
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{First}-{Last}");
-}
-
 /// <summary>The commands by which a master of a Redis Cluster tells its replicas of an atomic migration of slots.</summary>
 /// <remarks><code>
 /// Redis 8:   CLUSTER SYNCSLOTS CONF ASM-TASK "name:source:target:import|migrate:state:first-last first-last ..."

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using KvNode.Commands.Table;
 using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;

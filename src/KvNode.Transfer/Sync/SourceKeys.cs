@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
 using KvNode.Transfer.ReplicaOf;
 

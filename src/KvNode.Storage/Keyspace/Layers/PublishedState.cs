@@ -24,4 +24,6 @@ internal readonly struct PublishedState
     public ulong NextCollectionId { get; init; }
 
     public DatabaseTables Databases { get; init; }
+
+    public PinnedRecord? Pinned { get; init; }
 }

@@ -325,6 +325,7 @@ public sealed partial class Store
         }
 
         _published = state.State;
+        _pinned = _published.Pinned;
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
         _publishedEngine.Set(state.EngineState.Span);
         _notes.Counter.Clear();

@@ -46,6 +46,7 @@ public sealed partial class Store : IDisposable
     private readonly Thread _flushThread;
 
     private volatile Layers _layers;
+    private volatile PinnedRecord? _pinned;
     private volatile Func<long>? _viewTime;
 
     // Published state, readable without a lock: odd version = being changed (a sequence lock with one writer).
@@ -98,6 +99,7 @@ public sealed partial class Store : IDisposable
         _durable = _sealedState = ReadDurable(disk, out _tablesTaken, _notes);
         _tablesAtSeal = _tablesTaken;
         _published = _durable.State;
+        _pinned = _published.Pinned;
         _publishedEngine.Set(_durable.EngineState.Span);
         _layers = new Layers(new WriteBuffer(_published.NextCollectionId), Sealed: null, disk);
         _writer = new WriteView(_notes, Layouts);
@@ -170,6 +172,9 @@ public sealed partial class Store : IDisposable
     /// <summary>Bytes that published batches have added to write buffers, and one for each write command. It only grows. Any thread.</summary>
     public long WrittenBytes => Volatile.Read(ref _writtenBytes);
 
+    /// <summary>As of the last published batch; null: there is none. Any thread.</summary>
+    public PinnedRecord? Pinned => _pinned;
+
     /// <summary>Index of the last published batch.</summary>
     public ulong AppliedIndex => ReadPublished().Index;
 
@@ -210,6 +215,7 @@ public sealed partial class Store : IDisposable
             Revision = _writer.Revision,
             NextCollectionId = _writer.NextCollectionId,
             Databases = _writer.DatabaseTables,
+            Pinned = _writer.Pinned,
         };
         _ = Interlocked.Or(ref _tablesTaken, _writer.TablesTaken);
         _writer.End();
@@ -399,6 +405,7 @@ public sealed partial class Store : IDisposable
                 Revision = state.Revision,
                 NextCollectionId = state.NextCollectionId,
                 Databases = databases,
+                Pinned = PinnedRecord.Read(reader),
             };
             return new DurableState
             {
@@ -450,6 +457,7 @@ public sealed partial class Store : IDisposable
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
         Volatile.WriteBarrier();
         _published = state;
+        _pinned = state.Pinned;
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
     }
 

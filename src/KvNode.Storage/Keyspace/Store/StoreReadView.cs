@@ -58,6 +58,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         Term = state.Term;
         Revision = state.Revision;
         ClockMs = state.ClockMs;
+        Pinned = state.Pinned;
         EarliestExpiryMs = long.MaxValue;
         SetTables(state.Databases, database: 0);
     }

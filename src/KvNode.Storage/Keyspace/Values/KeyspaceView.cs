@@ -107,6 +107,9 @@ public abstract class KeyspaceView
     /// <summary>Write commands applied since the cluster began. For the writer it is the number of the present one.</summary>
     public long Revision { get; private protected set; }
 
+    /// <summary>Null: the state has none.</summary>
+    public PinnedRecord? Pinned { get; private protected set; }
+
     /// <summary>The database that calls speak of: 0 to 15, one aside, or <see cref="SystemDatabase"/>; at first 0.</summary>
     public int Database
     {

@@ -10,6 +10,8 @@ public readonly struct WriteMark
     internal ulong Sequence { get; init; }
 
     internal DatabaseTables Databases { get; init; }
+
+    internal PinnedRecord? Pinned { get; init; }
 }
 
 /// <summary>The one writer's view: what was published, and its own writes since. Nobody else sees them before the batch is
@@ -142,7 +144,25 @@ public sealed partial class WriteView : KeyspaceView
         chunks.Save(Database, key, expireAtMs);
     }
 
-    /// <summary>The same for a string that was made piece by piece. It never expires.</summary>
+    /// <summary>Stores the <see cref="PinnedRecord"/>. Nobody writes its key in another way.</summary>
+    public PinnedRecord SetPinned(ReadOnlySpan<byte> bytes)
+    {
+        var selected = Database;
+        Database = SystemDatabase;
+        SetString(PinnedRecord.Key, bytes);
+        Database = selected;
+        return Pinned = new PinnedRecord(bytes);
+    }
+
+    public void RemovePinned()
+    {
+        var selected = Database;
+        Database = SystemDatabase;
+        _ = Remove(PinnedRecord.Key);
+        (Database, Pinned) = (selected, null);
+    }
+
+    /// <summary>As <see cref="SetString"/>, for a string that was made piece by piece. It never expires.</summary>
     public void SetChunked(ReadOnlySpan<byte> key, in ChunkedString value)
     {
         BeginPut(Database, key);
@@ -370,7 +390,7 @@ public sealed partial class WriteView : KeyspaceView
     public WriteMark Mark()
     {
         Layers.Top.Mark(Sequence);
-        return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Watched = ValueWatcher?.Mark() ?? 0 };
+        return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Pinned = Pinned, Watched = ValueWatcher?.Mark() ?? 0 };
     }
 
     /// <summary>Takes back the writes of the present command since the mark. Collections that it opened since then must
@@ -382,6 +402,7 @@ public sealed partial class WriteView : KeyspaceView
         _notes.Counter.UndoTo(mark.Sequence);
         _notes.TimedCounter.UndoTo(mark.Sequence);
         SetTables(mark.Databases, Database);
+        Pinned = mark.Pinned;
         ValueWatcher?.UndoTo(mark.Watched);
     }
 
@@ -569,6 +590,7 @@ public sealed partial class WriteView : KeyspaceView
         Drafts.BeginBatch(Revision);
         NextCollectionId = state.NextCollectionId;
         ClockMs = state.ClockMs;
+        Pinned = state.Pinned;
         SetTables(state.Databases, database: 0);
         _notes.DueKeys.BeginBatch(this);
     }
