@@ -432,6 +432,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         }
 
         using var text = new StringWriter();
+        var bound = KvNode.Commands.Table.NewCluster.RevisionBound(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         Assert.Equal(ExitCodes.Ok, RecoverTool.Run(c.Directory, c.Directory, c.Address, text));
         Assert.Contains("WARNING", text.ToString(), StringComparison.Ordinal);
         Assert.Contains($"was in cluster {cluster:x16}", text.ToString(), StringComparison.Ordinal);
@@ -440,6 +441,13 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Assert.Equal("+OK\r\n", await c.SetAsync("new"));
         _ = Assert.Single(c.Status.Members);
         Assert.NotEqual(cluster, c.Status.ClusterId);
+
+        // A member that joins reads the jump of the revisions in the log.
+        var d = await _rig.StartAsync("d", join: c.Address);
+        await d.UntilAsync(() => d.Has("new"), () => "the key does not arrive");
+        Assert.InRange(c.RevisionOf("kept"), 1, 10);
+        Assert.InRange(c.RevisionOf("new"), bound, 1L << 53);
+        Assert.Equal((c.RevisionOf("kept"), c.RevisionOf("new")), (d.RevisionOf("kept"), d.RevisionOf("new")));
     }
 
     [Theory]

@@ -153,6 +153,12 @@ internal sealed class RigNode : IAsyncDisposable
         return view.TryGet(Wire.Bytes(key), out _, out _);
     }
 
+    public long RevisionOf(string key)
+    {
+        using var view = _store.OpenView();
+        return view.TryGetInfo(Wire.Bytes(key), out var info) ? info.Revision : 0;
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) == 0)

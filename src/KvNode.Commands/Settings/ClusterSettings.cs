@@ -169,9 +169,9 @@ internal sealed record ClusterSettings
     public bool SkipsUnknown { get; private init; }
 
     /// <inheritdoc cref="SyncPair.TryParseAll"/>
-    public string SyncPairs { get; private init; } = "";
+    public string SyncPairs { get; init; } = "";
 
-    public SyncOrders SyncOrders { get; private init; } = SyncOrders.None;
+    public SyncOrders SyncOrders { get; init; } = SyncOrders.None;
 
     /// <summary>The limits of one script. Its reply is a part of them, so all nodes make the same one, whatever the client speaks.</summary>
     public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3 };

@@ -39,7 +39,10 @@ internal sealed class KeyUses(bool countsFrequency, int slots = CommandLimits.Ke
     /// <summary>Notes a use of a key in the view's selected database.</summary>
     public void Note(KeyspaceView view, ReadOnlySpan<byte> key) => Note(view, HashOf(view.Database, key));
 
-    /// <summary>The same for a use that only this node sees.</summary>
+    /// <summary>Forgets all uses. A stamp has too few bits to tell its age after a jump of the revision.</summary>
+    public void Clear() => Array.Clear(_slots);
+
+    /// <summary>Notes a use that only this node sees.</summary>
     public void NoteLocal(KeyspaceView view, ReadOnlySpan<byte> key)
     {
         var hash = HashOf(view.Database, key);

@@ -42,6 +42,12 @@ internal interface IFeature
     {
     }
 
+    /// <summary>The state was restored or recovered, and belongs to a new cluster from this write on. The feature changes its records and its memory,
+    /// as a command does.</summary>
+    void BeginCluster(WriteView view, NewCluster cluster)
+    {
+    }
+
     /// <summary>Reads its own files: after the first <see cref="Load"/>, before the log is replayed.</summary>
     void Open(string dataDirectory)
     {

@@ -53,17 +53,25 @@ internal static class EngineStart
         BeginAlone(log, node, address, level, ChangeTransition.Auto);
 
     /// <summary>Appends, as committed, the configuration of this node alone.</summary>
-    public static void BeginAlone(WriteAheadLog log, ulong node, string address, int level, ChangeTransition transition)
+    /// <param name="first">A write that follows it. A crash leaves both or none.</param>
+    public static void BeginAlone(WriteAheadLog log, ulong node, string address, int level, ChangeTransition transition, EntryPart? first = null)
     {
         var term = Math.Max(log.HardState.Term, log.Last.Term) + 1;
         var id = new EntryId(term, log.Last.Index + 1);
         var change = new ConfigurationChange(
             transition, [new NodeChange(MembershipChangeKind.AddVoter, node, address, level)]);
-        log.Append([
-            WalRecord.Of(new HardState(term, node)),
-            WalRecord.Entry(id, EntryKind.Configuration, change.Encode()),
-            WalRecord.Commit(id.Index),
-        ]);
+        List<WalRecord> records = [WalRecord.Of(new HardState(term, node)), WalRecord.Entry(id, EntryKind.Configuration, change.Encode())];
+        if (first is { } part)
+        {
+            // Without a time the entry leaves the state's clock as it is.
+            var payload = new byte[EntryStamp.Bytes + part.EncodedBytes];
+            new EntryStamp(level, TimeMs: 0).Encode(payload);
+            _ = part.Encode(payload.AsSpan(EntryStamp.Bytes));
+            id = new EntryId(term, id.Index + 1);
+            records.Add(WalRecord.Entry(id, EntryKind.Normal, payload));
+        }
+
+        log.Append([.. records, WalRecord.Commit(id.Index)]);
         log.Sync();
     }
 

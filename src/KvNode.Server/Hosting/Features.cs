@@ -22,6 +22,7 @@ internal static class Features
 #endif
         Feature.Of(DataTypes.Commands),
         Feature.Of<FieldExpiry>(),
+        Feature.Of<NewCluster>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,

@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Storage;
 
@@ -21,6 +22,27 @@ internal sealed class CodisFeature : IFeature
     public IKeyIndex KeyIndex => Indexer;
 
     public void Load(KeyspaceView view) => Indexer.Load(view);
+
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        if (!cluster.IsRestored)
+        {
+            return;
+        }
+
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            using var selected = new SelectedDatabase(view, database);
+            using var moving = new MovingKeys(view);
+            if (moving.Batch != 0)
+            {
+                moving.Clear();
+                cluster.SwitchedOff?.Invoke($"the move of keys of database {database} to another server, which may have them too");
+            }
+        }
+
+        Indexer.LookForBatches(view);
+    }
 }
 
 internal static class CodisFeatureAccess

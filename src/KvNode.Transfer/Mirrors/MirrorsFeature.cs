@@ -25,6 +25,23 @@ internal sealed class MirrorsFeature : IFeature
 
     public void BeginTerm(WriteView view) => Tracker.BeginTerm(view);
 
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        if (!cluster.IsRestored)
+        {
+            return;
+        }
+
+        foreach (var mirror in Mirror.All(view))
+        {
+            mirror.Remove(view);
+            cluster.SwitchedOff?.Invoke($"the mirror of the prefix {KeyText.Show(mirror.Prefix)}"
+                + (mirror.IsCaller ? "" : "; the other site begins it again when it reaches this cluster, so remove it there first"));
+        }
+
+        Tracker.Load(view);
+    }
+
     public void Start(IFeatureHost host, TimeProvider time) => _links = new(host, time, PollPeriod, () => Wanted(host), mirror => MirrorLink.Start(host, mirror));
 
     public void Stop() => _links?.Stop();

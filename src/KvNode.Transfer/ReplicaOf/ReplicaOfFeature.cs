@@ -32,6 +32,17 @@ internal sealed class ReplicaOfFeature : IFeature
 
     public void Undo(WriteView view) => State.Load(view);
 
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        // A full sync would replace the restored keys.
+        if (cluster.IsRestored && State.Current is { } source)
+        {
+            view.ClearAside();
+            State.Change(view, default);
+            cluster.SwitchedOff?.Invoke($"REPLICAOF {source.Host} {source.Port}");
+        }
+    }
+
     public void Open(string dataDirectory) => _directory = dataDirectory;
 
     public void Start(IFeatureHost host, TimeProvider time) => _links = new(

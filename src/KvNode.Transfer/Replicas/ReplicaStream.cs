@@ -85,6 +85,14 @@ internal sealed class ReplicaStream : IChangeSink
         }
     }
 
+    /// <summary>The stream ends with the present entry, as if no node had had replicas for long.</summary>
+    /// <returns>False: there is none.</returns>
+    public bool TryEnd()
+    {
+        _position = _position.IsOn ? _position with { WantedMs = 0 } : _position;
+        return _position.IsOn;
+    }
+
     /// <summary>A key has expired. Replicas do not delete it by themselves.</summary>
     public void Expire(WriteView view, ReadOnlySpan<byte> key)
     {

@@ -22,6 +22,15 @@ internal sealed class ReplicasFeature : IFeature
 
     public void Load(KeyspaceView view) => Stream.Load(view);
 
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        // The replication id follows from the cluster's id, so replicas need a full sync after a recovery too.
+        if (cluster.IsRestored && Stream.TryEnd())
+        {
+            cluster.SwitchedOff?.Invoke("the stream for plain Redis replicas; each gets a full sync when it connects");
+        }
+    }
+
     public void Open(string dataDirectory) => ReplicaTail.Load(dataDirectory, Stream);
 
     public void Start(IFeatureHost host, TimeProvider time)

@@ -1,6 +1,7 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
+using KvNode.Storage;
 using KvNode.Transfer.Sync.Routes;
 
 namespace KvNode.Transfer.Sync;
@@ -12,6 +13,23 @@ internal sealed class SyncFeature : IFeature, IHttpRoutes
 
     private LeaderJobs<WantedSync, SyncRun>? _runs;
     private string _directory = "";
+
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        var settings = ClusterSettings.In(view);
+        if (!cluster.IsRestored || settings is { SyncPairs: "", SyncOrders.Text: "" })
+        {
+            return;
+        }
+
+        _ = SyncPair.TryParseAll(settings.SyncPairs, out var pairs);
+        foreach (var pair in pairs)
+        {
+            cluster.SwitchedOff?.Invoke($"the copy of sync-pairs from {ServerAddress.Parse(pair.Source)} to {ServerAddress.Parse(pair.Target)}");
+        }
+
+        (settings with { SyncPairs = "", SyncOrders = SyncOrders.None }).Save(view);
+    }
 
     public void Open(string dataDirectory) => _directory = dataDirectory;
 

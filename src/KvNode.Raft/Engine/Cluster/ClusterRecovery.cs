@@ -35,11 +35,12 @@ public static class ClusterRecovery
     /// <param name="machine">The node's state machine as it is on disk; nothing is applied to it.</param>
     /// <param name="address">The node's address from then on.</param>
     /// <param name="level">The cluster level of this program.</param>
+    /// <param name="firstWrite">The payload of the new cluster's first proposal.</param>
     /// <exception cref="DirectoryNotFoundException">No node was ever started in the directory, or its log is missing.</exception>
     /// <exception cref="InvalidDataException">The identity is damaged, or the node never had a part in a cluster.</exception>
     /// <exception cref="LogCorruptException">The log is damaged, or not this machine's.</exception>
     public static RecoveredCluster Run(
-        string dataDirectory, string logDirectory, IReplicatedStateMachine machine, string address, int level)
+        string dataDirectory, string logDirectory, IReplicatedStateMachine machine, string address, int level, byte[] firstWrite)
     {
         var identity = NodeIdentity.TryRead(dataDirectory)
             ?? throw new DirectoryNotFoundException(
@@ -63,7 +64,11 @@ public static class ClusterRecovery
 
         // First out of the old cluster: after a crash in between the node reaches nobody, and the recovery can be run again.
         identity.BeginAnew(cluster);
-        EngineStart.BeginAlone(log, identity.NodeId, address, level, ChangeTransition.Reset);
+
+        // The write needs an incarnation of its own: otherwise it would pass for a copy of an earlier one.
+        identity = NodeIdentity.OpenOrCreate(FileDisk.OpenOrCreate(dataDirectory), identity.NodeId, (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        EngineStart.BeginAlone(
+            log, identity.NodeId, address, level, ChangeTransition.Reset, new EntryPart(identity.NodeId, identity.Incarnation, Sequence: 1, firstWrite));
         return new RecoveredCluster(identity.NodeId, before.ClusterId, cluster, before.Last, before.Uncommitted);
     }
 }

@@ -41,10 +41,12 @@ internal static class RecoverTool
             Fatal = static e => throw e,
         });
         using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
-        var found = ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram);
+        var jump = new RevisionJump(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), store.ClockMs);
+        var found = ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, jump.FirstWrite(isRestored: false));
         output.WriteLine($"node {found.NodeId:x16} was in cluster {found.OldClusterId:x16}");
         output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");
+        jump.Report(output);
         output.WriteLine("WARNING: writes that were acknowledged and are not in this log are lost, and writes that were refused or");
         output.WriteLine("left open may have become true. Do not start the old cluster's other nodes on their directories again:");
         output.WriteLine("give them new directories, and let them join this node.");

@@ -108,6 +108,9 @@ public sealed partial class WriteView : KeyspaceView
         }
     }
 
+    /// <summary>The present command has at least this revision, and later ones have greater ones.</summary>
+    public void RaiseRevision(long revision) => Revision = Math.Max(Revision, revision);
+
     /// <summary>Starts the meter. Until it is stopped, all writes can be taken back to the result.</summary>
     public WriteMark BeginBudget(long workMax, long bytesMax)
     {

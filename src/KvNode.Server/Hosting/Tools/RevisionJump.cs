@@ -1,0 +1,39 @@
+using System.Globalization;
+using KvNode.Commands.Table;
+using KvNode.Server.Execution;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The jump of the revisions when a state goes on in a new cluster, and what the operator must know of it.</summary>
+/// <param name="NowMs">This machine's clock.</param>
+/// <param name="OldClusterMs">The latest time that is known of the old cluster.</param>
+internal readonly record struct RevisionJump(long NowMs, long OldClusterMs)
+{
+    private long TimeMs => Math.Max(NowMs, OldClusterMs);
+
+    /// <summary>A time as the tools print it, and as <c>--to-time</c> takes it.</summary>
+    public static string Show(long timeMs) => DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(timeMs, 0, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()))
+        .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>The payload of the proposal that makes the jump.</summary>
+    public byte[] FirstWrite(bool isRestored)
+    {
+        byte[] payload = [.. new byte[EntryHeader.Bytes], .. NewCluster.Encode(isRestored, TimeMs)];
+        new EntryHeader(Count: 1, IsLong: true).Write(payload);
+        return payload;
+    }
+
+    public void Report(TextWriter output)
+    {
+        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {Show(TimeMs)}");
+        if (TimeMs > NewCluster.LastMs)
+        {
+            output.WriteLine($"WARNING: the bound ends at {Show(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");
+        }
+        else if (OldClusterMs - NowMs > Limits.ClockBehindMilliseconds)
+        {
+            output.WriteLine($"WARNING: this machine's clock says {Show(NowMs)}, which is behind the old cluster's. Correct it before the node starts.");
+            output.WriteLine("If the old cluster came from a restore or a recovery itself, it may have given out greater revisions.");
+        }
+    }
+}
