@@ -140,6 +140,9 @@ internal static class CommandLimits
     /// <summary>The longest name of a user.</summary>
     public const int UserNameBytesMax = 1 * KiB;
 
+    /// <summary>The node's log names the client of a PDEL that deletes so many keys.</summary>
+    public const int ReportedDeletionKeysMin = 1000;
+
     /// <summary>The longest name of a library or a function.</summary>
     public const int FunctionNameBytesMax = 1 * KiB;
 

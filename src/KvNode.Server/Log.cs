@@ -37,7 +37,7 @@ internal static partial class Log
     [LoggerMessage(1005, LogLevel.Information, "Stopping: {Reason}")]
     public static partial void Stopping(ILogger logger, string reason);
 
-    [LoggerMessage(1010, LogLevel.Information, "SIGHUP: certificates are read again. All other flags count from the next start")]
+    [LoggerMessage(1010, LogLevel.Information, "SIGHUP: certificates and the file of the cluster's secret are read again. All other flags count from the next start")]
     public static partial void HungUp(ILogger logger);
 
     [LoggerMessage(1011, LogLevel.Warning, "These variables are no settings of kvnode and have no effect: {Names}")]
@@ -71,6 +71,19 @@ internal static partial class Log
 
     [LoggerMessage(1012, LogLevel.Warning, "Nothing of log entry {Entry} is executed, as --skip-entry says. All nodes must have this flag")]
     public static partial void SkippingEntry(ILogger logger, string entry);
+
+    [LoggerMessage(5150, LogLevel.Error,
+        "--skip-entry {Entry} has no effect: this node has executed and stored that entry. To undo it, build a new cluster from an archive: kvnode restore FROM --before-entry {Index}")]
+    public static partial void SkippedTooLate(ILogger logger, string entry, ulong index);
+
+    [LoggerMessage(5151, LogLevel.Warning, "User {User} at {Client} ran {Command}: log entry {Index}")]
+    public static partial void MassDeleted(ILogger logger, string user, string client, string command, ulong index);
+
+    [LoggerMessage(5152, LogLevel.Information, "Secrets in --cluster-secret-file: {Count}. New connections between nodes use them")]
+    public static partial void SecretsRenewed(ILogger logger, int count);
+
+    [LoggerMessage(5153, LogLevel.Error, "The node keeps its secret: {Problem}")]
+    public static partial void SecretsNotRenewed(ILogger logger, string problem);
 
     [LoggerMessage(2000, LogLevel.Warning, "The last write to the log was torn by a crash and is cut off: {Detail}")]
     public static partial void TornTail(ILogger logger, string detail);

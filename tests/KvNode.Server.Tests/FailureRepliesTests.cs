@@ -30,7 +30,7 @@ public class FailureRepliesTests
         var sink = new Sink();
         batch.AddWrite(sink, transaction);
         batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("123456789")).Raw);
-        _ = batch.Seal();
+        _ = batch.Close();
         batch.Complete(ElsewhereLed);
         Assert.Equal("-MOVED 12182 h:1\r\n-MOVED 12739 h:1\r\n", sink.Replies);
     }
@@ -93,7 +93,7 @@ public class FailureRepliesTests
         foreach (var batch in batches)
         {
             batch.AddRead(sink, raw);
-            _ = batch.Seal();
+            _ = batch.Close();
         }
 
         batches[0].Replies.SimpleString("first"u8);
@@ -118,7 +118,7 @@ public class FailureRepliesTests
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         var sink = new OwnSink();
         batch.AddWrite(sink, Wire.Encode(Wire.Bytes("INCR"), Wire.Bytes("foo")).Raw);
-        _ = batch.Seal();
+        _ = batch.Close();
         batch.Replies.Integer(1);
         Assert.True(batch.HandOver(0));
         batch.Replies.Integer(2);
@@ -146,7 +146,7 @@ public class FailureRepliesTests
             }
         }
 
-        _ = batch.Seal();
+        _ = batch.Close();
         batch.Complete(outcome);
         Assert.Equal(operations.Length, sink.Operations);
         return sink.Replies;

@@ -250,14 +250,14 @@ public sealed class KvStateMachineTests : IDisposable
         var sink = new NoSink();
         batch.AddWrite(sink, Wire.Encode(Wire.Bytes("PDEL"), Wire.Bytes("*")).Raw, WriteCost.Of(0, isLong: true));
         batch.AddWrite(sink, Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("a"), Wire.Bytes("1")).Raw);
-        var payload = batch.Seal();
+        var payload = batch.Close();
         Assert.True(node.Machine.IsLong(payload.Span));
         node.Machine.Apply([new CommittedEntry(new EntryId(1, 1), EntryKind.Normal, payload, null)], []);
         Assert.Equal("a=1", node.Text());
 
         batch.Reset();
         batch.AddWrite(sink, Wire.Encode(Wire.Bytes("DEL"), Wire.Bytes("a")).Raw);
-        Assert.False(node.Machine.IsLong(batch.Seal().Span));
+        Assert.False(node.Machine.IsLong(batch.Close().Span));
         Assert.False(node.Machine.IsLong([]));
     }
 

@@ -157,12 +157,14 @@ internal static class KeyCommands
     private static void Flush(ref WriteContext cx)
     {
         // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size.
+        MassDeletion.Report(ref cx, $"FLUSHDB of database {cx.Db.Database} with {cx.Db.Count} keys");
         cx.Db.Clear();
         cx.Reply.Ok();
     }
 
     private static void FlushAll(ref WriteContext cx)
     {
+        MassDeletion.Report(ref cx, "FLUSHALL");
         cx.Db.ClearAll();
         cx.Reply.Ok();
     }

@@ -93,8 +93,13 @@ internal static class ScanCommands
     private static void DeletePattern(ref WriteContext cx)
     {
         var pattern = cx.Args[1];
-        cx.Reply.Integer(KeyPattern.MatchesAll(pattern) ? cx.Db.RemoveAll()
+        var deleted = KeyPattern.MatchesAll(pattern) ? cx.Db.RemoveAll()
             : cx.Level < ClusterLevel.Second ? PatternDeletion.Run(cx.Db, pattern)
-            : cx.Db.RemoveMatching(pattern));
+            : cx.Db.RemoveMatching(pattern);
+        cx.Reply.Integer(deleted);
+        if (deleted >= CommandLimits.ReportedDeletionKeysMin)
+        {
+            MassDeletion.Report(ref cx, $"PDEL of {deleted} keys in database {cx.Db.Database}");
+        }
     }
 }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
@@ -70,6 +71,9 @@ internal sealed class ClusterState
 
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
+
+    /// <summary>Hears that a client of this node has deleted many keys, and how. Apply thread.</summary>
+    public Action<ClientInfo, string>? MassDeleted { get; set; }
 
     /// <summary>The setting as it was read last; null: it may have changed since. The apply thread's.</summary>
     public WorkBudget? Budget { get; set; }

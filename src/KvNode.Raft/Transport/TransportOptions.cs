@@ -13,23 +13,16 @@ public sealed record TransportSecurity
 {
     public static TransportSecurity None { get; } = new();
 
-    /// <summary><c>--cluster-secret</c>; empty for none. At least <see cref="SecretBytesMin"/>: it can be guessed at off line
-    /// by whoever has seen one handshake.</summary>
-    public ReadOnlyMemory<byte> Secret { get; init; }
-
-    /// <summary>The secret with the blanks and the byte order mark that its file has; empty if it has none. Release 1.0.0 uses these bytes,
-    /// so they prove a peer too, and a caller tries them second.</summary>
-    public ReadOnlyMemory<byte> LiteralSecret { get; init; }
+    /// <summary><c>--cluster-secret</c> or its file; empty for none.</summary>
+    public SecretRing Secrets { get; init; } = new();
 
     public TlsMaterial? Tls { get; init; }
 
-    public const int SecretBytesMin = 16;
-
     /// <summary>True when peers have no way to prove anything.</summary>
-    public bool LoopbackOnly => Secret.IsEmpty && Tls is null;
+    public bool LoopbackOnly => Secrets.IsEmpty && Tls is null;
 
-    /// <summary>The same with <see cref="LiteralSecret"/> as the only secret; null if there is none.</summary>
-    internal TransportSecurity? WithLiteralSecret() => LiteralSecret.IsEmpty ? null : this with { Secret = LiteralSecret, LiteralSecret = default };
+    /// <summary>The secrets that a handshake may use; one empty one if there are none.</summary>
+    internal IReadOnlyList<byte[]> Proofs => Secrets.IsEmpty ? [[]] : Secrets.All;
 }
 
 /// <summary>How a node talks to its peers. Times are checked against <see cref="Time"/>.</summary>

@@ -22,6 +22,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     // "SELECT n" for each database.
     private static readonly byte[][] Selects = MakeSelects();
 
+    private readonly BatchUsers _users = new();
     private byte[] _payload = [];
     private int _payloadLength;
     private byte[] _reads = [];
@@ -50,7 +51,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>Commands in the payload.</summary>
     public int Writes { get; private set; }
 
-    public int PayloadBytes => _payloadLength;
+    public int PayloadBytes => _payloadLength > 0 ? _payloadLength + _users.TrailerBytes : 0;
 
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
@@ -77,7 +78,8 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         Cost += cost.Work;
         MakeRoomForHeader();
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
-        Append(ref _payload, ref _payloadLength, raw);
+        _users.Note(Writes, sink.User);
+        Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytes);
         Writes++;
         AddOperation(sink, read: false);
     }
@@ -148,15 +150,22 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public override bool ReadsAreLong => _readsLength > Limits.LongReadsBytes;
 
     /// <summary>Closes the batch. Under the proposer's lock.</summary>
-    public ReadOnlyMemory<byte> Close()
+    /// <param name="level">Of the cluster.</param>
+    public ReadOnlyMemory<byte> Close(int level = ClusterLevel.First)
     {
         Sealed = true;
+        var hasUsers = Writes > 0 && level >= ClusterLevel.Second;
         if (_payloadLength > 0)
         {
-            new EntryHeader(Writes, _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong) { Size = _size }.Write(_payload);
+            new EntryHeader(Writes, _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong) { Size = _size, HasUsers = hasUsers }.Write(_payload);
         }
 
-        return _payload.AsMemory(0, _payloadLength);
+        if (hasUsers)
+        {
+            _users.WriteTrailer(_payload.AsSpan(_payloadLength));
+        }
+
+        return _payload.AsMemory(0, hasUsers ? PayloadBytes : _payloadLength);
     }
 
     /// <summary>True when operation <paramref name="index"/> of the batch is a read.</summary>
@@ -268,6 +277,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     {
         Array.Clear(_runs, 0, _runCount);
         _old.Clear();
+        _users.Reset();
         _runCount = 0;
         _operations = 0;
         _readsLength = 0;
@@ -357,11 +367,11 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         }
     }
 
-    private static void Append(ref byte[] buffer, ref int length, ReadOnlySpan<byte> bytes)
+    private static void Append(ref byte[] buffer, ref int length, ReadOnlySpan<byte> bytes, int spareBytes = 0)
     {
-        if (buffer.Length - length < bytes.Length)
+        if (buffer.Length - length - spareBytes < bytes.Length)
         {
-            var wanted = Math.Max((long)length + bytes.Length, Math.Min(buffer.Length * 2L, Array.MaxLength));
+            var wanted = Math.Max((long)length + bytes.Length + spareBytes, Math.Min(buffer.Length * 2L, Array.MaxLength));
             var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, 4096));
             buffer.AsSpan(0, length).CopyTo(larger);
             if (buffer.Length > 0)

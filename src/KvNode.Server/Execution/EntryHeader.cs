@@ -7,8 +7,8 @@ namespace KvNode.Server.Execution;
 /// </summary>
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
-/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions), <see cref="Size"/> in
-/// 4 KiB u16, command count u32.</remarks>
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands),
+/// <see cref="Size"/> in 4 KiB u16, command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
     public const int Bytes = 8;
@@ -17,10 +17,14 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     private const int SizeUnit = 4096;
     private const byte LongFlag = 1;
     private const byte NoRevisionsFlag = 2;
-    private const byte AllFlags = LongFlag | NoRevisionsFlag;
+    private const byte UsersFlag = 4;
+    private const byte AllFlags = LongFlag | NoRevisionsFlag | UsersFlag;
 
     /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
     public bool HasNoRevisions { get; init; }
+
+    /// <summary>The payload ends with <see cref="BatchUsers"/>. Only at cluster level 2 and above.</summary>
+    public bool HasUsers { get; init; }
 
     /// <summary>The largest <see cref="WriteCost.Size"/> of the commands. It only paces the writes of other nodes; release 1.0.0 writes 0, and
     /// does not read it.</summary>
@@ -29,13 +33,25 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     public void Write(Span<byte> target)
     {
         target[0] = Version;
-        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0));
+        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0) | (HasUsers ? UsersFlag : 0));
         BinaryPrimitives.WriteUInt16LittleEndian(target[2..], (ushort)Math.Min(Size / SizeUnit, ushort.MaxValue));
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
 
     /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
-    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || payload[1] != 0;
+    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~UsersFlag) != 0;
+
+    /// <summary>The commands of a payload that nobody has checked; empty if they cannot be found.</summary>
+    public static ReadOnlySpan<byte> CommandsOf(ReadOnlySpan<byte> payload)
+    {
+        if (payload.Length < Bytes)
+        {
+            return default;
+        }
+
+        var trailerBytes = (payload[1] & UsersFlag) == 0 ? 0 : BatchUsers.MeasureTrailer(payload[Bytes..]);
+        return trailerBytes < 0 ? default : payload[Bytes..^trailerBytes];
+    }
 
     /// <summary>The <see cref="Size"/> of a payload that nobody has checked.</summary>
     public static long SizeIn(ReadOnlySpan<byte> payload) => payload.Length < Bytes ? 0 : (long)BinaryPrimitives.ReadUInt16LittleEndian(payload[2..]) * SizeUnit;
@@ -59,6 +75,7 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
             IsLong: (payload[1] & LongFlag) != 0)
         {
             HasNoRevisions = (payload[1] & NoRevisionsFlag) != 0,
+            HasUsers = (payload[1] & UsersFlag) != 0,
         };
     }
 }

@@ -17,7 +17,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
         using var view = store.OpenView();
         view.Cold = _cold;
         var mayWait = false;
-        var rest = payload[EntryHeader.Bytes..];
+        var rest = EntryHeader.CommandsOf(payload);
         while (!mayWait && CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed))
         {
             rest = rest[consumed..];
@@ -38,7 +38,7 @@ internal sealed class EntryWarmer(Store store, CommandTable table)
             foreach (var payload in payloads)
             {
                 view.Database = 0;
-                var rest = payload.IsEmpty ? default : payload.Span[EntryHeader.Bytes..];
+                var rest = EntryHeader.CommandsOf(payload.Span);
                 while (CommandReader.TryParse(rest, ref _ranges, out var args, out var consumed))
                 {
                     rest = rest[consumed..];

@@ -123,7 +123,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
         _writes.Begin();
-        var rest = payload[EntryHeader.Bytes..];
+        var rest = EntryHeader.CommandsOf(payload);
         if (batch is null)
         {
             var nobody = new Replies(discard);
@@ -173,7 +173,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         try
         {
             var count = EntryHeader.Read(payload).Count;
-            var rest = payload[EntryHeader.Bytes..];
+            var rest = EntryHeader.CommandsOf(payload);
             for (; count > 0; count--)
             {
                 var spec = _writes.Parse(ref rest, ref _checkRanges, out var args);

@@ -15,6 +15,9 @@ internal interface IReplySink
     /// <summary>The client, for statistics.</summary>
     ClientInfo? Info => null;
 
+    /// <summary>The name of the user whose operations are added next; empty for the node's own.</summary>
+    string User => "";
+
     /// <summary>Counts the errors among the replies; null: nobody does.</summary>
     IErrorCounter? Counter => Info;
 

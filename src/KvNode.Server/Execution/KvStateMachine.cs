@@ -26,6 +26,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary>The entry that is being applied. Apply thread.</summary>
+    public ulong PresentIndex { get; private set; }
+
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
 
@@ -134,6 +137,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <exception cref="EntryFailedException">The program is wrong. Every node ends here, and again at each start.</exception>
     private void Apply(in CommittedEntry entry, CommandBatch? batch, WriteView view)
     {
+        PresentIndex = entry.Id.Index;
         try
         {
             executor.Apply(entry.Payload.Span, batch, view, _discard, entry.Stamp);

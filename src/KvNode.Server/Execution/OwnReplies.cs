@@ -30,6 +30,8 @@ internal abstract class OwnReplies : IReplySink
 
     public virtual int Database { get; private set; }
 
+    public virtual string User => "";
+
     public IErrorCounter? Counter { get; init; }
 
     public bool HasKept => false;

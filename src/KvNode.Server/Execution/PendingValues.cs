@@ -104,7 +104,7 @@ internal sealed class PendingValues(CommandTable table)
         }
 
         using var locked = _lock.EnterScope();
-        Add(payload[EntryHeader.Bytes..], size, _noted);
+        Add(EntryHeader.CommandsOf(payload), size, _noted);
         foreach (var slot in _noted)
         {
             _expected.Enqueue((index, slot));

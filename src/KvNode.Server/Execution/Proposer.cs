@@ -153,7 +153,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
                 _open = null;
             }
 
-            return batch.Close();
+            return batch.Close(engine.ClusterLevel);
         }
     }
 

@@ -49,7 +49,7 @@ internal static class KvNodeHost
         {
             signal.Cancel = true;
             Log.HungUp(log);
-            Volatile.Read(ref node)?.ReadCertificates();
+            Volatile.Read(ref node)?.ReadSecurityFiles();
         }
 
         void Stop(PosixSignalContext signal)

@@ -79,6 +79,7 @@ internal sealed class Node : IAsyncDisposable
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
         _machine = new KvStateMachine(_store, _executor) { SkippedEntry = options.SkippedEntry };
+        _executor.State.MassDeleted = (client, what) => Log.MassDeleted(log, client.User, client.RemoteAddress, what, _machine.PresentIndex);
         _machine.LoadState();
         EachFeature(feature => feature.Open(options.DataDirectory));
         _executor.Channels.Tracking.Find = _clients.Find;
@@ -115,11 +116,6 @@ internal sealed class Node : IAsyncDisposable
             {
                 await Listener.CheckFreeAsync(address);
             }
-        }
-
-        if (options.SkippedEntry != default)
-        {
-            Log.SkippingEntry(log, options.SkippedEntry.ToString());
         }
 
         options.CreateDirectories();
@@ -197,8 +193,12 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    /// <summary>Looks at once whether there are new certificates. Any thread.</summary>
-    public void ReadCertificates() => _certificates?.Poll(DateTimeOffset.UtcNow, isAsked: true);
+    /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
+    public void ReadSecurityFiles()
+    {
+        _certificates?.Poll(DateTimeOffset.UtcNow, isAsked: true);
+        _options.Security.RenewSecrets(_security.Secrets, _log);
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -225,6 +225,7 @@ internal sealed class Node : IAsyncDisposable
     {
         var began = Stopwatch.GetTimestamp();
         var durable = _store.DurableIndex;
+        SkippedEntryNote.Check(_options, durable, _log);
         await _engine.StartAsync(_machine, CancellationToken.None);
         _executor.Cursors.Node = _engine.Status.NodeId;
         _stats.Apply(ClusterSettings.Of(_store));

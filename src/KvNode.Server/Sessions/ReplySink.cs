@@ -14,6 +14,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
 
     public int Database => Info.Database;
 
+    public string User => Info.User;
+
     public bool HasKept => _replies.KeptBytes > 0;
 
     /// <summary>Bytes of the longest write that is outstanding, or of one before them. The session's thread.</summary>
@@ -57,6 +59,8 @@ internal class InnerReply(SessionServices services, ClientConnection connection,
     public override int Protocol => connection.Info.Protocol;
 
     public override int Database => connection.Info.Database;
+
+    public override string User => connection.Info.User;
 
     /// <exception cref="OperationCanceledException">The client is gone.</exception>
     public Task<byte[]> WaitAsync() => _reply.Task.WaitAsync(connection.Gone);

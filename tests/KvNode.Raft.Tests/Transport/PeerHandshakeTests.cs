@@ -12,8 +12,8 @@ namespace KvNode.Raft.Tests.Transport;
 /// <summary>Who gets in and who does not; and that knocking changes nothing.</summary>
 public sealed class PeerHandshakeTests
 {
-    private static readonly TransportSecurity Secret = new() { Secret = "a secret of the cluster"u8.ToArray() };
-    private static readonly TransportSecurity OtherSecret = new() { Secret = "a secret of the clusteR"u8.ToArray() };
+    private static readonly TransportSecurity Secret = new() { Secrets = new("a secret of the cluster"u8.ToArray()) };
+    private static readonly TransportSecurity OtherSecret = new() { Secrets = new("a secret of the clusteR"u8.ToArray()) };
 
     public static TheoryData<string, bool, bool, ulong, ulong, string?> Table => new()
     {

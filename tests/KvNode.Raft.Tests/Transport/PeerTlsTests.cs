@@ -22,7 +22,7 @@ public sealed class PeerTlsTests : IDisposable
     public async Task NodesOfOneAuthorityTalkBothWaysWithAndWithoutASecretBeside(bool secret)
     {
         using var tls = _authority.Issue();
-        var security = new TransportSecurity { Tls = tls, Secret = secret ? "another proof beside"u8.ToArray() : default };
+        var security = new TransportSecurity { Tls = tls, Secrets = secret ? new("another proof beside"u8.ToArray()) : new() };
         using var one = new TestNode(1, security: security);
         using var two = new TestNode(2, security: security);
         var addresses = new Dictionary<ulong, string> { [1] = one.Address, [2] = two.Address };
@@ -107,8 +107,8 @@ public sealed class PeerTlsTests : IDisposable
         using var tls = _authority.Issue();
         var secret = "the right one, though"u8.ToArray();
         using var called = new TestNode(
-            1, security: new TransportSecurity { Tls = tls, Secret = secret }, wrap: static channel => new BareChannel(channel));
-        using var caller = new TestNode(2, security: new TransportSecurity { Tls = tls, Secret = secret });
+            1, security: new TransportSecurity { Tls = tls, Secrets = new(secret) }, wrap: static channel => new BareChannel(channel));
+        using var caller = new TestNode(2, security: new TransportSecurity { Tls = tls, Secrets = new(secret) });
         var failure = await Assert.ThrowsAsync<TransportException>(
             async () => await caller.Transport.AskAsync(called.Address, new ControlRequest(1, default), default));
         Assert.Contains("no proof of belonging", failure.Message, StringComparison.Ordinal);

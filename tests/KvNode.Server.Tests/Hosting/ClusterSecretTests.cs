@@ -23,17 +23,34 @@ public sealed class ClusterSecretTests : IDisposable
     {
         var bytes = Encoding.GetEncoding(encoding).GetBytes(text);
         var security = Load(bytes);
-        Assert.Equal(Secret, Encoding.UTF8.GetString(security.Secret.Span));
-        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8), security.LiteralSecret.Span);
+        Assert.Equal(Secret, Encoding.UTF8.GetString(security.Secrets.All[0]));
+        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8).ToArray(), security.Secrets.All[1]);
     }
 
     [Fact]
     public void LineEndsInsideASecretDoNotMatter()
     {
         var plain = Load("01234567\n89abcdef\n"u8.ToArray());
-        Assert.Equal(plain.Secret.Span, Load("01234567\r\n89abcdef\r\n"u8.ToArray()).Secret.Span);
-        Assert.True(plain.LiteralSecret.IsEmpty);
+        Assert.Equal(Assert.Single(plain.Secrets.All), Load("01234567\r\n89abcdef\r\n"u8.ToArray()).Secrets.All[0]);
     }
+
+    [Theory]
+    [InlineData("utf-8", Secret + "\nanother secret of 26 bytes\n")]
+    [InlineData("utf-16", "\uFEFF" + Secret + " \r\n\r\nanother secret of 26 bytes")]
+    public void TwoLinesAreTwoSecretsAndTogetherTheOneOfTheLastRelease(string encoding, string text)
+    {
+        var bytes = Encoding.GetEncoding(encoding).GetBytes(text);
+        var all = Load(bytes).Secrets.All;
+        Assert.Equal([Secret, "another secret of 26 bytes"], all.Take(2).Select(Encoding.UTF8.GetString));
+        Assert.Equal(bytes.AsSpan().TrimEnd("\r\n"u8).ToArray(), all[^1]);
+    }
+
+    [Theory]
+    [InlineData("# the secret of our cluster\n" + Secret)]
+    [InlineData("short\n" + Secret)]
+    [InlineData(Secret + "1\n" + Secret + "2\n" + Secret + "3")]
+    public void NoLineOfAnotherFileIsASecretByItself(string text) =>
+        Assert.Equal(text, Encoding.UTF8.GetString(Assert.Single(Load(Encoding.UTF8.GetBytes(text)).Secrets.All)));
 
     [Theory]
     [InlineData("\u00ff\u0001\0random bytes end in a blank ")]
@@ -41,7 +58,7 @@ public sealed class ClusterSecretTests : IDisposable
     public void ASecretThatIsNoTextOrTooShortWithoutItsBlankKeepsEachByte(string text)
     {
         var security = Load(Encoding.Latin1.GetBytes(text));
-        Assert.Equal((text, true), (Encoding.Latin1.GetString(security.Secret.Span), security.LiteralSecret.IsEmpty));
+        Assert.Equal(text, Encoding.Latin1.GetString(Assert.Single(security.Secrets.All)));
     }
 
     [Fact]
@@ -63,8 +80,8 @@ public sealed class ClusterSecretTests : IDisposable
 
     private static (string Secret, string Literal) Texts(NodeOptions options)
     {
-        var security = options.Security.Load();
-        return (Encoding.UTF8.GetString(security.Secret.Span), Encoding.UTF8.GetString(security.LiteralSecret.Span));
+        var all = options.Security.Load().Secrets.All;
+        return (Encoding.UTF8.GetString(all[0]), all.Count > 1 ? Encoding.UTF8.GetString(all[1]) : "");
     }
 
     private TransportSecurity Load(byte[] bytes)

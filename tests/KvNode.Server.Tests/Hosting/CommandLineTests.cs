@@ -157,7 +157,7 @@ public sealed class CommandLineTests
         File.WriteAllText(file, "0123456789abcdef\r\n");
         var security = new SecurityOptions { SecretFile = file };
         Assert.Null(security.Problem());
-        Assert.Equal("0123456789abcdef"u8, security.Load().Secret.Span);
+        Assert.Equal("0123456789abcdef"u8, security.Load().Secrets.All[0]);
         File.WriteAllText(file, "0123456789abcde\n");
         Assert.Contains("at least 16 bytes", Assert.Throws<SecurityFileException>(security.Load).Message, StringComparison.Ordinal);
     }

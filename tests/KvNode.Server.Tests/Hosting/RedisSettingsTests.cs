@@ -76,7 +76,7 @@ public sealed class RedisSettingsTests : IDisposable
     public void ACertificateOfARedisClientDoesNotProveANode()
     {
         var refusing = _folder.Options(Tls).Security with { CertificateFile = "", KeyFile = "", AuthorityFile = "" };
-        Assert.NotEqual(refusing.Load().Secret.ToArray(), refusing.Load().Secret.ToArray());
+        Assert.NotEqual(refusing.Load().Secrets.All[0], refusing.Load().Secrets.All[0]);
         Assert.False(_folder.Options(Tls + "cluster-secret 0123456789abcdef").Security.RefusesPeers);
     }
 

@@ -25,17 +25,21 @@ internal sealed class PeerDialer(TransportOptions options)
     public async Task<(PeerChannel Channel, PeerIdentity Peer)> CallAsync(
         string address, PeerHello hello, CancellationToken cancellation)
     {
-        try
+        var secrets = options.Security.Proofs;
+        for (var i = 0; ; i++)
         {
-            return await CallOnceAsync(address, hello, cancellation);
-        }
-        catch (PeerRefusedException refused) when (refused.Refusal == PeerRefusal.Proof && options.Security.WithLiteralSecret() is { } literal)
-        {
-            return await new PeerDialer(options with { Security = literal }).CallOnceAsync(address, hello, cancellation);
+            try
+            {
+                return await CallOnceAsync(address, hello, secrets[i], cancellation);
+            }
+            catch (PeerRefusedException refused) when (refused.Refusal == PeerRefusal.Proof && i + 1 < secrets.Count)
+            {
+                // The peer may know the next one.
+            }
         }
     }
 
-    private async Task<(PeerChannel Channel, PeerIdentity Peer)> CallOnceAsync(string address, PeerHello hello, CancellationToken cancellation)
+    private async Task<(PeerChannel Channel, PeerIdentity Peer)> CallOnceAsync(string address, PeerHello hello, byte[] secret, CancellationToken cancellation)
     {
         if (!TryParse(address, out var host, out var port))
         {
@@ -55,7 +59,7 @@ internal sealed class PeerDialer(TransportOptions options)
             channel = options.Security.Tls is { } tls
                 ? await SecureAsync(socket, tls, host, shaking.Token)
                 : new SocketChannel(socket);
-            var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, shaking.Token);
+            var peer = await PeerHandshake.CallAsync(channel, hello, options.Security, secret, shaking.Token);
             return (channel, peer);
         }
         catch (Exception failure)

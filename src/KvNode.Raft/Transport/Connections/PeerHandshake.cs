@@ -107,7 +107,7 @@ internal static class PeerHandshake
     /// <returns>The identity of the peer that answered, without its address.</returns>
     /// <exception cref="PeerRefusedException">One of the two does not want the other.</exception>
     public static async Task<PeerIdentity> CallAsync(
-        PeerChannel channel, PeerHello hello, TransportSecurity security, CancellationToken cancellation)
+        PeerChannel channel, PeerHello hello, TransportSecurity security, byte[] secret, CancellationToken cancellation)
     {
         RequireReach(channel, security);
         var helloBytes = Encode(hello);
@@ -120,12 +120,12 @@ internal static class PeerHandshake
             Check(PeerRefusal.User);
         }
 
-        await channel.SendAsync(Prove(security, CallerLabel, helloBytes, challenge), cancellation);
+        await channel.SendAsync(Prove(secret, CallerLabel, helloBytes, challenge), cancellation);
         var verdict = new byte[VerdictBytes];
         await ReceiveAsync(channel, verdict, cancellation);
         Check((PeerRefusal)verdict[0]);
         if (!CryptographicOperations.FixedTimeEquals(
-            verdict.AsSpan(8), Prove(security, CalledLabel, helloBytes, challenge)))
+            verdict.AsSpan(8), Prove(secret, CalledLabel, helloBytes, challenge)))
         {
             throw new PeerRefusedException(PeerRefusal.Proof, "it does not know the cluster's secret");
         }
@@ -157,14 +157,18 @@ internal static class PeerHandshake
 
         var proof = new byte[ProofBytes];
         await ReceiveAsync(channel, proof, cancellation);
-        bool Proves(TransportSecurity one) => CryptographicOperations.FixedTimeEquals(proof, Prove(one, CallerLabel, helloBytes, challenge));
-        security = security.WithLiteralSecret() is { } literal && Proves(literal) ? literal : security;
-        refusal = Proves(security) ? admit(hello) : PeerRefusal.Proof;
+        byte[]? secret = null;
+        foreach (var one in security.Proofs)
+        {
+            secret = CryptographicOperations.FixedTimeEquals(proof, Prove(one, CallerLabel, helloBytes, challenge)) ? one : secret;
+        }
+
+        refusal = secret is null ? PeerRefusal.Proof : admit(hello);
         var verdict = new byte[VerdictBytes];
         verdict[0] = (byte)refusal;
         if (refusal == PeerRefusal.None)
         {
-            Prove(security, CalledLabel, helloBytes, challenge).CopyTo(verdict, 8);
+            Prove(secret!, CalledLabel, helloBytes, challenge).CopyTo(verdict, 8);
         }
 
         await channel.SendAsync(verdict, cancellation);
@@ -307,7 +311,7 @@ internal static class PeerHandshake
         PeerMagic.Value.CopyTo(bytes);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(8), Version);
         bytes[10] = (byte)refusal;
-        bytes[11] = security.Secret.IsEmpty ? (byte)0 : SecretFlag;
+        bytes[11] = security.Secrets.IsEmpty ? (byte)0 : SecretFlag;
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(16), self.ClusterId);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(24), self.NodeId);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(32), self.Incarnation);
@@ -346,16 +350,14 @@ internal static class PeerHandshake
         }
 
         // Said here and not only by a proof that is wrong, because it is the likelier mistake and has a clear remedy.
-        return (bytes[11] & SecretFlag) != 0 == security.Secret.IsEmpty
+        return (bytes[11] & SecretFlag) != 0 == security.Secrets.IsEmpty
             ? throw new PeerRefusedException(
-                PeerRefusal.Proof, security.Secret.IsEmpty ? "it asks for a cluster secret" : "it has no cluster secret")
+                PeerRefusal.Proof, security.Secrets.IsEmpty ? "it asks for a cluster secret" : "it has no cluster secret")
             : called;
     }
 
-    private static byte[] Prove(TransportSecurity security, ReadOnlySpan<byte> label, byte[] hello, byte[] challenge) =>
-        security.Secret.IsEmpty
-            ? new byte[ProofBytes]
-            : HMACSHA256.HashData(security.Secret.Span, [.. label, .. hello, .. challenge]);
+    private static byte[] Prove(byte[] secret, ReadOnlySpan<byte> label, byte[] hello, byte[] challenge) =>
+        secret.Length == 0 ? new byte[ProofBytes] : HMACSHA256.HashData(secret.AsSpan(), [.. label, .. hello, .. challenge]);
 
     private static void Check(PeerRefusal refusal)
     {

@@ -250,7 +250,7 @@ internal sealed class CommandLine
             "Secret that all nodes of a cluster know. Other users can see it on a command line: use the variable or a file instead.",
             static (security, value) => security with { Secret = value });
         Row("--cluster-secret-file", "FILE",
-            "File that holds the cluster's secret. Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
+            "File that holds the cluster's secret, or two on two lines; SIGHUP reads it again. Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
             static (security, value) => security with { SecretFile = value });
         Row("--tls-cert", "FILE", "This node's certificate, PEM; then the port serves TLS, to clients too.",
             static (security, value) => security with { CertificateFile = value });

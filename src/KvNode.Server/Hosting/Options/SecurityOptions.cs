@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Users;
 using KvNode.Raft.Transport;
 
@@ -92,10 +93,31 @@ internal sealed record SecurityOptions
         CheckReadable("--tls-key", KeyFile);
         CheckReadable("--tls-ca", AuthorityFile);
         CheckReadable("--acl-file", UserFile);
-        var (secret, literal) = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile)
-            : RefusesPeers ? (RandomNumberGenerator.GetBytes(TransportSecurity.SecretBytesMin), [])
-            : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret);
-        return new TransportSecurity { Secret = secret, LiteralSecret = literal, Tls = HasTls ? ReadTls() : null };
+        var secrets = SecretFile.Length > 0 ? ClusterSecret.OfFile(SecretFile).Forms
+            : RefusesPeers ? [RandomNumberGenerator.GetBytes(SecretRing.SecretBytesMin)]
+            : ClusterSecret.OfText(Secret, LiteralSecret ?? Secret).Forms;
+        return new TransportSecurity { Secrets = new SecretRing(secrets), Tls = HasTls ? ReadTls() : null };
+    }
+
+    /// <summary>Reads the file of the secret again, if there is one. A file that cannot be used changes nothing.</summary>
+    public void RenewSecrets(SecretRing ring, ILogger log)
+    {
+        if (SecretFile.Length == 0)
+        {
+            return;
+        }
+
+        try
+        {
+            CheckReadable("--cluster-secret-file", SecretFile);
+            var secret = ClusterSecret.OfFile(SecretFile);
+            ring.Replace(secret.Forms);
+            Log.SecretsRenewed(log, secret.Count);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or SecurityFileException or TextFileException)
+        {
+            Log.SecretsNotRenewed(log, e.Message);
+        }
     }
 
     /// <summary>Sentences for the log. A password is never trimmed, because clients may send it from the same variable.</summary>

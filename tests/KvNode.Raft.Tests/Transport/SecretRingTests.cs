@@ -4,8 +4,8 @@ using Xunit;
 
 namespace KvNode.Raft.Tests.Transport;
 
-/// <summary>A node whose secret file has a blank talks to nodes that drop the blank, and to nodes of release 1.0.0 that keep it.</summary>
-public sealed class LiteralSecretTests
+/// <summary>A node with two secrets talks to each node that has one of them.</summary>
+public sealed class SecretRingTests
 {
     private const string Secret = "a secret of the cluster";
 
@@ -14,16 +14,16 @@ public sealed class LiteralSecretTests
     [InlineData(Secret + " ", "", true)]
     [InlineData(Secret, Secret + "\t", true)]
     [InlineData("another cluster's secret", "another cluster's secret ", false)]
-    public async Task EitherFormProvesANodeInBothDirections(string secret, string literal, bool belongs)
+    public async Task EitherSecretProvesANodeInBothDirections(string secret, string second, bool belongs)
     {
-        using var withBlank = new TestNode(1, security: Security(Secret, Secret + " "));
-        using var other = new TestNode(2, security: Security(secret, literal));
-        Assert.Equal(belongs, await IsLetInAsync(withBlank, other));
-        Assert.Equal(belongs, await IsLetInAsync(other, withBlank));
+        using var withBoth = new TestNode(1, security: Security(Secret, Secret + " "));
+        using var other = new TestNode(2, security: Security(secret, second));
+        Assert.Equal(belongs, await IsLetInAsync(withBoth, other));
+        Assert.Equal(belongs, await IsLetInAsync(other, withBoth));
     }
 
-    private static TransportSecurity Security(string secret, string literal) =>
-        new() { Secret = Encoding.UTF8.GetBytes(secret), LiteralSecret = Encoding.UTF8.GetBytes(literal) };
+    private static TransportSecurity Security(string secret, string second) =>
+        new() { Secrets = new([.. new[] { secret, second }.Where(static one => one.Length > 0).Select(Encoding.UTF8.GetBytes)]) };
 
     private static async Task<bool> IsLetInAsync(TestNode caller, TestNode called)
     {
