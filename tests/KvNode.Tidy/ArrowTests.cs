@@ -151,6 +151,6 @@ public sealed partial class ArrowTests
         return folder;
     }
 
-    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Transfer)$|^netstandard$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(System|Microsoft\.(AspNetCore|Extensions|Win32))(\.|$)|^KvNode\.(Primitives|Raft|Storage|Scripts|Protocol|Commands|Transfer|Archive)$|^netstandard$", RegexOptions.ExplicitCapture)]
     private static partial Regex OfTheFramework();
 }

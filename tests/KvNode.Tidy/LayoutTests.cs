@@ -3,7 +3,7 @@ using Xunit;
 
 namespace KvNode.Tidy;
 
-/// <summary>The layout of the four projects that are the program. A new type of value or a new feature of Transfer needs no line here.</summary>
+/// <summary>The layout of the five projects that are the program. A new type of value or a new feature of Transfer needs no line here.</summary>
 public sealed partial class LayoutTests
 {
     private const string Server = "src/KvNode.Server";
@@ -16,6 +16,7 @@ public sealed partial class LayoutTests
         ["src/KvNode.Protocol"] = ["", "Resp", "Rdb", "Client"],
         ["src/KvNode.Commands"] = ["", "PubSub", "Settings", "Stats", "Clients", "Table", "Users", "Types/Common", "Types/*", "Types", "Keys", "Scripting"],
         ["src/KvNode.Transfer"] = ["", "*"],
+        ["src/KvNode.Archive"] = ["", "Stores", "Format", "Reading", "Writing"],
         [Server] = ["", "Execution", "Upgrade", "Admin", "Sessions", "Http", "Hosting"],
     };
 

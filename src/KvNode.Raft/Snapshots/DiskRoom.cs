@@ -1,7 +1,7 @@
 namespace KvNode.Raft.Snapshots;
 
 /// <summary>The room on a disk. A snapshot leaves some of it free, because log and store grow meanwhile.</summary>
-internal sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
+public sealed class DiskRoom(Func<(long FreeBytes, long TotalBytes)> look)
 {
     private const long ReserveBytesMax = 512L << 20;
     private const int ReserveParts = 20;

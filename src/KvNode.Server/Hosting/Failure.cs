@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvNode.Archive.Reading;
 using KvNode.Commands;
 using KvNode.Native;
 using KvNode.Raft;
@@ -33,7 +34,7 @@ internal sealed record Failure(int ExitCode, string Message)
         LmdbException { IsDiskFailure: true } => new(ExitCodes.SyncFailed, exception.Message),
         LmdbException { IsDamage: true } or DiskFormatException => new(ExitCodes.BadData, exception.Message),
         SnapshotFormatException or SnapshotInvalidException => new(ExitCodes.BadData, exception.Message),
-        SecurityFileException or TextFileException => new(ExitCodes.Usage, exception.Message),
+        SecurityFileException or TextFileException or HistoryChoiceException => new(ExitCodes.Usage, exception.Message),
         LogCorruptException or InvalidDataException => new(ExitCodes.BadData, exception.Message),
         FileNotFoundException or DirectoryNotFoundException => new(ExitCodes.NoInput, exception.Message),
         UnauthorizedAccessException => new(ExitCodes.NoPermission, exception.Message),

@@ -1,0 +1,76 @@
+using KvNode.Archive.Format;
+using KvNode.Archive.Stores;
+
+namespace KvNode.Archive.Reading;
+
+/// <summary>The histories of one location: those of several shards, and of clusters that were restored from each other.</summary>
+internal static class Histories
+{
+    public static List<HistoryId> In(IObjectStore store) =>
+        [.. store.List("").Where(static item => item.Name.EndsWith('/')).Select(static item => HistoryId.TryParse(item.Name)).OfType<HistoryId>()];
+
+    /// <summary>
+    /// Finds the history that a person means. Without a name, all histories must descend from one cluster. The choice is the last one that began
+    /// before the moment, unless another one was still running then.
+    /// </summary>
+    /// <param name="name">The value of <c>--history</c>: a history's name, or a beginning of it that fits no other.</param>
+    /// <param name="timeMs">The moment that is wanted; null: the end, or an index.</param>
+    /// <exception cref="FileNotFoundException">The location has no history.</exception>
+    /// <exception cref="HistoryChoiceException">The person must choose. The message lists the histories.</exception>
+    public static History Choose(IObjectStore store, string? name = null, long? timeMs = null)
+    {
+        var ids = In(store);
+        if (ids.Count == 0)
+        {
+            throw new FileNotFoundException($"{store.Location} has no archive");
+        }
+
+        var named = ids.FindAll(id => $"{id}" == name) is [_] exact ? exact : ids.FindAll(id => $"{id}".StartsWith(name ?? "", StringComparison.Ordinal));
+        if (named is [var only])
+        {
+            return History.Load(store, only);
+        }
+
+        var all = ids.Select(id => History.Load(store, id)).OrderBy(static history => history.BegunMs).ToList();
+        if (named.Count == 0)
+        {
+            throw new HistoryChoiceException($"{store.Location} has no history '{name}'", all);
+        }
+
+        var candidates = all.FindAll(history => named.Contains(history.Id));
+        var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
+        var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
+            && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs);
+        return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+    }
+
+    /// <summary>For people: one line.</summary>
+    public static string Describe(History history) =>
+        $"{history.Id}  begun {Moment.Text(history.BegunMs)}"
+        + (history.Label is { } label ? $" by {label.Members}" : "")
+        + (history.Label is { Parent: not 0 and var parent } ? $", from cluster {parent:x16}" : "")
+        + $": {history.Coverage}";
+
+    /// <param name="histories">Oldest first.</param>
+    private static bool AreRelated(List<History> histories)
+    {
+        var family = new HashSet<ulong> { histories[0].Id.Cluster };
+        foreach (var history in histories)
+        {
+            // The parent's own history may be deleted by now.
+            var parent = history.Label?.Parent is { } known and not 0 ? known : history.Id.Cluster;
+            if (!family.Contains(history.Id.Cluster) && !family.Contains(parent))
+            {
+                return false;
+            }
+
+            family.UnionWith([history.Id.Cluster, parent]);
+        }
+
+        return true;
+    }
+}
+
+/// <summary>A location has several histories, and only a person can tell which one is meant.</summary>
+internal sealed class HistoryChoiceException(string problem, List<History> histories)
+    : Exception($"{problem}. Choose one with --history:{string.Concat(histories.Select(static history => $"\n  {Histories.Describe(history)}"))}");

@@ -1,0 +1,60 @@
+using Amazon.S3.Model;
+
+namespace KvNode.Archive.Stores;
+
+/// <summary>Reads an object. When the connection breaks or stalls, it asks for the rest of the same version.</summary>
+internal sealed class S3Download : ForwardStream
+{
+    private readonly S3Store _store;
+    private readonly string _name;
+    private readonly string _version;
+    private readonly long _bytes;
+    private GetObjectResponse? _response;
+    private long _offset;
+
+    public S3Download(S3Store store, string name)
+    {
+        (_store, _name) = (store, name);
+        _response = store.Call(name, (client, token) => client.GetObjectAsync(store.Bucket, store.KeyOf(name), token));
+        (_version, _bytes) = (_response.ETag, _response.ContentLength);
+    }
+
+    public override int Read(byte[] buffer, int offset, int count)
+    {
+        for (var retries = 0; count > 0 && _offset != _bytes; retries++)
+        {
+            try
+            {
+                var body = (_response ??= AskForRest()).ResponseStream;
+                var read = _store.Call(_name, (_, token) => body.ReadAsync(buffer, offset, count, token));
+                _offset += read;
+                return read > 0 || _bytes < 0 ? read : throw new IOException($"{_store.Location}/{_name}: the answer ends after {_offset} of {_bytes} bytes");
+            }
+            catch (IOException) when (retries < ArchiveLimits.DownloadRetriesMax && _bytes > 0)
+            {
+                _response?.Dispose();
+                _response = null;
+            }
+        }
+
+        return 0;
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        _response?.Dispose();
+        base.Dispose(disposing);
+    }
+
+    private GetObjectResponse AskForRest()
+    {
+        var request = new GetObjectRequest
+        {
+            BucketName = _store.Bucket,
+            Key = _store.KeyOf(_name),
+            EtagToMatch = _version,
+            ByteRange = new ByteRange(_offset, _bytes - 1),
+        };
+        return _store.Call(_name, (client, token) => client.GetObjectAsync(request, token));
+    }
+}
