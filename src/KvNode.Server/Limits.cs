@@ -93,6 +93,9 @@ internal static class Limits
     /// runtime's libraries; the rest is for log segments, a snapshot, and the connections of <see cref="ConnectionsBesideClients"/>.</summary>
     public const int FilesBesideClients = 224;
 
+    /// <summary>The time between two lines of a restore's progress.</summary>
+    public const int RestoreProgressMilliseconds = 2000;
+
     /// <summary>A restore or a recovery warns when the machine's clock is so far behind the old cluster's.</summary>
     public const int ClockBehindMilliseconds = 10_000;
 

@@ -186,7 +186,7 @@ internal sealed class RigNode : IAsyncDisposable
         }
     }
 
-    private sealed class Sink : IReplySink
+    internal sealed class Sink : IReplySink
     {
         private readonly TaskCompletionSource<string> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

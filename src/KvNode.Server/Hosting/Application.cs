@@ -36,6 +36,8 @@ internal static class Application
                 return CheckTool.Run(check.DataDirectory, check.LogDirectory, Console.Out);
             case Invocation.Recover recover:
                 return RecoverTool.Run(recover.DataDirectory, recover.LogDirectory, recover.Advertise, Console.Out);
+            case Invocation.Restore restore:
+                return new RestoreTool(restore.Options, Console.Out).Run();
             case Invocation.Tool other:
                 return other.Run();
             case Invocation.MoveSlots move:

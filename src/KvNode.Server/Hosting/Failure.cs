@@ -36,7 +36,7 @@ internal sealed record Failure(int ExitCode, string Message)
         SnapshotFormatException or SnapshotInvalidException => new(ExitCodes.BadData, exception.Message),
         SecurityFileException or TextFileException or HistoryChoiceException => new(ExitCodes.Usage, exception.Message),
         LogCorruptException or InvalidDataException => new(ExitCodes.BadData, exception.Message),
-        FileNotFoundException or DirectoryNotFoundException => new(ExitCodes.NoInput, exception.Message),
+        FileNotFoundException or DirectoryNotFoundException or MomentNotFoundException => new(ExitCodes.NoInput, exception.Message),
         UnauthorizedAccessException => new(ExitCodes.NoPermission, exception.Message),
         AddressInUseException => new(ExitCodes.InUse, exception.Message),
         SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse } => new(ExitCodes.InUse, exception.Message),
@@ -55,5 +55,7 @@ internal sealed class ListenException(string address, Exception cause)
     : IOException($"cannot listen on {address}: {cause.GetBaseException().Message}", cause);
 
 /// <summary>A directory the node needs could not be made.</summary>
-internal sealed class CannotCreateException(string directory, Exception cause)
-    : IOException($"cannot make the directory '{directory}': {cause.Message}", cause);
+internal sealed class CannotCreateException(string message, Exception? cause = null) : IOException(message, cause);
+
+/// <summary>The source of a restore does not hold the state that was asked for.</summary>
+internal sealed class MomentNotFoundException(string message) : IOException(message);

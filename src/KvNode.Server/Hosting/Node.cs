@@ -118,7 +118,8 @@ internal sealed class Node : IAsyncDisposable
             }
         }
 
-        options.CreateDirectories();
+        NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
+        RestoreTarget.RefuseUnfinished(options.DataDirectory);
         ConvertEarlierFiles(options, log);
         try
         {

@@ -1,7 +1,7 @@
 namespace KvNode.Storage.Snapshots;
 
 /// <summary>A stream that is only read, from its beginning to its end.</summary>
-internal abstract class InputStream : Stream
+public abstract class InputStream : Stream
 {
     public override bool CanRead => true;
 

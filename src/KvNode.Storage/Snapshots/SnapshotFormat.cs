@@ -21,7 +21,7 @@ public sealed record SnapshotHeader(
     public ReadOnlyMemory<byte> EngineState { get; init; }
 
     /// <summary>The file has format 1, of release 0.1.0: strings only, and the engine's bytes in that release's format.</summary>
-    internal bool IsFirstFormat { get; init; }
+    public bool IsFirstFormat { get; internal init; }
 }
 
 /// <summary>

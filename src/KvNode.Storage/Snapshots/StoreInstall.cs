@@ -246,9 +246,9 @@ public sealed class StoreInstall : IDisposable
 
     private void CheckHeader(SnapshotHeader header)
     {
-        if (header.IsFirstFormat)
+        if (header.IsFirstFormat && !_manifest.TakesFirstFormat)
         {
-            throw new SnapshotFormatException("a snapshot of format 1 is a backup, which no node sends: load it with --parse-snapshot");
+            throw new SnapshotFormatException("a snapshot of format 1 is a backup, which no node sends: load it with kvnode restore or --parse-snapshot");
         }
 
         if (header.Index != _manifest.Index || header.Term != _manifest.Term)
@@ -258,7 +258,7 @@ public sealed class StoreInstall : IDisposable
                 + $"{_manifest.Term}, as announced");
         }
 
-        if (!header.EngineState.Span.SequenceEqual(_manifest.EngineState.Span))
+        if (!header.IsFirstFormat && !header.EngineState.Span.SequenceEqual(_manifest.EngineState.Span))
         {
             throw new SnapshotFormatException("the snapshot's engine state is not the one announced");
         }

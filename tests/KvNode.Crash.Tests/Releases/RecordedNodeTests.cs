@@ -65,6 +65,21 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    public void BackupIsRestoredWhole(string version)
+    {
+        using var release = new RecordedRelease(version);
+        var backup = Assert.Single(Directory.GetDirectories(release["stopped/snapshots"]));
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", "-", "--data", release["new"]], File.ReadAllBytes(Path.Combine(backup, "state.bin")));
+        release.AssertSound("new");
+        using var node = release.Start("new");
+        release.AssertHasAll(node);
+        using var joined = release.Start("joined", "--join", $"127.0.0.1:{node.Port}");
+        release.AssertHasAll(joined);
+    }
+
+    [Theory]
+    [InlineData(First)]
+    [InlineData(Second)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);

@@ -336,6 +336,19 @@ public sealed class CommandLineTests
     }
 
     [Fact]
+    public void RestoreTakesItsEndAndTheFlagsOfANode()
+    {
+        var plain = new RestoreOptions("a", "d", "l", "h:1") { WriteBufferBytes = 8 << 20 };
+        Invocation With(string flags) => Parse($"restore a --data d --log-dir l --advertise h:1 --write-buffer 8mb {flags}");
+        Assert.Equal(new Invocation.Restore(plain with { ToTimeMs = 1_798_192_800_500 }), With("--to-time 2026-12-25T10:00:00.5Z"));
+        Assert.Equal(new Invocation.Restore(plain with { ToTimeMs = 1_798_192_800_000 }), With("--to-time 2026-12-25T11:00:00+01:00"));
+        Assert.Equal(new Invocation.Restore(plain with { BeforeEntry = 7, SkippedEntry = new(2, 5) }), With("--before-entry 7 --skip-entry 5@2"));
+        Assert.Contains("no time with a zone", Refusal("restore a --to-time 2026-12-25T10:00:00"), StringComparison.Ordinal);
+        Assert.Contains("no index", Refusal("restore a --before-entry 0"), StringComparison.Ordinal);
+        Assert.Contains("give one of them", Refusal("restore a --before-entry 1 --to-time 2026-12-25T10:00:00Z"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void CopiesHaveRulesAndLogins()
     {
         var words = "redis://u:p@a:1 b --only x --except=xy --rename x=y --database 1=2 --flush --once";

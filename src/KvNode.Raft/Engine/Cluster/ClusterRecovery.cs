@@ -20,7 +20,7 @@ public static class ClusterRecovery
     public static bool IsNew(string dataDirectory) => !File.Exists(Path.Combine(dataDirectory, NodeIdentity.FileName));
 
     /// <summary>Small enough not to matter: the log is opened to append one frame.</summary>
-    private const long SegmentBytes = 1 << 20;
+    internal const long SegmentBytes = 1 << 20;
 
     /// <summary>Deletes the log and the identity of a stopped node, after its state: it is nobody then, and may join a cluster.</summary>
     /// <remarks>If the machine stops between the two, the next start says that the log is missing.</remarks>

@@ -24,6 +24,7 @@ internal abstract record Invocation
     /// <param name="Advertise">The node's address from then on.</param>
     public sealed record Recover(string DataDirectory, string LogDirectory, string Advertise) : Invocation;
 
+    public sealed record Restore(RestoreOptions Options) : Invocation;
 
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
@@ -296,6 +297,8 @@ internal sealed class CommandLine
         _address.Recursive = true;
         _config.Recursive = true;
         _advertise.Recursive = true;
+        _memory.Recursive = true;
+        _writeBuffer.Recursive = true;
         _help.Recursive = true;
         _root.Options.Add(_help);
         _root.Options.Add(_version);
@@ -304,6 +307,8 @@ internal sealed class CommandLine
         Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B"), oneMaster },
             result => TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue(oneMaster)));
         Subcommand(new Command("recover") { _forceNewCluster }, Recover);
+        var restore = new RestoreArguments();
+        Subcommand(restore.Command, result => Restore(restore, result));
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
         Subcommand(new Command("sync") { TreatUnmatchedTokensAsErrors = false }, result => TransferFeatures.Sync([.. result.UnmatchedTokens], _environment));
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
@@ -332,6 +337,17 @@ internal sealed class CommandLine
             : new Invocation.Refuse(
                 "recover needs --force-new-cluster: it makes this node a cluster of its own, and what only the other nodes "
                 + "have is lost. It is for when a majority of the nodes is gone for good");
+    }
+
+    private Invocation Restore(RestoreArguments arguments, ParseResult result)
+    {
+        var data = result.GetRequiredValue(_data);
+        var memory = new MemoryPlan(result.GetValue(_memory) ?? MemoryLimit.Read());
+        return arguments.Read(result, from => new RestoreOptions(
+            from, data, OrElse(result.GetValue(_logDirectory), data), OrElse(result.GetValue(_advertise), Addresses(result)[0].Reachable()))
+        {
+            WriteBufferBytes = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes,
+        });
     }
 
     private Invocation MoveSlots(ParseResult result)

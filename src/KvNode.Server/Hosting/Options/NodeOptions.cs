@@ -162,9 +162,9 @@ internal sealed record NodeOptions
 
     /// <summary>Makes the directories that are missing.</summary>
     /// <exception cref="CannotCreateException">One cannot be made.</exception>
-    public void CreateDirectories()
+    public static void CreateDirectories(params ReadOnlySpan<string> directories)
     {
-        foreach (var directory in (ReadOnlySpan<string>)[DataDirectory, LogDirectory])
+        foreach (var directory in directories)
         {
             try
             {
@@ -172,7 +172,7 @@ internal sealed record NodeOptions
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                throw new CannotCreateException(directory, e);
+                throw new CannotCreateException($"cannot make the directory '{directory}': {e.Message}", e);
             }
         }
     }

@@ -25,6 +25,7 @@ internal static class CheckTool
     {
         RequireDirectory(dataDirectory);
         RequireDirectory(logDirectory);
+        RestoreTarget.RefuseUnfinished(dataDirectory);
         OwnLog.CheckPresent(logDirectory);
         using var dataLock = DirectoryLock.Acquire(dataDirectory);
         using var logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);

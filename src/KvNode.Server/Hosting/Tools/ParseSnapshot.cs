@@ -81,6 +81,10 @@ internal static class ParseSnapshot
         }
     }
 
+    /// <summary>Reads the first bytes. True for a snapshot of the original kvnode or of bitraft.</summary>
+    /// <exception cref="SnapshotFormatException">It is no snapshot.</exception>
+    public static bool IsOfOtherProgram(Stream input) => Recognise(input) != Kind.Own;
+
     private static void Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect)
     {
         var start = input.Position;
@@ -189,7 +193,7 @@ internal static class ParseSnapshot
     }
 
     /// <summary>An open file without a name: gone with the process, however that ends.</summary>
-    private static FileStream Spool(Stream input)
+    public static FileStream Spool(Stream input)
     {
         var path = Path.Combine(Path.GetTempPath(), $"kvnode-parse-{Guid.NewGuid():N}");
         var options = new FileStreamOptions

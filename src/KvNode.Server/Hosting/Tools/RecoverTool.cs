@@ -27,6 +27,7 @@ internal static class RecoverTool
     {
         CheckTool.RequireDirectory(dataDirectory);
         CheckTool.RequireDirectory(logDirectory);
+        RestoreTarget.RefuseUnfinished(dataDirectory);
         OwnLog.CheckPresent(logDirectory);
 
         // Root often starts this tool, and another user the node.

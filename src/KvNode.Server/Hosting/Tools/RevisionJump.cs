@@ -1,4 +1,3 @@
-using System.Globalization;
 using KvNode.Commands.Table;
 using KvNode.Server.Execution;
 
@@ -11,10 +10,6 @@ internal readonly record struct RevisionJump(long NowMs, long OldClusterMs)
 {
     private long TimeMs => Math.Max(NowMs, OldClusterMs);
 
-    /// <summary>A time as the tools print it, and as <c>--to-time</c> takes it.</summary>
-    public static string Show(long timeMs) => DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(timeMs, 0, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()))
-        .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-
     /// <summary>The payload of the proposal that makes the jump.</summary>
     public byte[] FirstWrite(bool isRestored)
     {
@@ -25,14 +20,14 @@ internal readonly record struct RevisionJump(long NowMs, long OldClusterMs)
 
     public void Report(TextWriter output)
     {
-        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {Show(TimeMs)}");
+        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {ValueParsers.TimeText(TimeMs)}");
         if (TimeMs > NewCluster.LastMs)
         {
-            output.WriteLine($"WARNING: the bound ends at {Show(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");
+            output.WriteLine($"WARNING: the bound ends at {ValueParsers.TimeText(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");
         }
         else if (OldClusterMs - NowMs > Limits.ClockBehindMilliseconds)
         {
-            output.WriteLine($"WARNING: this machine's clock says {Show(NowMs)}, which is behind the old cluster's. Correct it before the node starts.");
+            output.WriteLine($"WARNING: this machine's clock says {ValueParsers.TimeText(NowMs)}, which is behind the old cluster's. Correct it before the node starts.");
             output.WriteLine("If the old cluster came from a restore or a recovery itself, it may have given out greater revisions.");
         }
     }

@@ -372,4 +372,7 @@ public sealed record InstallManifest
 
     /// <inheritdoc cref="WriteView.UsesSecondLevelForms"/>
     public bool UsesSecondLevelForms { get; init; }
+
+    /// <summary>The bytes may be a backup of release 0.1.0. <see cref="EngineState"/> then takes the place of the engine's bytes in it.</summary>
+    public bool TakesFirstFormat { get; init; }
 }

@@ -1,0 +1,36 @@
+using System.CommandLine;
+using System.Globalization;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The arguments that only <c>kvnode restore</c> has. No variable and no file sets them: they choose which writes are lost.</summary>
+internal sealed class RestoreArguments
+{
+    private readonly Argument<string> _from = new("FROM");
+    private readonly Option<string> _toTime = new("--to-time");
+    private readonly Option<string> _beforeEntry = new("--before-entry");
+    private readonly Option<string> _skipEntry = new("--skip-entry");
+
+    public RestoreArguments() => Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry };
+
+    public Command Command { get; }
+
+    /// <param name="withFlagsOfNode">Makes the options for a source.</param>
+    public Invocation Read(ParseResult result, Func<string, RestoreOptions> withFlagsOfNode)
+    {
+        var (toTime, beforeEntry) = (result.GetValue(_toTime), result.GetValue(_beforeEntry));
+        var (timeMs, index) = (0L, 0UL);
+        var problem = ValueParsers.Entry(result.GetValue(_skipEntry) ?? "", out var skipped) is { } noEntry ? $"--skip-entry: {noEntry}"
+            : toTime is not null && beforeEntry is not null ? "--to-time and --before-entry each name the end of the restore: give one of them"
+            : toTime is not null && ValueParsers.Time(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
+            : beforeEntry is not null && !(ulong.TryParse(beforeEntry, NumberStyles.None, CultureInfo.InvariantCulture, out index) && index > 0)
+                ? $"--before-entry: '{beforeEntry}' is no index of an entry, such as 120"
+            : null;
+        return problem is not null ? new Invocation.Refuse(problem) : new Invocation.Restore(withFlagsOfNode(result.GetRequiredValue(_from)) with
+        {
+            ToTimeMs = toTime is null ? null : timeMs,
+            BeforeEntry = beforeEntry is null ? null : index,
+            SkippedEntry = skipped,
+        });
+    }
+}

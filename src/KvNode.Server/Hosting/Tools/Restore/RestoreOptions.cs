@@ -1,0 +1,20 @@
+using KvNode.Raft;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The arguments of <c>kvnode restore</c>.</summary>
+/// <param name="From">An archive, a <c>state.bin</c> or its directory, or <c>-</c> for standard input.</param>
+/// <param name="Advertise">The new node's address.</param>
+internal sealed record RestoreOptions(string From, string DataDirectory, string LogDirectory, string Advertise)
+{
+    /// <summary><c>--to-time</c>, in milliseconds since 1970: entries with a later time are left out.</summary>
+    public long? ToTimeMs { get; init; }
+
+    /// <summary><c>--before-entry</c>: the first entry that is left out.</summary>
+    public ulong? BeforeEntry { get; init; }
+
+    /// <summary><c>--skip-entry</c>; default: none.</summary>
+    public EntryId SkippedEntry { get; init; }
+
+    public int WriteBufferBytes { get; init; } = (int)Limits.WriteBufferBytes.Default;
+}

@@ -1,0 +1,106 @@
+using System.Globalization;
+using KvNode.Native;
+using KvNode.Raft.Engine;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The directories that a restore fills. No node starts on them from <see cref="Begin"/> to <see cref="Finish"/>.</summary>
+/// <remarks>PERSISTED: for so long the data directory has an empty file <c>restoring-ID</c>, with the new node's id in hexadecimal. A later
+/// restore deletes what it finds beside that file, unless it belongs to a node with another id.</remarks>
+internal sealed class RestoreTarget(string dataDirectory, string logDirectory) : IDisposable
+{
+    private const string MarkPrefix = "restoring-";
+
+    private DirectoryLock? _logLock;
+
+    public string DataDirectory => dataDirectory;
+
+    public string LogDirectory => logDirectory;
+
+    /// <summary>Known after <see cref="Begin"/>.</summary>
+    public ulong NodeId { get; private set; }
+
+    private string Mark => Path.Combine(dataDirectory, $"{MarkPrefix}{NodeId:x16}");
+
+    /// <exception cref="InvalidDataException">The directory holds a part of a restore.</exception>
+    public static void RefuseUnfinished(string dataDirectory)
+    {
+        if (MarkedNode(dataDirectory) != 0)
+        {
+            throw new InvalidDataException($"a restore into '{dataDirectory}' has not finished. If it does not run any more, run kvnode restore again");
+        }
+    }
+
+    /// <summary>Changes nothing.</summary>
+    /// <exception cref="CannotCreateException">A directory holds data of a node.</exception>
+    public void RequireUnused()
+    {
+        var node = MarkedNode(dataDirectory);
+        var found = ClusterRestore.FindOtherNode(dataDirectory, logDirectory, node)
+            ?? (node == 0 && StoreFiles().Length > 0 ? Store.FolderIn(dataDirectory) : null);
+        if (found is not null)
+        {
+            throw new CannotCreateException($"'{found}' is data of a node, and a restore replaces none. Name new directories, or move the old ones away");
+        }
+    }
+
+    /// <summary>Makes and marks the directories, and deletes the remains of an earlier restore.</summary>
+    /// <exception cref="DirectoryLockedException">A node or another restore runs on them.</exception>
+    public void Begin()
+    {
+        NodeOptions.CreateDirectories(dataDirectory, logDirectory);
+        using var dataLock = DirectoryLock.Acquire(dataDirectory);
+        _logLock = NodeOptions.IsSameDirectory(dataDirectory, logDirectory) ? null : DirectoryLock.Acquire(logDirectory);
+        RequireUnused();
+        NodeId = MarkedNode(dataDirectory) is not 0 and var earlier ? earlier : ClusterRestore.NewNodeId();
+        File.WriteAllBytes(Mark, []);
+        Libc.SyncDirectory(dataDirectory);
+        DeleteFiles();
+    }
+
+    /// <summary>All files are durable, and the caller holds the data directory's lock.</summary>
+    public void Finish()
+    {
+        foreach (var directory in (ReadOnlySpan<string>)[logDirectory, dataDirectory])
+        {
+            // The restore may have made the directory.
+            Libc.SyncDirectory(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory))) ?? directory);
+        }
+
+        File.Delete(Mark);
+        Libc.SyncDirectory(dataDirectory);
+    }
+
+    /// <summary>Gives the disk's space back after a failure. The mark stays, so that no node starts without the data.</summary>
+    public void Abandon()
+    {
+        try
+        {
+            using var dataLock = DirectoryLock.Acquire(dataDirectory);
+            if (File.Exists(Mark))
+            {
+                DeleteFiles();
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The caller reports the first failure, and the next restore deletes the rest.
+        }
+    }
+
+    public void Dispose() => _logLock?.Dispose();
+
+    /// <returns>0: there is no mark.</returns>
+    private static ulong MarkedNode(string dataDirectory) =>
+        Directory.Exists(dataDirectory) && Directory.GetFiles(dataDirectory, MarkPrefix + "*") is [var mark, ..]
+            && ulong.TryParse(Path.GetFileName(mark)[MarkPrefix.Length..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var node) ? node : 0;
+
+    private string[] StoreFiles() => Directory.Exists(Store.FolderIn(dataDirectory)) ? Directory.GetFiles(Store.FolderIn(dataDirectory)) : [];
+
+    private void DeleteFiles()
+    {
+        ClusterRestore.DeleteFiles(dataDirectory, logDirectory);
+        Array.ForEach(StoreFiles(), File.Delete);
+    }
+}

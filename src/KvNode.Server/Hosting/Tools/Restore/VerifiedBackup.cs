@@ -1,0 +1,83 @@
+using KvNode.Commands;
+using KvNode.Commands.Types;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using KvNode.Storage;
+using KvNode.Storage.Snapshots;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>A <c>state.bin</c> that has been read to its last checksum, and that this program can go on from.</summary>
+internal sealed class VerifiedBackup
+{
+    private const int CopyBytes = 256 * 1024;
+
+    private readonly Func<Stream> _open;
+    private readonly long _bytes;
+    private readonly InstallManifest _manifest;
+
+    /// <param name="open">Gives the bytes from their beginning. It is called here, and once more by <see cref="Install"/>.</param>
+    /// <exception cref="SnapshotFormatException">The bytes are damaged.</exception>
+    /// <exception cref="LevelTooLowException">A newer program has written them.</exception>
+    public VerifiedBackup(Func<Stream> open, long bytes, TextWriter output)
+    {
+        (_open, _bytes) = (open, bytes);
+        using var input = open();
+        using var counted = new CountedInput(input, new RestoreProgress(output, "verifying the backup", bytes, "bytes"));
+        using var reader = new SnapshotReader(counted, DataTypes.Layouts);
+        var header = reader.Header;
+        if (header.Index == 0)
+        {
+            throw new SnapshotFormatException("the backup is from before its cluster's first entry, and holds nothing to restore");
+        }
+
+        // Release 0.1.0 had its own format for the engine's bytes. A new cluster needs nothing of them.
+        var engineState = header.IsFirstFormat ? default : header.EngineState;
+        _manifest = new InstallManifest
+        {
+            Index = header.Index,
+            Term = header.Term,
+            EngineState = engineState,
+            UsesSecondLevelForms = ClusterRestore.LevelIn(engineState.Span, ClusterLevel.OfThisProgram) >= ClusterLevel.Second,
+            TakesFirstFormat = true,
+        };
+        ClockMs = header.ClockMs;
+        while (reader.MoveNext())
+        {
+            // The last step verifies all.
+        }
+    }
+
+    /// <summary>The last entry in it.</summary>
+    public EntryId Position => new(_manifest.Term, _manifest.Index);
+
+    /// <summary>The cluster's time at that entry.</summary>
+    public long ClockMs { get; }
+
+    /// <summary>Makes it the store's state, as a node does with a snapshot of its leader.</summary>
+    public void Install(Store store, TextWriter output)
+    {
+        using var input = _open();
+        using var counted = new CountedInput(input, new RestoreProgress(output, "installing the backup", _bytes, "bytes"));
+        using var install = StoreInstall.Begin(store, _manifest);
+        var buffer = new byte[CopyBytes];
+        while (counted.Read(buffer) is > 0 and var count)
+        {
+            install.Write(buffer.AsSpan(0, count));
+        }
+
+        install.Commit();
+    }
+
+    private sealed class CountedInput(Stream input, RestoreProgress progress) : InputStream
+    {
+        private long _done;
+
+        public override int Read(Span<byte> buffer)
+        {
+            var count = input.Read(buffer);
+            progress.Note(_done += count);
+            return count;
+        }
+    }
+}
