@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Raft;
 using KvNode.Raft.Transport;
 using Microsoft.Extensions.Logging;
 
@@ -12,5 +13,12 @@ internal static class HostParts
         public ILogger Logger => host.Part<ILogger>()!;
 
         public TlsMaterial? Tls => host.Part<TlsMaterial>();
+
+        public NodeStatus RaftStatus => host.Part<IConsensusEngine>()!.Status;
+
+        public IShardTransport? ShardTransport => host.Part<IShardTransport>();
+
+        /// <summary>Ends the process at once, with the message and the exit code of the cause.</summary>
+        public void Fail(Exception cause) => host.Part<Action<Exception>>()!(cause);
     }
 }

@@ -101,6 +101,36 @@ internal static class TransferLimits
     /// <summary>The longest address that a replica may give itself.</summary>
     public const int ReplicaHostBytesMax = 255;
 
+    /// <summary>Shards of one Redis Cluster.</summary>
+    public const int ShardsMax = 1_000;
+
+    /// <summary>Commands of one connection between shards that have begun, and whose replies have not left.</summary>
+    public const int ShardCommandsInFlightMax = 64;
+
+    /// <summary>A command or a reply between shards. It holds a message of the greatest length.</summary>
+    public const int ShardCommandBytesMax = 640 * MiB;
+
+    /// <summary>A shard answers the question for its record after so long, if the record does not change.</summary>
+    public const int ShardPollMilliseconds = 1_000;
+
+    /// <summary>After so long without an answer, a leader tries the next member of the other shard.</summary>
+    public const int ShardAnswerMilliseconds = 2_000;
+
+    /// <summary>A shard of which no leader has answered for so long is marked <c>fail</c>. An election takes less.</summary>
+    public const int ShardSilenceMilliseconds = 5_000;
+
+    /// <summary>CLUSTER MEET, FORGET and ADDSLOTS give up after so long.</summary>
+    public const int ShardChangeMilliseconds = 30_000;
+
+    /// <summary>Users, functions, scripts and settings that CLUSTER MEET copies, in one entry.</summary>
+    public const int ShardSharedBytesMax = 128 * MiB;
+
+    /// <summary>Messages of PUBLISH that wait for one other shard; one of any length always. Further ones are dropped.</summary>
+    public const int ShardMessagesWaitingBytesMax = 32 * MiB;
+
+    /// <summary>Such messages in one entry of the other shard.</summary>
+    public const int ShardMessagesEntryBytes = 256 * KiB;
+
     /// <summary>Mirrors of one cluster. Each write compares its keys with their prefixes.</summary>
     public const int MirrorsMax = 16;
 

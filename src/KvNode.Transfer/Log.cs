@@ -30,6 +30,30 @@ internal static partial class TransferLog
         "The Sentinel at {Address} takes this node for a replica of its Redis, and its order was refused. After the switch, SENTINEL RESET there makes it forget the node")]
     public static partial void SentinelRefused(ILogger logger, string address);
 
+    [LoggerMessage(6050, LogLevel.Information, "This cluster is now shard {Shard} of the Redis Cluster at {Address}, with its users, functions, scripts and settings")]
+    public static partial void ShardJoined(ILogger logger, string shard, string address);
+
+    [LoggerMessage(6051, LogLevel.Information, "Linked with shard {Shard} at {Address}")]
+    public static partial void ShardLinked(ILogger logger, string shard, string address);
+
+    [LoggerMessage(6052, LogLevel.Warning, "Shard {Shard} is marked as failed: {Reason}")]
+    public static partial void ShardSilent(ILogger logger, string shard, string reason);
+
+    [LoggerMessage(6053, LogLevel.Warning, "Shard {Shard} is forgotten")]
+    public static partial void ShardForgotten(ILogger logger, string shard);
+
+    [LoggerMessage(6054, LogLevel.Warning, "This cluster is no shard any more, and serves no slot: {Reason}. Its keys stay hidden until CLUSTER ADDSLOTSRANGE")]
+    public static partial void ShardLeft(ILogger logger, string reason);
+
+    [LoggerMessage(6055, LogLevel.Warning, "This shard was recovered or restored, and serves no slot until all other shards have answered: {Reason}")]
+    public static partial void ShardSuspended(ILogger logger, string reason);
+
+    [LoggerMessage(6056, LogLevel.Warning, "This shard serves {Kept} slots again. It has given up {GivenUp} that other shards have, and {Unowned} have no owner")]
+    public static partial void ShardResumed(ILogger logger, int kept, int givenUp, int unowned);
+
+    [LoggerMessage(6057, LogLevel.Warning, "Messages of PUBLISH do not reach shard {Shard}: {Count} are lost so far")]
+    public static partial void ShardMessagesLost(ILogger logger, string shard, long count);
+
     [LoggerMessage(2610, LogLevel.Warning, "Copying {Source} to its target: {Text}")]
     public static partial void SyncNote(ILogger logger, string source, string text);
 

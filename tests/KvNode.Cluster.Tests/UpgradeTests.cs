@@ -11,6 +11,18 @@ public sealed class UpgradeTests
     private const int NextLevel = Level + 1;
 
     [Fact]
+    public void ClustersOfDifferentLevelsDoNotMeet()
+    {
+        using var sharded = new ShardedCluster();
+        var (older, newer) = (sharded.Add(1).Nodes[0], sharded.Add(1).Nodes[0]);
+        newer.Program = Repository.NextNodeBinary;
+        newer.RestartWith();
+        sharded.WaitUntil(() => Text(newer, "raft_cluster_level") == $"{NextLevel}", "the level does not rise");
+        Assert.Contains("upgrade the older one", ShardedCluster.Meet(older, newer).Text, StringComparison.Ordinal);
+        Assert.Contains("upgrade the older one", ShardedCluster.Meet(newer, older).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void NodesAreUpgradedOneByOneUnderLoadAndTheNewCommandWorksWhenAllAre()
     {
         using var cluster = Harness.Cluster.Start(3);

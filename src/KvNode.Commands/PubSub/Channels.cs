@@ -56,6 +56,10 @@ internal sealed class Channels
     /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
     public IOtherNodes? Others { get; set; }
 
+    /// <summary>Takes the <see cref="PublishedMessage.Body"/> of each message for the other shards, and must not block. Null: this node passes none on.
+    /// The apply thread's.</summary>
+    public Action<ReadOnlySpan<byte>>? Relay { get; set; }
+
     /// <summary>This node gets no messages, but the other nodes do.</summary>
     public bool IsCutOff { get; set; }
 
@@ -81,6 +85,16 @@ internal sealed class Channels
             }
 
             return receivers;
+        }
+    }
+
+    /// <summary>Takes a message for the other shards. The <see cref="Relay"/> gets it with <see cref="Release"/>, unless it is undone. Apply thread.</summary>
+    public void PassOn(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
+    {
+        if (Relay is not null)
+        {
+            _applied.Add(new PublishedMessage(0) { IsForShards = true });
+            _applied[^1].Write(channel, message);
         }
     }
 
@@ -125,6 +139,16 @@ internal sealed class Channels
     /// <summary>Clients can see what was applied: the messages may reach them.</summary>
     public void Release()
     {
+        foreach (var published in _applied)
+        {
+            if (published.IsForShards)
+            {
+                Relay?.Invoke(published.Body);
+                published.Dispose();
+            }
+        }
+
+        _ = _applied.RemoveAll(static published => published.IsForShards);
         if (_applied.Count > 0)
         {
             _dispatcher.Take(_applied);

@@ -20,6 +20,9 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>Channel and message, as they stand at the end of what each subscriber gets.</summary>
     public ReadOnlySpan<byte> Body => _body is null ? default : _body.Written;
 
+    /// <summary>It is for the other shards, and has no topics.</summary>
+    public bool IsForShards { get; init; }
+
     /// <summary>Too much waits: its subscribers are cut off, so that they know that they have missed something.</summary>
     public bool IsLost { get; private set; }
 

@@ -20,6 +20,12 @@ internal static class FunctionStore
     // A library, and a function, cost so much beside their texts.
     private const int RecordBytes = 256;
 
+    /// <summary>The first letters of all its keys.</summary>
+    public static ReadOnlySpan<byte> Letters => "fmng"u8;
+
+    /// <summary>The first letter of the keys whose values name each function's source.</summary>
+    public static ReadOnlySpan<byte> LetterOfFunctions => "n"u8;
+
     private static ReadOnlySpan<byte> TotalsKey => "g"u8;
 
     /// <summary>Whether a key of the system's database is that of a library's source.</summary>
@@ -165,7 +171,7 @@ internal static class FunctionStore
         _ = view.Remove(KeyOf('m', library));
     }
 
-    public static void Clear(WriteView view) => SystemDatabase.RemoveAll(view, "fmng"u8);
+    public static void Clear(WriteView view) => SystemDatabase.RemoveAll(view, Letters);
 
     private static long CostOf(int sourceBytes, int recordBytes, int functions) =>
         sourceBytes + recordBytes + ((1L + functions) * RecordBytes);

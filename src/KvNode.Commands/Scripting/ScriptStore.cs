@@ -26,6 +26,23 @@ internal static class ScriptStore
     /// <summary>Whether a key of the system's database is that of a source.</summary>
     public static bool IsScript(ReadOnlySpan<byte> key) => key is [(byte)'s', ..];
 
+    /// <summary>The names and sources that SCRIPT LOAD has brought.</summary>
+    public static List<(byte[] Name, byte[] Source)> Loaded(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        using var records = view.Scan(new KeyRange { Start = "s"u8, End = "t"u8, HasEnd = true });
+        var loaded = new List<(byte[], byte[])>();
+        while (records.MoveNext())
+        {
+            if (records.Value.Join() is [ByLoad, .. var source])
+            {
+                loaded.Add((records.Key[1..].ToArray(), source.ToArray()));
+            }
+        }
+
+        return loaded;
+    }
+
     public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> name, out ReadOnlySpan<byte> source)
     {
         using var system = new SystemDatabase(view);

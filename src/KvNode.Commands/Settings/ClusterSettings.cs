@@ -266,7 +266,17 @@ internal sealed record ClusterSettings
     /// <summary>The hash of a password, or the hash itself: <c>#</c> and 64 digits.</summary>
     private static string PasswordRule(string text) => text is "" || PasswordHash.IsRule(text) ? text : "#" + PasswordHash.Of(Encoding.Latin1.GetBytes(text));
 
+    /// <summary>The settings of another shard at the same cluster level. The copies between other servers stay as they are here.</summary>
+    /// <param name="text">Made by <see cref="ToText"/>.</param>
+    public ClusterSettings WithShared(ReadOnlySpan<byte> text) => Parse(text) with { SyncPairs = SyncPairs, SyncOrders = SyncOrders };
+
     public void Save(WriteView view)
+    {
+        using var system = new SystemDatabase(view);
+        view.SetString(Key, ToText());
+    }
+
+    public byte[] ToText()
     {
         var text = new StringBuilder();
         foreach (var row in StoredRows)
@@ -277,8 +287,7 @@ internal sealed record ClusterSettings
             }
         }
 
-        using var system = new SystemDatabase(view);
-        view.SetString(Key, Encoding.Latin1.GetBytes(text.ToString()));
+        return Encoding.Latin1.GetBytes(text.ToString());
     }
 
     private static ClusterSettings Parse(ReadOnlySpan<byte> text)

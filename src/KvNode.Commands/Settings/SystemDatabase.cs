@@ -28,6 +28,23 @@ internal readonly ref struct SystemDatabase(KeyspaceView view)
         }
     }
 
+    /// <summary>Copies of the keys that begin with one of these letters, and of their values.</summary>
+    public static List<(byte[] Key, byte[] Value)> ReadAll(KeyspaceView view, ReadOnlySpan<byte> letters)
+    {
+        using var system = new SystemDatabase(view);
+        var records = new List<(byte[], byte[])>();
+        foreach (var letter in letters)
+        {
+            using var keys = view.Scan(new KeyRange { Start = [letter], End = [(byte)(letter + 1)], HasEnd = true });
+            while (keys.MoveNext())
+            {
+                records.Add((keys.Key.ToArray(), keys.Value.Join().ToArray()));
+            }
+        }
+
+        return records;
+    }
+
     public void Dispose() => _selected.Dispose();
 }
 

@@ -27,7 +27,7 @@ internal enum SlotState : byte
 /// <remarks>Each view has the table of its own moment. A state without a table is no shard: it serves all slots, and checks nothing.
 /// PERSISTED, little-endian, as the store's <see cref="PinnedRecord"/>:
 /// <code>
-/// table = epoch:u64 run ... shard ...
+/// table = epoch:u64 suspended:u8 run ... shard ...
 /// run   = slots:u16 state:u8 owner:u64        until all slots are there
 /// shard = id:u64 address                      by ascending id; the address in UTF-8 behind its length, 7 bits a byte
 /// </code></remarks>
@@ -37,17 +37,18 @@ internal sealed class SlotTable
     private readonly ulong[] _owners;
     private readonly ImmutableSortedDictionary<ulong, string> _addresses;
 
-    private SlotTable(SlotState[] states, ulong[] owners, ImmutableSortedDictionary<ulong, string> addresses, ulong epoch)
+    private SlotTable(SlotState[] states, ulong[] owners, ImmutableSortedDictionary<ulong, string> addresses, ulong epoch, bool isSuspended)
     {
-        (_states, _owners, _addresses, Epoch) = (states, owners, addresses, epoch);
-        Served = SlotsIn(SlotState.Served);
+        (_states, _owners, _addresses, Epoch, IsSuspended) = (states, owners, addresses, epoch, isSuspended);
+        Served = isSuspended ? SlotSet.Empty : SlotsIn(SlotState.Served);
+        ServesAll = Served.Count == ClusterSlots.Count;
         HasSealed = Array.IndexOf(states, SlotState.Sealed) >= 0;
         HasClosing = Array.IndexOf(states, SlotState.Closing) >= 0;
     }
 
     /// <summary>The table of a shard that has no slot, and knows no owner.</summary>
     public static SlotTable NoneServed { get; } =
-        new(new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count], ImmutableSortedDictionary<ulong, string>.Empty, epoch: 0);
+        new(new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count], ImmutableSortedDictionary<ulong, string>.Empty, epoch: 0, isSuspended: false);
 
     /// <summary>The table with which an existing cluster becomes the first shard.</summary>
     public static SlotTable AllServed { get; } = NoneServed.With(SlotSet.All, SlotState.Served);
@@ -55,9 +56,13 @@ internal sealed class SlotTable
     /// <summary>The epoch of this shard's claim to its slots.</summary>
     public ulong Epoch { get; }
 
+    /// <summary>The log may lack a hand-over, so no command runs for now. The states stay.</summary>
+    public bool IsSuspended { get; }
+
+    /// <summary>Empty while the table is suspended.</summary>
     public SlotSet Served { get; }
 
-    public bool ServesAll => Served.Count == ClusterSlots.Count;
+    public bool ServesAll { get; }
 
     public bool HasSealed { get; }
 
@@ -83,7 +88,8 @@ internal sealed class SlotTable
         using var reader = new BinaryReader(new MemoryStream(record.ToArray()));
         try
         {
-            var (epoch, states, owners) = (reader.ReadUInt64(), new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count]);
+            var (epoch, isSuspended) = (reader.ReadUInt64(), reader.ReadBoolean());
+            var (states, owners) = (new SlotState[ClusterSlots.Count], new ulong[ClusterSlots.Count]);
             for (int first = 0, slots; first < ClusterSlots.Count; first += slots)
             {
                 slots = reader.ReadUInt16();
@@ -97,7 +103,7 @@ internal sealed class SlotTable
                 addresses.Add(reader.ReadUInt64(), reader.ReadString());
             }
 
-            return new SlotTable(states, owners, addresses.ToImmutable(), epoch);
+            return new SlotTable(states, owners, addresses.ToImmutable(), epoch, isSuspended);
         }
         catch (Exception e) when (e is IOException or ArgumentException or FormatException)
         {
@@ -105,7 +111,7 @@ internal sealed class SlotTable
         }
     }
 
-    public bool Serves(int slot) => _states[slot] == SlotState.Served;
+    public bool Serves(int slot) => _states[slot] == SlotState.Served && !IsSuspended;
 
     public bool ServesKey(ReadOnlySpan<byte> key) => ServesAll || Serves(ClusterSlots.Of(key));
 
@@ -115,7 +121,7 @@ internal sealed class SlotTable
     public ulong OwnerOf(int slot) => _owners[slot];
 
     /// <summary>The slots for which MOVED points to this shard.</summary>
-    public SlotSet SlotsOf(ulong owner) => SlotSet.Where(slot => _owners[slot] == owner && !Serves(slot));
+    public SlotSet SlotsOf(ulong owner) => SlotSet.Where(slot => _owners[slot] == owner && _states[slot] != SlotState.Served);
 
     /// <returns>Null when the table has none.</returns>
     public string? AddressOf(ulong shard) => _addresses.GetValueOrDefault(shard);
@@ -130,14 +136,17 @@ internal sealed class SlotTable
             owners.AsSpan(first..(last + 1)).Fill(state == SlotState.Served ? 0 : owner);
         }
 
-        return new SlotTable(states, owners, _addresses, Epoch);
+        return new SlotTable(states, owners, _addresses, Epoch, IsSuspended);
     }
 
     /// <param name="address">The <c>host:port</c> that MOVED names for this shard; null forgets it.</param>
     public SlotTable WithAddress(ulong shard, string? address) =>
-        AddressOf(shard) == address ? this : new(_states, _owners, address is null ? _addresses.Remove(shard) : _addresses.SetItem(shard, address), Epoch);
+        AddressOf(shard) == address ? this
+        : new(_states, _owners, address is null ? _addresses.Remove(shard) : _addresses.SetItem(shard, address), Epoch, IsSuspended);
 
-    public SlotTable WithEpoch(ulong epoch) => new(_states, _owners, _addresses, epoch);
+    public SlotTable WithEpoch(ulong epoch) => new(_states, _owners, _addresses, epoch, IsSuspended);
+
+    public SlotTable WithSuspended(bool isSuspended) => new(_states, _owners, _addresses, Epoch, isSuspended);
 
     /// <summary>The entry's next command sees this table, and readers see it together with the entry's keys. Only entries of cluster level 2 may
     /// call it.</summary>
@@ -146,6 +155,7 @@ internal sealed class SlotTable
         using var record = new MemoryStream();
         using var writer = new BinaryWriter(record);
         writer.Write(Epoch);
+        writer.Write(IsSuspended);
         for (int first = 0, end = 1; first < ClusterSlots.Count; first = end++)
         {
             while (end < ClusterSlots.Count && _states[end] == _states[first] && _owners[end] == _owners[first])

@@ -20,7 +20,8 @@ internal sealed class RespClient : IDisposable
     private const int BufferBytes = 64 * 1024;
     private const int ReadBytesMin = 4096;
 
-    private readonly Socket _socket;
+    // Null: the caller has made the connection.
+    private readonly Socket? _socket;
     private readonly Stream _stream;
     private readonly ReplyScanner _scanner;
     private readonly RespWriter _commands = new() { BytesMax = int.MaxValue };
@@ -31,14 +32,17 @@ internal sealed class RespClient : IDisposable
     private int _end;
 
     private RespClient(Socket socket, bool hasTls, int replyBytesMax)
+        : this(hasTls ? new SslStream(new NetworkStream(socket, ownsSocket: true)) : new NetworkStream(socket, ownsSocket: true), replyBytesMax) => _socket = socket;
+
+    /// <summary>A client on a connection that the caller has made. It owns the stream.</summary>
+    public RespClient(Stream stream, int replyBytesMax)
     {
-        var stream = new NetworkStream(socket, ownsSocket: true);
-        (_socket, _stream, _scanner) = (socket, hasTls ? new SslStream(stream) : stream, new ReplyScanner(replyBytesMax));
+        (_stream, _scanner) = (stream, new ReplyScanner(replyBytesMax));
         _scanner.Begin(1);
     }
 
     /// <summary>The server has neither closed the idle connection nor sent anything.</summary>
-    public bool IsReady => _start == _end && !_socket.Poll(0, SelectMode.SelectRead);
+    public bool IsReady => _start == _end && _socket?.Poll(0, SelectMode.SelectRead) != true;
 
     /// <summary>Connects and logs in, with the timeout and the limits of a tool.</summary>
     /// <exception cref="IOException">There is no server, or it refuses the login.</exception>
@@ -66,16 +70,17 @@ internal sealed class RespClient : IDisposable
         var tls = address.HasTls ? address.Tls.Load(address.Host, problem => distrust = problem)
             : address.Tls == TlsOptions.None ? null
             : throw new IOException("cacert, cert, key and sni need an address that begins with rediss://");
-        var client = new RespClient(Dial(address), address.HasTls, replyBytesMax);
+        var socket = Dial(address);
+        var client = new RespClient(socket, address.HasTls, replyBytesMax);
         try
         {
             if (tls is not null)
             {
-                client._socket.ReceiveTimeout = client._socket.SendTimeout = ConnectMilliseconds;
+                socket.ReceiveTimeout = socket.SendTimeout = ConnectMilliseconds;
                 ((SslStream)client._stream).AuthenticateAsClient(tls);
             }
 
-            client._socket.ReceiveTimeout = client._socket.SendTimeout = timeoutMs;
+            socket.ReceiveTimeout = socket.SendTimeout = timeoutMs;
             return client;
         }
         catch (Exception e) when (e is AuthenticationException or IOException)

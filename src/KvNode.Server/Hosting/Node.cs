@@ -273,7 +273,7 @@ internal sealed class Node : IAsyncDisposable
             IsDebugAllowed = _options.IsDebugAllowed,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _security.Tls],
+            Parts = [_log, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
         };
         var services = new SessionServices(
             CommandTable.Default,

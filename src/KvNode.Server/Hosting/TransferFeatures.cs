@@ -5,6 +5,7 @@ using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Shards;
+using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
 #else
@@ -25,6 +26,7 @@ internal static class TransferFeatures
         Feature.Of<SyncFeature>(),
         Feature.Of<ReplicasFeature>(),
         Feature.Of<MirrorsFeature>(),
+        Feature.Of<RecordsFeature>(),
         Feature.Of<ShardsFeature>(),
     ];
 

@@ -71,7 +71,7 @@ internal static class MirrorLogCommands
             mirror = mirror with { Winner = MirrorWinner.Here };
         }
 
-        if (Problem(cx.Db, mirror) is { } problem)
+        if ((SlotTable.In(cx.Db) is null ? Problem(cx.Db, mirror) : "ERR a shard cannot have a mirror, because it has only a part of the keys") is { } problem)
         {
             cx.Reply.Error(Encoding.UTF8.GetBytes(problem));
             return;

@@ -66,6 +66,10 @@ internal static class SourceCommands
         {
             cx.Reply.Error(RespError.Syntax);
         }
+        else if (SlotTable.In(cx.Db) is not null)
+        {
+            cx.Reply.Error("ERR a shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8);
+        }
         else if (isChange && cx.State.Source.Current is null)
         {
             cx.Reply.Error("ERR The cluster follows no Redis"u8);

@@ -41,6 +41,8 @@ internal sealed record ClusterOptions
 /// <summary>Several nodes on loopback, each behind a proxy through which the others reach it. Killed on dispose.</summary>
 internal sealed class Cluster : IDisposable
 {
+    private const int NodesOfNeighborMax = 100;
+
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>Between the cluster's time as two nodes know it.</summary>
@@ -49,24 +51,36 @@ internal sealed class Cluster : IDisposable
     // Replaced as a whole: clients' threads read it while nodes come and go.
     private volatile ClusterNode[] _nodes = [];
     private readonly ClusterOptions _options;
+
+    // The clusters whose nodes have one numbering and one set of links; this one is among them.
+    private readonly List<Cluster> _neighbors;
     private int _slots;
 
     // Each child's output keeps threads of the pool waiting, two a node; the proxies must find others at once.
     static Cluster() => ThreadPool.SetMinThreads(64, 64);
 
-    private Cluster(ClusterOptions options) => _options = options;
+    private Cluster(ClusterOptions options, Cluster? beside)
+    {
+        (_options, _neighbors, Links) = (options, beside?._neighbors ?? [], beside?.Links ?? new LinkRules());
+        lock (_neighbors)
+        {
+            _slots = _neighbors.Count * NodesOfNeighborMax;
+            _neighbors.Add(this);
+        }
+    }
 
-    public LinkRules Links { get; } = new();
+    public LinkRules Links { get; }
 
     public IReadOnlyList<ClusterNode> Nodes => _nodes;
 
     public int[] Indices => [.. _nodes.Select(static node => node.Index)];
 
     /// <summary>Starts a cluster of so many voters.</summary>
-    public static Cluster Start(int nodes, ClusterOptions? options = null)
+    /// <param name="beside">Another cluster. <see cref="Links"/> then also has the ways between the nodes of both.</param>
+    public static Cluster Start(int nodes, ClusterOptions? options = null, Cluster? beside = null)
     {
         var clock = Stopwatch.StartNew();
-        var cluster = new Cluster(options ?? new ClusterOptions());
+        var cluster = new Cluster(options ?? new ClusterOptions(), beside);
         try
         {
             cluster.Add().Start();
@@ -322,7 +336,12 @@ internal sealed class Cluster : IDisposable
 
     private int? CallerOf(int port, int listener)
     {
-        var nodes = _nodes;
+        ClusterNode[] nodes;
+        lock (_neighbors)
+        {
+            nodes = [.. _neighbors.SelectMany(static cluster => cluster._nodes)];
+        }
+
         var pid = SocketOwners.Find(port, listener, nodes.Where(static node => node.Pid is not null).Select(static node => node.Pid!.Value));
         return pid is null ? null : Array.Find(nodes, node => node.Pid == pid)?.Index;
     }

@@ -190,9 +190,8 @@ public class CommandMemberTests
     public void CommandsThatChangeARedisClusterSayWhatToDoHere()
     {
         using var runner = InClusterMode();
-        Assert.Contains("--join", runner.Run("CLUSTER MEET 127.0.0.1 7000"), StringComparison.Ordinal);
         Assert.Contains("RAFT TRANSFER", runner.Run("CLUSTER FAILOVER"), StringComparison.Ordinal);
-        Assert.Contains("All slots belong to the leader", runner.Run("CLUSTER SETSLOT 5 STABLE"), StringComparison.Ordinal);
+        Assert.Contains("CLUSTER MIGRATESLOTS", runner.Run("CLUSTER SETSLOT 5 STABLE"), StringComparison.Ordinal);
         runner.Node.IsClusterMode = false;
         Assert.Equal("-ERR This instance has cluster support disabled\r\n", runner.Run("CLUSTER FAILOVER"));
         Assert.Equal("-ERR This instance has cluster support disabled\r\n", runner.Run("ASKING"));

@@ -44,6 +44,16 @@ public interface IPeerAcceptor
     void NoteRefused(EndPoint? remote, string reason);
 }
 
+/// <summary>Connections to nodes of any cluster that has the same secret or certificate authority. The hosts speak on them. Any thread.</summary>
+public interface IShardTransport
+{
+    /// <summary>Serves a caller that has proven itself, until the connection ends or the token is cancelled. Null: it is hung up on.</summary>
+    Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeShard { get; set; }
+
+    /// <exception cref="IOException">Nobody answers there, or one end refuses the other.</exception>
+    Task<(PeerChannel Channel, PeerIdentity Peer)> CallShardAsync(string address, CancellationToken cancellation);
+}
+
 /// <summary>
 /// The first bytes of a peer's connection. They tell it from a client's on the same port: no RESP command begins so, the first
 /// byte is not one of UTF-8, and there is no line end in them, so that a RESP reader could not have acted on a part of them.

@@ -16,6 +16,9 @@ internal enum PeerPurpose : byte
 
     /// <summary>One request and its reply. The only one open to nodes of no cluster.</summary>
     Control = 3,
+
+    /// <summary>RESP between the hosts of two nodes, which may be of different clusters.</summary>
+    Shard = 4,
 }
 
 /// <summary>Why a connection is not wanted. ON THE WIRE.</summary>
@@ -99,6 +102,8 @@ internal static class PeerHandshake
     // Release 0.1.0 has no cluster level. It sends 0 in its place, and hangs up on any other number.
     private const string FirstReleaseHint = " (a node of release 0.1.0 does that: this node waits until it is upgraded too)";
 
+    private const string ShardHint = " (a server that is no KvNode 1.1.0 or later does that, and so does one that differs in TLS)";
+
     private static ReadOnlySpan<byte> CallerLabel => "kvnode caller 1"u8;
 
     private static ReadOnlySpan<byte> CalledLabel => "kvnode called 1"u8;
@@ -113,7 +118,8 @@ internal static class PeerHandshake
         var helloBytes = Encode(hello);
         await channel.SendAsync(helloBytes, cancellation);
         var challenge = new byte[ChallengeBytes];
-        await ReceiveAsync(channel, challenge, cancellation, FirstReleaseHint + (security.Tls is null ? "" : CertificateHint));
+        var hint = hello.Purpose == PeerPurpose.Shard ? ShardHint : FirstReleaseHint;
+        await ReceiveAsync(channel, challenge, cancellation, hint + (security.Tls is null ? "" : CertificateHint));
         var called = DecodeChallenge(challenge, hello, security);
         if (!await IsOfOwnUserAsync(channel, security))
         {
@@ -207,12 +213,13 @@ internal static class PeerHandshake
             return PeerRefusal.NoCluster;
         }
 
-        if (caller.ClusterId != self.ClusterId && !(isControl && (caller.ClusterId == 0 || self.ClusterId == 0)))
+        var isOfCluster = hello.Purpose is PeerPurpose.Messages or PeerPurpose.Bulk;
+        if (caller.ClusterId != self.ClusterId && hello.Purpose != PeerPurpose.Shard && !(isControl && (caller.ClusterId == 0 || self.ClusterId == 0)))
         {
             return PeerRefusal.Cluster;
         }
 
-        if (!isControl && caller.NodeId == self.NodeId)
+        if (isOfCluster && caller.NodeId == self.NodeId)
         {
             return PeerRefusal.SameNode;
         }
@@ -296,7 +303,7 @@ internal static class PeerHandshake
             Encoding.UTF8.GetString(bytes[HelloFixedBytes..^CrcBytes]),
             bytes[15]);
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CrcBytes..]) != Crc32C.Of(bytes[..^CrcBytes])
-            || purpose is < PeerPurpose.Messages or > PeerPurpose.Control
+            || purpose is < PeerPurpose.Messages or > PeerPurpose.Shard
             || (purpose != PeerPurpose.Control && (caller.NodeId == 0 || caller.ClusterId == 0)))
         {
             throw new PeerProtocolException("a broken hello");
@@ -344,7 +351,7 @@ internal static class PeerHandshake
             throw new PeerRefusedException(PeerRefusal.WrongNode, "another node answers there");
         }
 
-        if (hello.Purpose != PeerPurpose.Control && called.ClusterId != hello.Caller.ClusterId)
+        if (hello.Purpose is PeerPurpose.Messages or PeerPurpose.Bulk && called.ClusterId != hello.Caller.ClusterId)
         {
             throw new PeerRefusedException(PeerRefusal.Cluster, "a node of another cluster answers there");
         }

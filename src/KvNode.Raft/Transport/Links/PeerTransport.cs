@@ -5,7 +5,7 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Transport;
 
 /// <summary>Peers over TCP: calls them, is called by them through the listener, sends, receives.</summary>
-internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
+internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTransport
 {
     private readonly TransportOptions _options;
     private readonly NoticeBoard _board;
@@ -37,6 +37,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
         _handshakes = new HandshakeRoom(TransportLimits.HandshakesMax, options);
         _ticks = options.Time.CreateTimer(_ => Tick(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
+
+    public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeShard { get; set; }
 
     private PeerIdentity Self => Volatile.Read(ref _self);
 
@@ -174,6 +176,9 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
             throw new TransportException($"{address}: {e.Message}", e) { MayHaveArrived = mayHaveArrived };
         }
     }
+
+    public Task<(PeerChannel Channel, PeerIdentity Peer)> CallShardAsync(string address, CancellationToken cancellation) =>
+        _dialer.CallAsync(address, new PeerHello(Self, PeerPurpose.Shard, Expected: 0), cancellation);
 
     public async ValueTask<SnapshotVerdict> SendSnapshotAsync(
         ulong peer, SnapshotOffer offer, ISnapshotSource source, CancellationToken cancellation)
@@ -322,7 +327,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
 
     private PeerRefusal Admit(PeerHello hello)
     {
-        if (hello.Purpose == PeerPurpose.Control)
+        if (hello.Purpose is PeerPurpose.Control or PeerPurpose.Shard)
         {
             return PeerRefusal.None;
         }
@@ -377,6 +382,12 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor
             NoteMoved(hello.Caller);
             await ControlExchange.AnswerAsync(
                 channel, _sink!, hello.Caller, Self.ClusterId, _options, _stopping.Token);
+            return;
+        }
+
+        if (hello.Purpose == PeerPurpose.Shard)
+        {
+            await (ServeShard?.Invoke(channel, hello.Caller, _stopping.Token) ?? Task.CompletedTask);
             return;
         }
 

@@ -3,19 +3,17 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>CLUSTER's subcommands that change a Redis Cluster. Each refuses, and says how KvNode does it.</summary>
+/// <summary>CLUSTER's subcommands that change a Redis Cluster in ways that shards do not have. Each refuses, and says how KvNode does it.</summary>
 internal static class ClusterAdminCommands
 {
     private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
 
-    private const string SlotsStay = "All slots belong to the leader, and all nodes have all keys. There is nothing to move.";
-    private const string EpochIsTerm = "The epoch is the term of the cluster. It rises when a leader is elected.";
+    private const string SlotsStay = "Slots move as a whole, with their keys: CLUSTER MIGRATESLOTS does that, and so does valkey-cli with --cluster-use-atomic-slot-migration.";
+    private const string EpochIsTerm = "The epoch rises by itself: when a shard gets slots, or when a cluster that is no shard elects a leader.";
 
     /// <summary>Subcommands for the container CLUSTER.</summary>
     public static CommandSpec[] Subcommands { get; } =
     [
-        Refuse("ADDSLOTS", -3, "slot [slot ...]", SlotsStay),
-        Refuse("ADDSLOTSRANGE", -4, "start-slot end-slot [start-slot end-slot ...]", SlotsStay, since: "7.0.0"),
         Refuse("DELSLOTS", -3, "slot [slot ...]", SlotsStay),
         Refuse("DELSLOTSRANGE", -4, "start-slot end-slot [start-slot end-slot ...]", SlotsStay, since: "7.0.0"),
         Refuse("FLUSHSLOTS", 2, "", SlotsStay),
@@ -23,8 +21,6 @@ internal static class ClusterAdminCommands
         Refuse("BUMPEPOCH", 2, "", EpochIsTerm, tip: "nondeterministic_output"),
         Refuse("SET-CONFIG-EPOCH", 3, "config-epoch", EpochIsTerm),
         Refuse("FAILOVER", -2, "[FORCE | TAKEOVER]", "RAFT TRANSFER makes another node the leader. If the leader fails, the others elect one."),
-        Refuse("MEET", -4, "ip port [cluster-bus-port]", "An empty node joins when it starts with --join. RAFT SERVER ADD adds one that waits."),
-        Refuse("FORGET", 3, "node-id", "RAFT SERVER REMOVE removes a node from the cluster."),
         Refuse("REPLICATE", 3, "node-id", "All nodes follow the leader already."),
         Refuse("RESET", -2, "[HARD | SOFT]", "RAFT SERVER REMOVE removes a node. It can join again with a new directory.",
             flags: CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale),

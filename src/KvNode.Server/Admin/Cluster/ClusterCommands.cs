@@ -1,13 +1,14 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>As much of Redis Cluster as its clients need to find the leader: one shard of all slots, the leader its master, the other members
-/// its replicas. Before there was a leader there is no shard. Only a node with <c>--cluster-mode</c> or <c>--follower moved</c> answers: a client
+/// <summary>The <see cref="ClusterLayout"/> as Redis Cluster's clients read it: the leader of a shard is its master, and the other members
+/// are replicas. Before there was a leader there is no shard. Only a node with <c>--cluster-mode</c> or <c>--follower moved</c> answers: a client
 /// that takes a plain node for a Redis Cluster refuses MGET over keys of several slots.</summary>
 internal static class ClusterCommands
 {
@@ -18,7 +19,7 @@ internal static class ClusterCommands
             Since = "3.0.0",
             Subcommands = Subcommands(),
         },
-        new LocalCommand("ASKING", 1, CommandFlags.Fast, "cluster", "Does nothing: no slot ever moves between nodes.",
+        new LocalCommand("ASKING", 1, CommandFlags.Fast, "cluster", "Does nothing: a slot moves as a whole, so no reply is `-ASK`.",
             InClusterMode((ref LocalContext cx) => cx.Reply.Ok()))
         {
             Since = "3.0.0",
@@ -30,10 +31,10 @@ internal static class ClusterCommands
     [
         View("CLUSTER|INFO", "Returns the cluster's state as text.", ForClusterClients(Info)),
         View("CLUSTER|LINKS", "Lists this node's connections to the others.", InClusterMode(Links), since: "7.0.0"),
-        View("CLUSTER|NODES", "Returns the members as text, one a line.", ForClusterClients(Nodes)),
-        View("CLUSTER|SHARDS", "Returns the one shard and its nodes, or nothing before there was a leader.", ForClusterClients(Shards),
+        View("CLUSTER|NODES", "Returns the members of all shards as text, one a line.", ForClusterClients(Nodes)),
+        View("CLUSTER|SHARDS", "Returns the shards with their slots and nodes.", ForClusterClients(Shards),
             since: "7.0.0"),
-        View("CLUSTER|SLOTS", "Returns the one range of slots and its nodes, or nothing before there was a leader.", ForClusterClients(Slots)),
+        View("CLUSTER|SLOTS", "Returns the ranges of slots and their nodes.", ForClusterClients(Slots)),
         Replicas("CLUSTER|REPLICAS", "5.0.0"),
         Replicas("CLUSTER|SLAVES", "3.0.0"),
         new LocalCommand("CLUSTER|COUNT-FAILURE-REPORTS", 3, CommandFlags.Admin | CommandFlags.Stale, "cluster",
@@ -49,7 +50,7 @@ internal static class ClusterCommands
             Complexity = "O(N) where N is the length of the key.",
         },
         new LocalCommand("CLUSTER|MYID", 2, CommandFlags.Stale, "cluster", "Returns this node's id.",
-            ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, IdOf(cx.Control.Status.NodeId)))),
+            ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, ShardMember.TextOf(cx.Control.Status.NodeId, SlotTable.Of(cx.Node.Store) is not null)))),
         .. SlotKeyCommands.Subcommands,
         .. ClusterAdminCommands.Subcommands,
         new LocalCommand("CLUSTER|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, "cluster", "Prints this help.",
@@ -68,7 +69,7 @@ internal static class ClusterCommands
         };
 
     private static LocalCommand Replicas(string name, string since) =>
-        new(name, 3, CommandFlags.Admin | CommandFlags.Stale, "cluster", "Returns the other members as text, one a line.",
+        new(name, 3, CommandFlags.Admin | CommandFlags.Stale, "cluster", "Returns the other members of a shard as text, one a line.",
             InClusterMode(Replicas))
         {
             Syntax = "node-id",
@@ -101,98 +102,104 @@ internal static class ClusterCommands
 
     private static void Info(ref LocalContext cx)
     {
-        var status = cx.Control.Status;
-        var (state, slots) = status.LeaderId != 0 ? ("ok", ClusterSlots.Count) : ("fail", 0);
+        var layout = new ClusterLayout(cx.Control);
+        var ranges = layout.Ranges.FindAll(range => layout.HasLeader || !ReferenceEquals(range.Shard, layout.Own));
+        var slots = ranges.Sum(static range => range.Slots.Last - range.Slots.First + 1);
+        var failed = ranges.Where(static range => range.Shard.IsFailed).Sum(static range => range.Slots.Last - range.Slots.First + 1);
         var text = new StringBuilder();
-        text.Append(CultureInfo.InvariantCulture, $"cluster_state:{state}\r\ncluster_slots_assigned:{slots}\r\n");
-        text.Append(CultureInfo.InvariantCulture, $"cluster_slots_ok:{slots}\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:0\r\n");
-        text.Append(CultureInfo.InvariantCulture, $"cluster_known_nodes:{status.Members.Count}\r\n");
-        text.Append(CultureInfo.InvariantCulture, $"cluster_size:{(slots > 0 ? 1 : 0)}\r\n");
-        text.Append(CultureInfo.InvariantCulture, $"cluster_current_epoch:{status.Term}\r\ncluster_my_epoch:{status.Term}\r\n");
+        var to = new InfoFields(text);
+        to.Add("cluster_state", layout.HasLeader && !layout.Own.IsFailed && slots > 0 ? "ok" : "fail");
+        to.Add("cluster_slots_assigned", slots);
+        to.Add("cluster_slots_ok", slots - failed);
+        to.Add("cluster_slots_pfail", 0);
+        to.Add("cluster_slots_fail", failed);
+        to.Add("cluster_known_nodes", layout.Shards.Sum(static shard => shard.Members.Length));
+        to.Add("cluster_size", ranges.DistinctBy(static range => range.Shard.Id).Count());
+        to.Add("cluster_current_epoch", layout.Shards.Max(static shard => shard.Epoch));
+        to.Add("cluster_my_epoch", layout.Own.Epoch);
         cx.Reply.VerbatimText(Encoding.ASCII.GetBytes(text.ToString()));
     }
 
     private static void Nodes(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Control);
+        var layout = new ClusterLayout(cx.Control);
+        var ranges = layout.RangesByShard();
         var text = new StringBuilder();
-        foreach (var member in LeaderFirst(status))
+        foreach (var shard in layout.Shards)
         {
-            text.Append(LineOf(member, status)).Append('\n');
+            foreach (var member in shard.Members)
+            {
+                var slots = member.Id == shard.Leader ? ranges[shard.Id] : [];
+                text.Append(LineOf(member, shard, layout)).AppendJoin("", slots.Select(static range => range.First == range.Last ? $" {range.First}" : $" {range}")).Append('\n');
+            }
         }
 
         cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
     }
 
-    private static string LineOf(RaftMember member, NodeStatus status)
+    /// <summary>A line of CLUSTER NODES without its slots.</summary>
+    private static string LineOf(ShardMember member, KnownShard shard, ClusterLayout layout)
     {
-        var leads = member.Id == status.LeaderId;
-        var flags = (member.Id == status.NodeId ? "myself," : "") + (leads ? "master" : "slave") + (IsReachable(member, status) ? "" : ",fail");
-        var master = leads || status.LeaderId == 0 ? "-" : IdOf(status.LeaderId);
-        var link = IsReachable(member, status) ? "connected" : "disconnected";
-        var slots = leads ? " 0-16383" : "";
-        return string.Create(
-            CultureInfo.InvariantCulture, $"{IdOf(member.Id)} {member.Address}@0 {flags} {master} 0 0 {status.Term} {link}{slots}");
+        var (leads, isReachable) = (member.Id == shard.Leader, layout.IsReachable(member, shard));
+        var flags = (member.Id == layout.NodeId && ReferenceEquals(shard, layout.Own) ? "myself," : "") + (leads ? "master" : "slave") + (isReachable ? "" : ",fail");
+        var master = leads || shard.Leader == 0 ? "-" : layout.IdOf(shard.Leader);
+        var link = isReachable ? "connected" : "disconnected";
+        return string.Create(CultureInfo.InvariantCulture, $"{layout.IdOf(member.Id)} {member.Address}@0 {flags} {master} 0 0 {shard.Epoch} {link}");
     }
 
     private static void Replicas(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Control);
-        if (!TryFindNode(ref cx, status, out var node))
+        var layout = new ClusterLayout(cx.Control);
+        if (FindShard(ref cx, layout, out var node) is not { } shard)
         {
             return;
         }
 
-        if (node.Id != status.LeaderId)
+        if (node != shard.Leader)
         {
             cx.Reply.Error("ERR The specified node is not a master"u8);
             return;
         }
 
-        var replicas = LeaderFirst(status)[1..];
-        cx.Reply.ArrayHeader(replicas.Count);
-        foreach (var replica in replicas)
-        {
-            Bulk(cx.Reply, LineOf(replica, status));
-        }
+        cx.Reply.Bulks(shard.Members.Skip(1).Select(replica => LineOf(replica, shard, layout)), Encoding.UTF8);
     }
 
     private static void CountReports(ref LocalContext cx)
     {
-        if (TryFindNode(ref cx, cx.Control.Status, out _))
+        if (FindShard(ref cx, new ClusterLayout(cx.Control), out _) is not null)
         {
             cx.Reply.Integer(0);
         }
     }
 
-    /// <summary>The node that the command names; false after the error has been written.</summary>
-    private static bool TryFindNode(ref LocalContext cx, NodeStatus status, out RaftMember node)
+    /// <summary>The shard of the node that the command names; null after the error has been written.</summary>
+    private static KnownShard? FindShard(ref LocalContext cx, ClusterLayout layout, out ulong node)
     {
-        var id = Encoding.ASCII.GetString(cx.Args[2]);
-        foreach (var member in status.Members)
+        var id = node = ShardMember.IdOf(Encoding.ASCII.GetString(cx.Args[2]));
+        var found = Array.Find(layout.Shards, shard => Array.Exists(shard.Members, member => member.Id == id));
+        if (found is null)
         {
-            if (id.Equals(IdOf(member.Id), StringComparison.OrdinalIgnoreCase))
-            {
-                node = member;
-                return true;
-            }
+            RespError.Quoting(cx.Reply, "ERR Unknown node "u8, cx.Args[2], isQuoted: false);
         }
 
-        node = default;
-        RespError.Quoting(cx.Reply, "ERR Unknown node "u8, cx.Args[2], isQuoted: false);
-        return false;
+        return found;
     }
 
+    /// <summary>A leader also has a link to the leader of each other shard.</summary>
     private static void Links(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Control);
-        var others = LeaderFirst(status).FindAll(member => member.Id != status.NodeId && IsReachable(member, status));
-        cx.Reply.ArrayHeader(others.Count);
-        foreach (var member in others)
+        var layout = new ClusterLayout(cx.Control);
+        ulong[] others =
+        [
+            .. layout.Own.Members.Where(member => member.Id != layout.NodeId && member.IsReachable).Select(static member => member.Id),
+            .. cx.Node.IsLeader ? layout.Shards.Skip(1).Where(static shard => !shard.IsFailed).Select(static shard => shard.Leader) : [],
+        ];
+        cx.Reply.ArrayHeader(others.Length);
+        foreach (var node in others)
         {
             cx.Reply.MapHeader(6);
             cx.Reply.Pair("direction"u8, "to");
-            cx.Reply.Pair("node"u8, IdOf(member.Id));
+            cx.Reply.Pair("node"u8, layout.IdOf(node));
             cx.Reply.Pair("create-time"u8, 0);
             cx.Reply.Pair("events"u8, "r");
             cx.Reply.Pair("send-buffer-allocated"u8, 0);
@@ -202,90 +209,64 @@ internal static class ClusterCommands
 
     private static void Slots(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Control);
-        var reply = cx.Reply;
-        if (status.LeaderId == 0)
+        var (layout, reply) = (new ClusterLayout(cx.Control), cx.Reply);
+        reply.ArrayHeader(layout.Ranges.Count);
+        foreach (var (slots, shard) in layout.Ranges)
         {
-            reply.ArrayHeader(0);
-            return;
-        }
-
-        // Clients would try to connect to the others.
-        var members = LeaderFirst(status).FindAll(member => member.Id == status.LeaderId || IsReachable(member, status));
-        reply.ArrayHeader(1);
-        reply.ArrayHeader(2 + members.Count);
-        reply.Integer(0);
-        reply.Integer(ClusterSlots.Count - 1);
-        foreach (var member in members)
-        {
-            var (host, port) = Split(member.Address);
-            reply.ArrayHeader(4);
-            Bulk(reply, host);
-            reply.Integer(port);
-            Bulk(reply, IdOf(member.Id));
-            reply.MapHeader(0);
+            // Clients would try to connect to the others.
+            var members = Array.FindAll(shard.Members, member => member.Id == shard.Leader || layout.IsReachable(member, shard));
+            reply.ArrayHeader(2 + members.Length);
+            reply.Integer(slots.First);
+            reply.Integer(slots.Last);
+            foreach (var member in members)
+            {
+                var (host, port) = Split(member.Address);
+                reply.ArrayHeader(4);
+                Bulk(reply, host);
+                reply.Integer(port);
+                Bulk(reply, layout.IdOf(member.Id));
+                reply.MapHeader(0);
+            }
         }
     }
 
     private static void Shards(ref LocalContext cx)
     {
-        var status = StatusOf(cx.Control);
-        var reply = cx.Reply;
-        if (status.LeaderId == 0)
+        var (layout, reply) = (new ClusterLayout(cx.Control), cx.Reply);
+        var (shards, ranges) = (Array.FindAll(layout.Shards, static shard => shard.Leader != 0), layout.RangesByShard());
+        reply.ArrayHeader(shards.Length);
+        foreach (var shard in shards)
         {
-            reply.ArrayHeader(0);
-            return;
-        }
+            reply.MapHeader(2);
+            reply.Bulk("slots"u8);
+            reply.ArrayHeader(2 * ranges[shard.Id].Count());
+            foreach (var (first, last) in ranges[shard.Id])
+            {
+                reply.Integer(first);
+                reply.Integer(last);
+            }
 
-        var members = LeaderFirst(status);
-        reply.ArrayHeader(1);
-        reply.MapHeader(2);
-        reply.Bulk("slots"u8);
-        reply.ArrayHeader(2);
-        reply.Integer(0);
-        reply.Integer(ClusterSlots.Count - 1);
-        reply.Bulk("nodes"u8);
-        reply.ArrayHeader(members.Count);
-        foreach (var member in members)
-        {
-            var (host, port) = Split(member.Address);
-            reply.MapHeader(7);
-            reply.Pair("id"u8, IdOf(member.Id));
-            reply.Pair("port"u8, port);
-            reply.Pair("ip"u8, host);
-            reply.Pair("endpoint"u8, host);
-            reply.Pair("role"u8, member.Id == status.LeaderId ? "master" : "replica");
-            reply.Pair("replication-offset"u8, (long)(member.Match ?? 0));
-            reply.Pair("health"u8, IsReachable(member, status) ? "online" : "fail");
+            reply.Bulk("nodes"u8);
+            reply.ArrayHeader(shard.Members.Length);
+            foreach (var member in shard.Members)
+            {
+                var (host, port) = Split(member.Address);
+                reply.MapHeader(7);
+                reply.Pair("id"u8, layout.IdOf(member.Id));
+                reply.Pair("port"u8, port);
+                reply.Pair("ip"u8, host);
+                reply.Pair("endpoint"u8, host);
+                reply.Pair("role"u8, member.Id == shard.Leader ? "master" : "replica");
+                reply.Pair("replication-offset"u8, (long)member.Offset);
+                reply.Pair("health"u8, layout.IsReachable(member, shard) ? "online" : "fail");
+            }
         }
-    }
-
-    /// <summary>While nobody leads, the last leader keeps the slots, as in Redis: a client tries it, and then asks again.</summary>
-    private static NodeStatus StatusOf(INodeControl node)
-    {
-        var status = node.Status;
-        return status.LeaderId == 0 && node.Sentinel.LeaderAddress is { } last
-            ? status with { LeaderId = status.Members.FirstOrDefault(member => member.Address == last).Id }
-            : status;
     }
 
     internal static bool IsReachable(RaftMember member, NodeStatus status) => member.Id == status.NodeId || member.Role is not null;
 
-    private static List<RaftMember> LeaderFirst(NodeStatus status)
-    {
-        var members = new List<RaftMember>(status.Members);
-        members.Sort((left, right) =>
-            (left.Id == status.LeaderId, right.Id == status.LeaderId) switch
-            {
-                (true, false) => -1,
-                (false, true) => 1,
-                _ => string.CompareOrdinal(left.Address, right.Address),
-            });
-        return members;
-    }
-
-    // Redis's ids have forty digits, and clients rely on it.
-    internal static string IdOf(ulong node) => node.ToString("x40", CultureInfo.InvariantCulture);
+    /// <summary>A node's id for Sentinel's clients.</summary>
+    internal static string IdOf(ulong node) => ShardMember.TextOf(node, isShard: false);
 
     internal static (string Host, int Port) Split(string address)
     {

@@ -206,6 +206,7 @@ internal static class PubSubCommands
         if (kind == TopicKind.Channel)
         {
             cx.State.Sink?.Publish(cx.Args[1], cx.Args[2]);
+            cx.Channels.PassOn(cx.Args[1], cx.Args[2]);
         }
 
         cx.Reply.Integer(cx.Channels.Publish(kind, cx.Args[1], cx.Args[2]));

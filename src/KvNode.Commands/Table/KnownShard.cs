@@ -1,0 +1,41 @@
+using System.Globalization;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>A feature that knows the other shards. Any thread.</summary>
+internal interface IOtherShards
+{
+    IEnumerable<KnownShard> OtherShards { get; }
+}
+
+/// <summary>A shard as CLUSTER NODES shows it. The <see cref="SlotTable"/> says which slots it has.</summary>
+/// <param name="Leader">The id of a member; 0: there has been no leader.</param>
+/// <param name="Members">The leader is the first.</param>
+/// <param name="IsFailed">No leader of it answers, or it serves nothing after a restore.</param>
+internal sealed record KnownShard(ulong Id, ulong Epoch, ulong Leader, ShardMember[] Members, bool IsFailed);
+
+/// <param name="IsReachable">As the leader of its shard knows it.</param>
+/// <param name="Offset">The last entry that it has; 0 where that is not known.</param>
+internal readonly record struct ShardMember(ulong Id, string Address, bool IsReachable, ulong Offset = 0)
+{
+    private const int Digits = 16;
+
+    // Redis's ids have forty digits, and clients rely on it.
+    private const string Padding = "000000000000000000000000";
+
+    /// <summary>Tools show the first digits only, so in a shard these are the node's. A cluster that is no shard keeps the form of release 1.0.0.</summary>
+    public static string TextOf(ulong node, bool isShard) => isShard ? $"{node:x16}{Padding}" : $"{Padding}{node:x16}";
+
+    /// <summary>Reads both forms.</summary>
+    /// <returns>0: it is no id.</returns>
+    public static ulong IdOf(string text)
+    {
+        var digits = text.Length != Digits + Padding.Length ? ""
+            : text.EndsWith(Padding, StringComparison.Ordinal) ? text[..Digits]
+            : text.StartsWith(Padding, StringComparison.Ordinal) ? text[^Digits..] : "";
+        return ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : 0;
+    }
+
+    public static ShardMember[] LeaderFirst(IEnumerable<ShardMember> members, ulong leader) =>
+        [.. members.OrderBy(member => member.Id != leader).ThenBy(static member => member.Address, StringComparer.Ordinal)];
+}

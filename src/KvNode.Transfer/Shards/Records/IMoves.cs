@@ -1,0 +1,21 @@
+using KvNode.Commands.Table;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Shards.Records;
+
+/// <summary>The feature that moves slots, as the records need it.</summary>
+internal interface IMoves
+{
+    /// <summary>The commands that other shards send for a move.</summary>
+    ShardCommand[] ShardCommands { get; }
+
+    /// <summary>This shard has a job, an import, or leftover keys to delete.</summary>
+    bool IsBusy(KeyspaceView view);
+
+    /// <summary>Closes each attempt that this shard may have begun at the other one before it was recovered or restored.</summary>
+    /// <exception cref="IOException">The other shard has not confirmed it.</exception>
+    Task DropAllAsync(ShardConnection other, CancellationToken cancellation);
+
+    /// <summary>The slots have become foreign without a move, and their keys must go. The apply thread's.</summary>
+    void Trim(WriteView view, SlotSet slots);
+}

@@ -1,0 +1,211 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Shards.Records;
+
+/// <summary>The shards know each other by their records. The leader keeps the own record true, and has a link to each other shard.</summary>
+internal sealed class RecordsFeature : IFeature, IOtherShards
+{
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _lock = new();
+    private readonly ConcurrentDictionary<ulong, bool> _intents = new();
+    private volatile ShardMap _map = ShardMap.Empty;
+    private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _isRelay;
+
+    // A cluster that has met nobody has no timer. Null before the start, and after the stop.
+    private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
+    private LeaderJobs<ulong, ShardJob>? _jobs;
+
+    public static CommandSpec[] Commands => MembershipCommands.Table;
+
+    public static CommandSpec[] NodeCommands => [.. RecordSteps.Table, MessageRelay.Step];
+
+    /// <summary>The map that this node has applied last. Any thread.</summary>
+    public ShardMap Map => _map;
+
+    /// <summary>Completes at the next change of the map. Read it before the map.</summary>
+    public Task Changed => _changed.Task;
+
+    /// <summary>Null in a program without moves.</summary>
+    public IMoves? Moves { get; private set; }
+
+    /// <summary>It exists once the node has started.</summary>
+    public ShardServer Server { get; private set; } = null!;
+
+    public MessageRelay Relay { get; } = new();
+
+    /// <summary>Names this process in the log. An entry that is replayed after a restart names another one.</summary>
+    public ulong Token { get; } = NewId();
+
+    /// <summary>The log has named this process last, so no other one passes on the same messages.</summary>
+    public bool IsRelay => _isRelay;
+
+    public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map);
+
+    public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
+
+    public static ulong NewId() => Math.Max(1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+
+    public void Attach(ClusterState state) => Moves = state.Features.OfType<IMoves>().SingleOrDefault();
+
+    public void Load(KeyspaceView view)
+    {
+        _isRelay = false;
+        Publish(ShardMap.In(view));
+    }
+
+    /// <summary>The log may lack the entries that have given slots away.</summary>
+    public void BeginCluster(WriteView view, NewCluster cluster)
+    {
+        if (Map.HasOthers)
+        {
+            Change(view, Map, SlotTable.In(view)!.WithSuspended(isSuspended: true));
+            cluster.SwitchedOff?.Invoke("all slots of this shard, until the other shards have answered");
+        }
+    }
+
+    public void Start(IFeatureHost host, TimeProvider time)
+    {
+        Server = new ShardServer(host, [.. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, MessageRelay.Row, .. Moves?.ShardCommands ?? []]);
+        if (host.ShardTransport is not { } transport)
+        {
+            return;
+        }
+
+        Poll(host);
+        transport.ServeShard = Server.ServeAsync;
+        lock (_lock)
+        {
+            _startJobs = () => new(host, time, PollPeriod, () => Wanted(host), shard => new ShardJob(
+                stop => shard == 0 ? new OwnRecord(host).KeepAsync(stop) : new ShardLink(host, shard).KeepAsync(stop), host.Fail));
+        }
+
+        StartJobs();
+    }
+
+    /// <summary>A node that joins a shard learns only from the log that it is one.</summary>
+    public void Poll(IFeatureHost host)
+    {
+        if (Map.HasOthers && Obstacles.OfFlags(host) is { } problem)
+        {
+            host.Fail(new JoinRefusedException($"this node is a member of a shard, and {problem}"));
+        }
+    }
+
+    public void WriteMetrics(MetricsText text, IFeatureHost host) => ShardReport.WriteMetrics(text, host);
+
+    public void Stop()
+    {
+        lock (_lock)
+        {
+            _startJobs = null;
+        }
+
+        _jobs?.Stop();
+    }
+
+    /// <summary>Stores a map and a table, with the own record and the table's hints made to fit them. The apply thread's.</summary>
+    /// <param name="table">Null: there is none yet.</param>
+    /// <param name="draft">New members of the own record; null: they stay.</param>
+    public void Change(WriteView view, ShardMap map, SlotTable? table, ShardRecord? draft = null)
+    {
+        table = map.HasOthers ? table ?? SlotTable.AllServed : table;
+        table = table is null ? null : SlotOwners.Update(table, Map, map);
+        table = !map.HasOthers && table is { ServesAll: true } ? null : table;
+        if (table is null && SlotTable.In(view) is not null)
+        {
+            SlotTable.Remove(view);
+        }
+        else if (table != SlotTable.In(view))
+        {
+            table!.Save(view);
+        }
+
+        map = map with { Own = map.Own?.Next(draft ?? map.Own, table, map.Wanted) };
+        map.Save(view, Map);
+        Publish(map);
+    }
+
+    /// <summary>The apply thread's.</summary>
+    /// <returns>The taker of messages for other shards; null: another process passes them on, or nobody.</returns>
+    public Action<ReadOnlySpan<byte>>? ChooseRelay(ulong token)
+    {
+        _isRelay = token == Token;
+        return _isRelay ? PassOn : null;
+    }
+
+    /// <summary>Runs a change that begins with an <see cref="Intent"/>, and aborts that unless the change has ended it.</summary>
+    /// <param name="change">Gets the intent's token.</param>
+    public async Task<byte[]> WithIntentAsync(IFeatureHost host, SlotSet slots, Func<ulong, Task> change, CancellationToken cancellation)
+    {
+        var token = NewId();
+        _intents[token] = true;
+        try
+        {
+            _ = await host.LogAsync([ShardWords.Of("SHARD.INTEND"), ShardWords.Of(token), ShardWords.Of(slots.ToString())], cancellation);
+            await change(token);
+            return ShardWords.Ok;
+        }
+        catch (IOException) when (Map.Intent?.Token == token)
+        {
+            // The client may try again at once. If this entry is lost, the leader of that time aborts.
+            await host.LogAsync([ShardWords.Of("SHARD.ABORT"), ShardWords.Of(token)], cancellation).ContinueWith(static _ => { }, TaskScheduler.Default);
+            throw;
+        }
+        finally
+        {
+            _ = _intents.TryRemove(token, out _);
+        }
+    }
+
+    /// <summary>A command of this process still works on it.</summary>
+    public bool IsRunning(Intent intent) => _intents.ContainsKey(intent.Token);
+
+    private void PassOn(ReadOnlySpan<byte> message)
+    {
+        if (_isRelay)
+        {
+            Relay.Add(Map, message);
+        }
+    }
+
+    private void Publish(ShardMap map)
+    {
+        _map = map;
+        Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+        StartJobs();
+    }
+
+    private void StartJobs()
+    {
+        lock (_lock)
+        {
+            _jobs ??= Map is { Own: null, Intent: null } ? null : _startJobs?.Invoke();
+        }
+    }
+
+    /// <summary>The job of shard 0 keeps the own record. The links wait until that record names this cluster.</summary>
+    private Dictionary<string, ulong> Wanted(IFeatureHost host)
+    {
+        var map = Map;
+        var links = map.Own?.Cluster == host.ClusterId ? map.Others.Keys : [];
+        return links.Prepend(0UL).ToDictionary(ShardRecord.NameOf, StringComparer.Ordinal);
+    }
+}
+
+internal static class RecordsFeatureAccess
+{
+    extension(ClusterState state)
+    {
+        public RecordsFeature Records => state.Feature<RecordsFeature>();
+
+        /// <inheritdoc cref="RecordsFeature.Map"/>
+        public ShardMap Shards => state.Feature<RecordsFeature>().Map;
+    }
+}

@@ -1,0 +1,177 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
+using KvNode.Protocol.Resp;
+using KvNode.Raft.Transport;
+
+namespace KvNode.Transfer.Shards.Records;
+
+/// <summary>A connection to a node of any shard, for <see cref="ShardCommand"/>s. The nodes' handshake proves both ends, and RESP follows.</summary>
+/// <remarks>One task may read while another one sends. After a failure or a cancellation the connection is of no use.</remarks>
+internal sealed class ShardConnection : IDisposable
+{
+    private readonly RespClient _client;
+
+    private ShardConnection(PeerChannel channel, PeerIdentity peer, string address) =>
+        (_client, Peer, Address) = (new RespClient(new ChannelStream(channel), TransferLimits.ShardCommandBytesMax), peer, address);
+
+    public PeerIdentity Peer { get; }
+
+    public string Address { get; }
+
+    /// <summary>The shard that was called; 0: whoever is there.</summary>
+    public ulong Shard { get; private set; }
+
+    /// <summary>Connects to the leader of another shard. It tries each member of the record once.</summary>
+    /// <exception cref="IOException">No leader answers.</exception>
+    public static async Task<ShardConnection> OpenAsync(IFeatureHost host, ulong shard, CancellationToken cancellation)
+    {
+        var record = host.State.Shards.Find(shard) ?? throw new IOException($"shard {ShardRecord.NameOf(shard)} is not known");
+        var connection = await OpenAsync(host, record, cancellation);
+        if (connection.Peer.ClusterId != record.Cluster)
+        {
+            connection.Dispose();
+            throw new IOException($"shard {record.Name} was restored, and its new record has not arrived");
+        }
+
+        return connection;
+    }
+
+    /// <summary>The same for any cluster that is this shard, also a restored one.</summary>
+    /// <exception cref="ShardErrorException">A member says that one of the two shards is forgotten.</exception>
+    /// <exception cref="IOException">No leader answers.</exception>
+    public static async Task<ShardConnection> OpenAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
+    {
+        string? problem = null;
+        foreach (var member in record.Members)
+        {
+            try
+            {
+                return await OpenAsync(host, member.Address, record.Id, cancellation);
+            }
+            catch (IOException e) when (e is not ShardErrorException { Code: ShardServer.CallerForgotten or ShardServer.CalledForgotten })
+            {
+                problem = e is ShardErrorException error ? $"{member.Address}: {error.Detail}" : problem ?? $"{member.Address}: {e.Message}";
+            }
+        }
+
+        throw new IOException($"no leader of shard {record.Name} answers ({problem})");
+    }
+
+    /// <summary>Connects to the leader of the cluster that has a member at this address.</summary>
+    /// <param name="shard">The shard that must be there; 0: any cluster.</param>
+    /// <exception cref="IOException">No leader answers.</exception>
+    public static async Task<ShardConnection> OpenAsync(IFeatureHost host, string address, ulong shard, CancellationToken cancellation)
+    {
+        try
+        {
+            return await GreetAsync(host, address, shard, cancellation);
+        }
+        catch (ShardErrorException e) when (e.Code == ShardServer.OtherLeader)
+        {
+            return await GreetAsync(host, e.Detail, shard, cancellation);
+        }
+    }
+
+    /// <summary>Connects to one node, whether it leads or not.</summary>
+    /// <exception cref="IOException">It does not answer, or one end refuses the other.</exception>
+    public static async Task<ShardConnection> CallAsync(IFeatureHost host, string address, CancellationToken cancellation)
+    {
+        var (channel, peer) = await WithinAsync(TransferLimits.ShardAnswerMilliseconds, token => host.ShardTransport!.CallShardAsync(address, token).OnPoolAsync(), cancellation);
+        return new ShardConnection(channel, peer, address);
+    }
+
+    /// <summary>Looks for a running member of the record's cluster.</summary>
+    /// <returns>Its address; null: none answers.</returns>
+    public static async Task<string?> FindRunningAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
+    {
+        var found = await Task.WhenAll(record.Members.Select(async member =>
+        {
+            try
+            {
+                using var connection = await CallAsync(host, member.Address, cancellation);
+                return connection.Peer.ClusterId == record.Cluster ? member.Address : null;
+            }
+            catch (IOException)
+            {
+                return null;
+            }
+        }));
+        return Array.Find(found, static address => address is not null);
+    }
+
+    /// <summary>Runs a command for <see cref="ShardCaller.OwnMember"/> at the leader of the own cluster, whatever <c>--follower</c> says.</summary>
+    /// <returns>The reply in RESP2, which may be an error.</returns>
+    public static async Task<byte[]> AtLeaderAsync(IFeatureHost host, byte[][] words, CancellationToken cancellation)
+    {
+        await Task.Yield();
+        if (host.IsLeader)
+        {
+            return await host.State.Records.Server.RunAsync(words, shard: 0, host.ClusterId, cancellation);
+        }
+
+        var isSent = false;
+        try
+        {
+            using var leader = await OpenAsync(host, host.LeaderAddress ?? throw new IOException("there is none"), shard: 0, cancellation);
+            isSent = leader.Peer.ClusterId == host.ClusterId ? true : throw new IOException("another cluster has its address");
+            await leader.SendAsync(CommandArgs.Encode(words), cancellation);
+            return (await leader._client.ReadAsync(cancellation)).ToArray();
+        }
+        catch (IOException e)
+        {
+            return ShardWords.ErrorOf(new ShardErrorException(isSent
+                ? $"UNKNOWN the leader has not answered, and may have run the command: {e.Message}" : $"TRYAGAIN the leader cannot be reached: {e.Message}"));
+        }
+    }
+
+    /// <summary>Gives an operation so many milliseconds.</summary>
+    /// <exception cref="IOException">The time is over.</exception>
+    public static async Task<T> WithinAsync<T>(int milliseconds, Func<CancellationToken, Task<T>> operation, CancellationToken cancellation)
+    {
+        using var time = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        time.CancelAfter(milliseconds);
+        try
+        {
+            return await operation(time.Token);
+        }
+        catch (OperationCanceledException e) when (!cancellation.IsCancellationRequested)
+        {
+            throw new IOException($"no answer within {milliseconds / 1000} seconds", e);
+        }
+    }
+
+    /// <summary>Sends commands that are RESP already. <see cref="ReadAsync"/> returns their replies in order.</summary>
+    public ValueTask SendAsync(ReadOnlyMemory<byte> commands, CancellationToken cancellation) => _client.SendAsync(commands, cancellation);
+
+    public async Task<ServerReply> ReadAsync(CancellationToken cancellation) => ServerReply.Parse((await _client.ReadAsync(cancellation)).Span);
+
+    /// <returns>The reply, which may be an error.</returns>
+    public async Task<ServerReply> AskAsync(byte[][] words, CancellationToken cancellation)
+    {
+        await SendAsync(CommandArgs.Encode(words), cancellation);
+        return await ReadAsync(cancellation);
+    }
+
+    /// <exception cref="IOException">The reply is an error (<see cref="ShardErrorException"/>), or there is none in time.</exception>
+    public async Task<ServerReply> RequireAsync(byte[][] words, CancellationToken cancellation, int milliseconds = TransferLimits.ShardSilenceMilliseconds) =>
+        ShardWords.Require(await WithinAsync(milliseconds, token => AskAsync(words, token), cancellation));
+
+    public void Dispose() => _client.Dispose();
+
+    private static async Task<ShardConnection> GreetAsync(IFeatureHost host, string address, ulong shard, CancellationToken cancellation)
+    {
+        var connection = await CallAsync(host, address, cancellation);
+        try
+        {
+            connection.Shard = shard;
+            var own = shard == 0 ? 0 : host.State.Shards.Own?.Id ?? 0;
+            _ = await connection.RequireAsync([ShardWords.Of(ShardServer.Hello), ShardWords.Of(own), ShardWords.Of(shard)], cancellation, TransferLimits.ShardAnswerMilliseconds);
+            return connection;
+        }
+        catch
+        {
+            connection.Dispose();
+            throw;
+        }
+    }
+}

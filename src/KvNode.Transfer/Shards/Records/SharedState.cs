@@ -1,0 +1,81 @@
+using System.Security.Cryptography;
+using System.Text;
+using KvNode.Commands.Scripting;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Transfer.Shards.Records;
+
+/// <summary>The users, functions, loaded scripts and settings that a new shard gets from the one that it meets.</summary>
+/// <remarks>PERSISTED in the log, as the words of a RESP array, three for each item:
+/// <code>
+/// "user" name rules      "function" key value      "script" sha1 source      "settings" "" text
+/// </code></remarks>
+internal static class SharedState
+{
+    private const int ItemWords = 3;
+    private const string User = "user";
+    private const string Function = "function";
+    private const string Script = "script";
+    private const string Settings = "settings";
+
+    /// <summary>Equal for two shards with the same users and functions.</summary>
+    public static string Digest(KeyspaceView view, ClusterState state)
+    {
+        byte[][] words = [.. Words(User, Users(view, state)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions))];
+        return Convert.ToHexStringLower(SHA256.HashData(CommandArgs.Encode(words)).AsSpan(0, 16));
+    }
+
+    /// <inheritdoc cref="Digest(KeyspaceView, ClusterState)"/>
+    public static string Digest(IFeatureHost host)
+    {
+        using var view = host.OpenView();
+        return Digest(view, host.State);
+    }
+
+    /// <exception cref="IOException">It is too large for one entry.</exception>
+    public static byte[] Read(IFeatureHost host)
+    {
+        using var view = host.OpenView();
+        byte[][] words =
+        [
+            .. Words(User, Users(view, host.State)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.Letters)),
+            .. Words(Script, ScriptStore.Loaded(view)), .. Words(Settings, [([], ClusterSettings.In(view).ToText())]),
+        ];
+        return words.Sum(static word => (long)word.Length) <= TransferLimits.ShardSharedBytesMax ? CommandArgs.Encode(words)
+            : throw new IOException($"its users, functions and scripts have more than {TransferLimits.ShardSharedBytesMax} bytes: SCRIPT FLUSH removes the scripts");
+    }
+
+    /// <summary>Replaces users, functions and settings, and adds the scripts.</summary>
+    /// <param name="shared">Made by <see cref="Read"/>.</param>
+    public static void Apply(ref WriteContext cx, ReadOnlySpan<byte> shared)
+    {
+        var items = CommandReader.Parse(shared).CopyFrom(0).Chunk(ItemWords).ToLookup(static item => Encoding.ASCII.GetString(item[0]), StringComparer.Ordinal);
+        cx.State.Users.Replace(cx.Db, [.. items[User].Select(static item => (Encoding.Latin1.GetString(item[1]), item[2]))]);
+        cx.State.Sink?.WatchFunctions(cx.Db);
+        FunctionStore.Clear(cx.Db);
+        foreach (var item in items[Function])
+        {
+            using var system = new SystemDatabase(cx.Db);
+            cx.Db.SetString(item[1], item[2]);
+        }
+
+        foreach (var item in items[Script])
+        {
+            ScriptStore.Add(cx.Db, item[1], item[2], isLoaded: true);
+        }
+
+        var settings = ClusterSettings.In(cx.Db).WithShared(items[Settings].Single()[2]);
+        settings.Save(cx.Db);
+        cx.State.TakeSettings(settings, cx.Db, cx.Channels, cx.Stats);
+    }
+
+    private static IEnumerable<(byte[], byte[])> Users(KeyspaceView view, ClusterState state) =>
+        state.Users.In(view).Values.Select(static user => (Encoding.Latin1.GetBytes(user.Name), UserDirectory.RecordOf(user.Rights)));
+
+    private static IEnumerable<byte[]> Words(string kind, IEnumerable<(byte[] Name, byte[] Value)> items) =>
+        items.SelectMany(item => (byte[][])[ShardWords.Of(kind), item.Name, item.Value]);
+}
