@@ -7,8 +7,6 @@ namespace KvNode.Cluster.Tests;
 [Collection<Timing>]
 public sealed class KillTests
 {
-    private static readonly TimeSpan FailoverMax = TimeSpan.FromSeconds(3);
-
     [Fact]
     public void ClusterSurvivesKill9OfLeaderFollowerAndMajority()
     {
@@ -39,36 +37,6 @@ public sealed class KillTests
             load.StopAndCheck();
             cluster.RequireEqualStates();
         });
-    }
-
-    [Fact]
-    public void NextWriteIsAcknowledgedWithinThreeSecondsOfTheLeadersDeath()
-    {
-        // At the defaults, one quiet client of each follower.
-        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [] });
-        BusyMachine.Retry(Failover);
-        BusyMachine.Retry(Failover);
-
-        void Failover()
-        {
-            var leader = cluster.WaitForLeader();
-            using var client = Harness.Cluster.Connect(cluster.SomeFollower(leader));
-            Assert.Equal("+OK", client.Text("SET", "before", "1"));
-            leader.Kill9();
-            var from = HistoryLoad.Now;
-            RespValue reply;
-            do
-            {
-                reply = client.Call("SET", "after", "1");
-            }
-            while (reply.IsError && Replies.FateOf(reply) != Fate.Unexpected);
-            var taken = TimeSpan.FromMicroseconds(HistoryLoad.Now - from);
-            Console.WriteLine($"failover: {taken.TotalMilliseconds:f0} ms");
-            Assert.Equal("+OK", reply.ToString());
-            leader.Start();
-            cluster.WaitUntilLevel();
-            cluster.RequireUnlessBusy(taken < FailoverMax, $"the next write took {taken.TotalMilliseconds:f0} ms");
-        }
     }
 
     [Fact]

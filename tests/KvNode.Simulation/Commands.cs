@@ -211,8 +211,9 @@ internal sealed class CommandBatch(Simulation simulation, ulong number, int padd
 
     public bool IsOver { get; private set; }
 
-    /// <summary>Each client waits for all that it has asked, so any proposal with a write may be.</summary>
-    public override bool MayBeOvertaken => number % 4 == 0 && !Commands.TrueForAll(static command => command.IsRead);
+    /// <summary>Each client waits for all that it has asked, so any proposal with a write may be. A drill has no large writes: they
+    /// wait for a silent member until its pings are missed, and pings are not simulated.</summary>
+    public override bool MayBeOvertaken => !simulation.Swarm.IsDrill && number % 4 == 0 && !Commands.TrueForAll(static command => command.IsRead);
 
     public override ReadOnlyMemory<byte> Seal()
     {

@@ -129,8 +129,20 @@ internal sealed class Network(Simulation simulation)
         }
     }
 
+    /// <summary>A firewall ends a node's connections and refuses new ones: to the others it looks as if its process were gone.</summary>
+    public void Refuse(int node)
+    {
+        for (var other = 0; other < simulation.Nodes.Count; other++)
+        {
+            Block(node, other);
+            Block(other, node);
+        }
+
+        BreakAll(node);
+    }
+
     /// <summary>Tries to connect two nodes, if one of them wants that.</summary>
-    public void Connect(int one, int other)
+    public void Connect(int one, int other, long after = 0)
     {
         if (one == other || _ways[one, other].Connected || _ways[one, other].Connecting)
         {
@@ -138,21 +150,30 @@ internal sealed class Network(Simulation simulation)
         }
 
         _ways[one, other].Connecting = _ways[other, one].Connecting = true;
-        simulation.Plan(simulation.Dice.Between(100_000L, 8 * Swarm.Millisecond), EventType.Connect, one, life: -1, other);
+        simulation.Plan(after + simulation.Dice.Between(100_000L, 8 * Swarm.Millisecond), EventType.Connect, one, life: -1, other);
     }
 
     public void OnConnect(int one, int other)
     {
         _ways[one, other].Connecting = _ways[other, one].Connecting = false;
         var (left, right) = (simulation.Nodes[one], simulation.Nodes[other]);
-        if (!left.IsRunning || !right.IsRunning || (!left.WantsPeer(other) && !right.WantsPeer(one)))
+        if (!left.WantsPeer(other) && !right.WantsPeer(one))
         {
             return;
         }
 
-        if (IsBlocked(one, other) || IsBlocked(other, one))
+        if (!left.IsRunning || !right.IsRunning || IsBlocked(one, other) || IsBlocked(other, one))
         {
-            // The next try after the partition's end.
+            // In a storm the next try comes after the node's start, or the partition's end: that leaves more steps for the rest.
+            if (simulation.Swarm.IsDrill)
+            {
+                Connect(one, other, after: 50 * Swarm.Millisecond);
+            }
+
+            left.Sink?.OnGone(right.Id);
+            right.Sink?.OnGone(left.Id);
+            simulation.Wake(one);
+            simulation.Wake(other);
             return;
         }
 
@@ -169,6 +190,11 @@ internal sealed class Network(Simulation simulation)
     {
         var to = (int)message.To - 1;
         if (to < 0 || to >= simulation.Nodes.Count || !simulation.Nodes[to].IsRunning || _ways[from, to].Blocked)
+        {
+            return;
+        }
+
+        if (!MessageCodec.IsKnownAt(message.Type, simulation.Nodes[to].IsEarlier ? 1 : 2))
         {
             return;
         }

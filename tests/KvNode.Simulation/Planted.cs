@@ -95,6 +95,32 @@ internal enum Bug
     /// <summary>A proposal that lost its place is answered as if it had been executed.</summary>
     AnswersTheSuperseded,
 
+    /// <summary>A follower takes a refused connection for the end of the leader's lease.</summary>
+    GoneEndsLease,
+
+    /// <summary>A follower that has no use for leases does not honor its leader's.</summary>
+    WaivesTheLeadersLease,
+
+    // These cost only time: a <see cref="KvNode.Simulation.Drill"/> finds them.
+
+    /// <summary>The followers of a leader that is gone wait for their timeouts.</summary>
+    WaitsForTheGone,
+
+    /// <summary>All followers campaign at once, and none gives way.</summary>
+    AllCampaignAtOnce,
+
+    /// <summary>A voter waits anew for each pre-vote that it grants.</summary>
+    YieldsForEver,
+
+    /// <summary>A leader that hears nobody goes on sending heartbeats.</summary>
+    DeafLeaderStays,
+
+    /// <summary>A leader does not care that a member is cut off from it.</summary>
+    NeverAsksForReach,
+
+    /// <summary>A leader hands over to a voter that reaches as many members as it does.</summary>
+    HandsOverToEquals,
+
     // These are the simulated machine's own.
 
     /// <summary>Of two increments in a row the second is answered and not done, by all nodes alike.</summary>

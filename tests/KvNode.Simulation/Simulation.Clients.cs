@@ -12,6 +12,7 @@ internal sealed partial class Simulation
     private readonly HashSet<Command> _denied = [];
     private ulong _proposals;
     private long _values;
+    private long _longestWait;
 
     /// <summary>The highest index of anything acknowledged.</summary>
     private ulong _acknowledged;
@@ -26,6 +27,9 @@ internal sealed partial class Simulation
 
         public long WaitsSince { get; set; }
 
+        /// <summary>A drill promises it answers, and none that is an error.</summary>
+        public bool IsWatched { get; set; }
+
         /// <summary>The key that it read last. Its next transaction watches this key.</summary>
         public (int Key, long Value, ulong Revision)? Watched { get; set; }
 
@@ -35,6 +39,12 @@ internal sealed partial class Simulation
         /// <summary>What waits now was asked after everything was healed.</summary>
         public bool AsksAfterHealing { get; set; }
     }
+
+    public void WatchClients(int[] nodes) => Array.ForEach(nodes, node => _clients[node].IsWatched = true);
+
+    /// <summary>Of the watched clients, including the commands that still wait.</summary>
+    public long LongestWait() =>
+        _clients.Max(client => client.IsWatched && client.Waiting.Count > 0 ? Math.Max(_longestWait, Now - client.WaitsSince) : _longestWait);
 
     /// <summary>A proposal's end, from the node that its clients are connected to.</summary>
     public void OnOutcome(CommandBatch proposal, ProposalOutcome outcome)
@@ -58,6 +68,12 @@ internal sealed partial class Simulation
             {
                 // Its client has long gone.
                 continue;
+            }
+
+            if (client.IsWatched && IsStormy)
+            {
+                Expect.That(outcome.Status == ProposalStatus.Committed, "error", $"the client of node {client.Node} gets {outcome.Status}");
+                _longestWait = Math.Max(_longestWait, Now - client.WaitsSince);
             }
 
             if (outcome.Status == ProposalStatus.Committed)
@@ -128,7 +144,11 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (Dice.Next(8) == 0 || !Nodes[client.Node].IsRunning || (!IsStormy && !IsMember(client.Node)))
+        if (Swarm.IsDrill)
+        {
+            client.Node = client.Number;
+        }
+        else if (Dice.Next(8) == 0 || !Nodes[client.Node].IsRunning || (!IsStormy && !IsMember(client.Node)))
         {
             client.Node = Dice.Next(Nodes.Count);
         }
@@ -141,7 +161,7 @@ internal sealed partial class Simulation
         }
 
         var isReading = Dice.Next(3) == 0;
-        if (isReading && IsStormy && Swarm.Lease && Dice.Next(2) == 0)
+        if (isReading && IsStormy && Swarm.Lease && !Swarm.IsDrill && Dice.Next(2) == 0)
         {
             // Whoever has been leader longest may not be it any more.
             node = OldestLeader() ?? node;

@@ -103,7 +103,7 @@ internal sealed partial class Simulation
         ? (CrashKind)(1 + Dice.Next(3))
         : CrashKind.LosesAll;
 
-    private void Crash(SimulationNode node, CrashKind kind)
+    public void Crash(SimulationNode node, CrashKind kind, long? downFor = null)
     {
         Trace($"node {node.Number} crashes: {kind}");
         Counts.Crashes++;
@@ -111,7 +111,7 @@ internal sealed partial class Simulation
         node.Disk.Crash(kind);
         Network.BreakAll(node.Number);
         Disconnect(node.Number);
-        Plan(Dice.Between(Swarm.Millisecond, 5 * Swarm.ElectionTimeout), EventType.Restart, node.Number, -1);
+        Plan(downFor ?? Dice.Between(Swarm.Millisecond, 5 * Swarm.ElectionTimeout), EventType.Restart, node.Number, -1);
     }
 
     private void StartNode(SimulationNode node, Membership? founders)
@@ -159,7 +159,7 @@ internal sealed partial class Simulation
         Counts.Partitions++;
         Network.HealAll(Nodes.Count);
         var one = Dice.Next(Nodes.Count);
-        switch (Dice.Next(5))
+        switch (Dice.Next(7))
         {
             case 0:
                 Isolate(one, inward: true, outward: true);
@@ -174,6 +174,16 @@ internal sealed partial class Simulation
                 // Two sides.
                 var side = Dice.Next(1 << Nodes.Count);
                 Divide(left => ((side >> left) & 1) != 0, bridge: -1);
+                break;
+            case 4:
+                Trace("a firewall refuses for the leader");
+                Network.Refuse(Leader()?.Number ?? one);
+                break;
+            case 5:
+                // One link of the leader's.
+                var leader = Leader()?.Number ?? 0;
+                Network.Block(leader, one);
+                Network.Block(one, leader);
                 break;
             default:
                 // Two sides with one node that both reach.

@@ -29,6 +29,9 @@ internal sealed class Counts
     public int LocalReads;
     public int Undecided;
 
+    /// <summary>Of one drill.</summary>
+    public long LongestWaitMs;
+
     public void Add(Counts other)
     {
         Leaders += other.Leaders;
@@ -70,13 +73,13 @@ internal sealed partial class Simulation
     private ulong _digest;
     private long _healedAt;
 
-    private Simulation(ulong seed, long steps, Faults allowed, Action<string>? trace)
+    private Simulation(ulong seed, long steps, Swarm swarm, Action<string>? trace)
     {
         _seed = seed;
         _stepsMax = steps;
         _trace = trace;
         Dice = new Dice(seed);
-        Swarm = new Swarm(seed, allowed);
+        Swarm = swarm;
         Network = new Network(this);
     }
 
@@ -104,12 +107,28 @@ internal sealed partial class Simulation
     public bool IsStormy { get; private set; } = true;
 
     /// <summary>A whole run. The same arguments give the same outcome.</summary>
-    public static Outcome Run(ulong seed, long steps, Faults allowed = Faults.All, Action<string>? trace = null)
+    public static Outcome Run(ulong seed, long steps, Faults allowed = Faults.All, Action<string>? trace = null) =>
+        Run(new Simulation(seed, steps, new Swarm(seed, allowed), trace), static simulation => simulation.Storm());
+
+    /// <summary>A run with a drill in the place of the storm.</summary>
+    public static Outcome Run(ulong seed, Drill drill, Action<string>? trace = null) =>
+        Run(new Simulation(seed, steps: 0, new Swarm(seed, drill), trace), drill.Run);
+
+    public void RunFor(long time)
     {
-        var simulation = new Simulation(seed, steps, allowed, trace);
+        for (var end = Now + time; Now < end;)
+        {
+            Step();
+        }
+    }
+
+    private static Outcome Run(Simulation simulation, Action<Simulation> storm)
+    {
         try
         {
-            simulation.Run();
+            simulation.Found();
+            storm(simulation);
+            simulation.Converge();
             return simulation.End(null, "");
         }
         catch (ViolationException violation)
@@ -118,7 +137,7 @@ internal sealed partial class Simulation
         }
         catch (Exception e)
         {
-            return simulation.End($"exception {e.GetType().Name}", trace is null ? e.Message : e.ToString());
+            return simulation.End($"exception {e.GetType().Name}", simulation._trace is null ? e.Message : e.ToString());
         }
         finally
         {
@@ -192,14 +211,17 @@ internal sealed partial class Simulation
         return new Outcome(_seed, Steps, _digest, check, message, Counts);
     }
 
-    private void Run()
+    private void Storm()
     {
-        Found();
+        Plan(Swarm.FaultEvery, EventType.Fault, -1, -1);
         while (Steps < _stepsMax && _queue.Count > 0)
         {
             Step();
         }
+    }
 
+    private void Converge()
+    {
         Heal();
         // Long enough for any election and any wait, for a slow one after it, and for a node that gets the whole log entry by entry: each is
         // read from one slow disk and written to another.
@@ -239,11 +261,9 @@ internal sealed partial class Simulation
 
         for (var i = 0; i < Swarm.Clients; i++)
         {
-            _clients.Add(new Client(i, Dice.Next(Nodes.Count)));
+            _clients.Add(new Client(i, Swarm.IsDrill ? i : Dice.Next(Nodes.Count)));
             Plan(Dice.Between(0, 50 * Swarm.Millisecond), EventType.Client, -1, -1, i);
         }
-
-        Plan(Swarm.FaultEvery, EventType.Fault, -1, -1);
     }
 
     private static string AddressOf(int node) => $"n{node}";

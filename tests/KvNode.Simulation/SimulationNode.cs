@@ -36,6 +36,9 @@ internal sealed class SimulationNode : IEntryFetcher
     /// <summary>The cluster level of its program: it is upgraded now and then, never the other way.</summary>
     public int Level { get; private set; } = 1;
 
+    /// <summary>It elects as release 1.0.0 does, and gets no pings.</summary>
+    public bool IsEarlier => ((_simulation.Swarm.EarlierNodes >> Number) & 1) != 0;
+
     /// <summary>Counted on with each start and each end.</summary>
     public int Life { get; private set; }
 
@@ -255,6 +258,8 @@ internal sealed class SimulationNode : IEntryFetcher
             UncommittedBytesMax = swarm.UncommittedBytesMax,
             ApplyBytesMax = swarm.ApplyBytesMax,
             LeaseNanoseconds = swarm.LeaseNanoseconds,
+            WaivesLease = !IsEarlier && ((swarm.LeaseHolders >> Number) & 1) == 0,
+            HasQuickFailover = !IsEarlier,
             IsThrifty = swarm.IsThrifty,
             Seed = _simulation.Dice.Number(),
         };

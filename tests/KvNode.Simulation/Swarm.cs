@@ -81,6 +81,20 @@ internal sealed class Swarm
         }
 
         IsThrifty = dice.Next(3) > 0;
+        LeaseHolders = dice.Next(3) == 0 ? -1 : dice.Next(1 << Network.NodesMax) & (dice.Next(2) == 0 ? -1 : 1);
+        EarlierNodes = dice.Next(4) == 0 ? dice.Next(1 << Network.NodesMax) : 0;
+    }
+
+    /// <summary>No faults, quick disks, a local network, and the server's default timeouts.</summary>
+    public Swarm(ulong seed, Drill drill)
+        : this(seed, Faults.None)
+    {
+        (Nodes, Clients, IsDrill) = (drill.Nodes, drill.Nodes, true);
+        (ElectionTicks, HeartbeatTicks, LeaderWaitTicks) = (100, 10, 500);
+        (Lease, IsThrifty) = (true, true);
+        (LeaseHolders, EarlierNodes) = ((1 << drill.LeaseHolders) - 1, (1 << drill.EarlierNodes) - 1);
+        ApplyLatency = Math.Min(ApplyLatency, Millisecond);
+        Think = 100 * Millisecond;
     }
 
     /// <summary>One tick of every node's clock.</summary>
@@ -120,6 +134,15 @@ internal sealed class Swarm
     public long CacheBytesMax { get; }
     public int LeaderWaitTicks { get; }
     public bool IsThrifty { get; }
+
+    /// <summary>Each client stays with the node of its own number, and the run has one fault.</summary>
+    public bool IsDrill { get; }
+
+    /// <summary>A bit for each node that reads by lease when it leads.</summary>
+    public int LeaseHolders { get; }
+
+    /// <summary>A bit for each node that elects as release 1.0.0 does.</summary>
+    public int EarlierNodes { get; }
 
     /// <summary>Base election timeout.</summary>
     public long ElectionTimeout => ElectionTicks * Tick;

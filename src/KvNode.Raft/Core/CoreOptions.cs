@@ -28,6 +28,13 @@ internal sealed record CoreOptions
     /// votes for nobody for an election timeout, and no node campaigns or forgets its leader within one.</summary>
     public long LeaseNanoseconds { get; init; }
 
+    /// <summary>This node never reads by lease, and says so as a leader. It still honors the leases of other leaders.</summary>
+    public bool WaivesLease { get; init; }
+
+    /// <summary>Voters that have lost their leader campaign in turn (<see cref="Succession"/>), and a leader looks for a voter that
+    /// reaches more members (<see cref="ReachSurvey"/>). False: only the random timeouts of the Raft paper.</summary>
+    public bool HasQuickFailover { get; init; }
+
     /// <summary>Of three voters, one follower gets what is new with each tick only, unless it has clients.</summary>
     public bool IsThrifty { get; init; }
 

@@ -15,6 +15,23 @@ internal enum MessageType : byte
     TimeoutNow = 10,
     ReadIndex = 11,
     ReadIndexResponse = 12,
+
+    /// <summary>A follower asks whether it reaches a member. Release 1.0.0 knows neither this nor the answer.</summary>
+    Ping = 13,
+    Pong = 14,
+}
+
+/// <summary>The <see cref="Message.Context"/> of an Append or a Heartbeat. Release 1.0.0 sends none, and reads none. ON THE WIRE.</summary>
+[Flags]
+internal enum LeaderFlags : ulong
+{
+    None = 0,
+
+    /// <summary>The leader never reads by lease, so the followers need not wait for one to end.</summary>
+    WaivesLease = 1,
+
+    /// <summary>A member does not answer the leader: see <see cref="ReachSurvey"/>.</summary>
+    AsksReach = 2,
 }
 
 /// <summary>One message between two cores. The type decides which fields have a meaning; the others are 0.</summary>
@@ -27,7 +44,7 @@ internal record struct Message
     public ulong To { get; init; }
 
     /// <summary>The sender's term (a pre-vote request carries the term it would campaign in). 0 where the receiver's term
-    /// must not matter: ReadIndex.</summary>
+    /// must not matter: ReadIndex, Ping, Pong.</summary>
     public ulong Term { get; init; }
 
     /// <summary>
@@ -35,6 +52,7 @@ internal record struct Message
     /// leader, or the rejected previous entry's index. Vote, PreVote: the candidate's last entry. VoteResponse and
     /// PreVoteResponse that reject: the sender's last committed entry.
     /// InstallSnapshot: the snapshot's position. ReadIndexResponse: Index is the index to wait for.
+    /// HeartbeatResponse: Index is the sender's reach, and Term is 1 if it would read by lease as a leader.
     /// </summary>
     public EntryId Entry { get; init; }
 
@@ -57,7 +75,7 @@ internal record struct Message
     public EntryId Hint { get; init; }
 
     /// <summary>ReadIndex and its response: the reader's own number. HeartbeatResponse: for how many nanoseconds the sender makes
-    /// no other leader.</summary>
+    /// no other leader. Append, Heartbeat: <see cref="LeaderFlags"/>.</summary>
     public ulong Context { get; init; }
 
     /// <summary>The sender's clock, or the cluster's time if it leads, in milliseconds since 1970; written by the driver into every message, not looked at by the
@@ -69,4 +87,6 @@ internal record struct Message
 
     /// <summary>Append: valid until the next call into the core that made the message, or during Step.</summary>
     public ReadOnlyMemory<LogEntry> Entries { get; init; }
+
+    public readonly bool Says(LeaderFlags flag) => Type is MessageType.Append or MessageType.Heartbeat && (Context & (ulong)flag) != 0;
 }

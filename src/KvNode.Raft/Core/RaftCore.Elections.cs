@@ -12,7 +12,7 @@ internal sealed partial class RaftCore
     /// <summary>Answers to its question about the next term.</summary>
     private readonly List<(ulong Voter, bool Granted)> _preVotes = [];
 
-    /// <summary>Since the leader was last heard (as leader: since the quorum was last checked, or a transfer began). Below 0:
+    /// <summary>Since the leader was last heard (as leader: since a transfer began). Below 0:
     /// patience with slow disks.</summary>
     private int _electionElapsed;
     private int _electionTimeout;
@@ -34,6 +34,7 @@ internal sealed partial class RaftCore
     /// <summary>A leader may count on this node to make no other one for a while.</summary>
     private bool MustHonorLease =>
         LeasesAreOn
+        && !_isLeaseWaived
         && _ticksSinceLeader < _options.ElectionTicks
         && !(Membership.VoterSpan.Length == 1 && Membership.VoterSpan[0] == NodeId && !Membership.IsJoint);
 
@@ -81,6 +82,7 @@ internal sealed partial class RaftCore
         }
 
         _electionElapsed = Math.Min(_electionElapsed + 1, _electionTimeout);
+        TickSuccession();
         if (_electionElapsed < _electionTimeout)
         {
             return;
@@ -126,13 +128,18 @@ internal sealed partial class RaftCore
             && (Vote == message.From || (Vote == 0 && Leader == 0) || (isPreVote && message.Term > Term));
         var isUpToDate = message.Entry.Term > Log.Last.Term
             || (message.Entry.Term == Log.Last.Term && message.Entry.Index >= Log.Last.Index);
-        var granted = isFree && isUpToDate;
+        var granted = isFree && isUpToDate && !(isPreVote && WinsTie(message));
 #if PLANTED_BUGS
         granted |= isFree && Planted.Is(Bug.VotesForOldLogs);
 #endif
-        if (granted && !isPreVote)
+        if (granted && isPreVote)
+        {
+            YieldTurn();
+        }
+        else if (granted)
         {
             _electionElapsed = 0;
+            _succession.End();
             SetHardState(Term, message.From);
         }
 
@@ -260,6 +267,7 @@ internal sealed partial class RaftCore
         {
             SetHardState(term, 0);
             ForgetAcks();
+            _succession.End();
         }
 
         Role = role;

@@ -106,6 +106,7 @@ internal sealed partial class RaftCore
         {
             Type = MessageType.HeartbeatResponse,
             To = message.From,
+            Entry = new EntryId(_options.HasQuickFailover && !_options.WaivesLease ? 1UL : 0, MeasureReach(message)),
             ReadRound = message.ReadRound,
             Context = (ulong)_options.LeaseNanoseconds,
         });
@@ -136,6 +137,11 @@ internal sealed partial class RaftCore
         SetLeader(message.From);
         _electionElapsed = 0;
         _ticksSinceLeader = 0;
+        _isLeaseWaived = _options.WaivesLease && message.Says(LeaderFlags.WaivesLease);
+#if PLANTED_BUGS
+        _isLeaseWaived |= _options.WaivesLease && Planted.Is(Bug.WaivesTheLeadersLease);
+#endif
+        _succession.End();
         _ackTo = message.From;
         _heardRound = Math.Max(_heardRound, message.ReadRound);
     }

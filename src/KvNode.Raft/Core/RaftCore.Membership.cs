@@ -139,8 +139,7 @@ internal sealed partial class RaftCore
     }
 
     /// <summary>One record for each other member; what is known of those who stay is kept.</summary>
-    /// <param name="areNew">Members without a record have just joined: they count as active, or the leader might lose its
-    /// quorum to them before they can answer.</param>
+    /// <param name="areNew">Members without a record have just joined: they count as active before they have answered.</param>
     private void BuildPeers(bool areNew)
     {
         Progress[] known = [.. _peers];

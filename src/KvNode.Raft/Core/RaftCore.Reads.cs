@@ -72,6 +72,7 @@ internal sealed partial class RaftCore
     {
         index = Commit;
         return Role == CoreRole.Leader
+            && !_options.WaivesLease
             && _isVoting
             && TransferTarget == 0
             && !_isTimeoutNowSent

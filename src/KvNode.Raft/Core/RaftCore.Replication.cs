@@ -102,6 +102,7 @@ internal sealed partial class RaftCore
         _outgoing = [];
         TransferTarget = 0;
         _isHeartbeatDue = false;
+        _survey.Reset();
         FailLeaderReads();
     }
 
@@ -110,15 +111,25 @@ internal sealed partial class RaftCore
         _electionElapsed++;
         _heartbeatElapsed++;
         TickThrift();
+        foreach (var peer in _peers)
+        {
+            peer.Tick(_options.ElectionTicks);
+        }
+
+        if (!IsQuorumActive())
+        {
+            BecomeFollower(Term, 0);
+            return;
+        }
+
+        if (_options.HasQuickFailover && TransferTarget == 0)
+        {
+            _survey.Compare(_peers, Membership, Commit);
+        }
+
         if (_electionElapsed >= _options.ElectionTicks)
         {
             _electionElapsed = 0;
-            if (!IsQuorumActive())
-            {
-                BecomeFollower(Term, 0);
-                return;
-            }
-
             AbortTransfer();
         }
 
@@ -129,27 +140,27 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>Whether a majority was heard from since the last time; begins the next watch.</summary>
+    /// <summary>Whether a majority was heard from within an election timeout.</summary>
     private bool IsQuorumActive()
     {
         Span<ulong> incoming = stackalloc ulong[_incoming.Length];
         Span<ulong> outgoing = stackalloc ulong[_outgoing.Length];
-        _self.RecentlyActive = true;
         for (var i = 0; i < incoming.Length; i++)
         {
-            incoming[i] = _incoming[i].RecentlyActive ? 1ul : 0;
+            incoming[i] = _incoming[i].SilentTicks < _options.ElectionTicks ? 1ul : 0;
         }
 
         for (var i = 0; i < outgoing.Length; i++)
         {
-            outgoing[i] = _outgoing[i].RecentlyActive ? 1ul : 0;
+            outgoing[i] = _outgoing[i].SilentTicks < _options.ElectionTicks ? 1ul : 0;
         }
 
-        foreach (var peer in _peers)
+#if PLANTED_BUGS
+        if (Planted.Is(Bug.DeafLeaderStays))
         {
-            peer.RecentlyActive = false;
+            return true;
         }
-
+#endif
         return Quorum.Reached(incoming, outgoing) > 0;
     }
 
@@ -229,7 +240,7 @@ internal sealed partial class RaftCore
 #if PLANTED_BUGS
         commit = Planted.Is(Bug.HeartbeatCommitsAll) ? Commit : commit;
 #endif
-        Send(new Message { Type = MessageType.Heartbeat, To = peer.Id, Commit = commit, ReadRound = _readRound });
+        Send(new Message { Type = MessageType.Heartbeat, To = peer.Id, Commit = commit, ReadRound = _readRound, Context = (ulong)FlagsOfLeader() });
         peer.SentCommit(Math.Min(commit, peer.Match));
         peer.SentRound = _readRound;
     }
@@ -295,6 +306,7 @@ internal sealed partial class RaftCore
             Entry = new EntryId(term, peer.Next - 1),
             Commit = Commit,
             ReadRound = _readRound,
+            Context = (ulong)FlagsOfLeader(),
             Entries = entries,
         });
         peer.SentRound = _readRound;
@@ -372,6 +384,7 @@ internal sealed partial class RaftCore
         }
 
         peer.Silence = message.Context;
+        (peer.WantsLease, peer.Reach) = (message.Entry.Term != 0, message.Entry.Index);
         Heard(peer, message);
         peer.Release();
         if (peer.Match < Log.Last.Index || peer.State == PeerState.Probe)
@@ -383,7 +396,7 @@ internal sealed partial class RaftCore
     private void Heard(Progress peer, in Message message)
     {
         var round = message.ReadRound;
-        peer.RecentlyActive = true;
+        peer.OnHeard();
         peer.IsServing = message.IsServing;
         if (round > peer.EchoedRound && round <= _readRound)
         {

@@ -67,6 +67,8 @@ internal sealed partial class RaftCore
     {
         Check(options);
         _options = options;
+        _succession = new Succession(options);
+        _survey = new ReachSurvey(options);
         Log = new RaftLog(state.BeforeFirst, state.OlderTerms, state.Tail, state.Applied);
         Invariant.Check(state.Applied.Index >= Log.BeforeFirst.Index);
         Invariant.Check(Log.Matches(state.Applied));
@@ -133,6 +135,7 @@ internal sealed partial class RaftCore
     {
         _ticksSinceLeader = Math.Min(_ticksSinceLeader + 1, _options.ElectionTicks);
         _abstention = Math.Max(_abstention - 1, 0);
+        _survey.Tick();
         if (Role == CoreRole.Leader)
         {
             TickLeader();
@@ -161,11 +164,7 @@ internal sealed partial class RaftCore
 
         if (message.Term == 0)
         {
-            // The receiver's term does not matter to a question. Anything else comes from a node that has no term yet.
-            if (message.Type == MessageType.ReadIndex)
-            {
-                StepReadIndex(message);
-            }
+            StepTermless(message);
         }
         else if (message.Term < Term)
         {

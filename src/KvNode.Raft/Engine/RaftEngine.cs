@@ -353,6 +353,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Snapshots = _transfers,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
                 TimeJumped = OnTimeJumped,
+                HandsOverForReach = OnHandsOverForReach,
                 LeaderChanged = OnLeader,
             },
             Now());
@@ -384,6 +385,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             LeaseNanoseconds = (long)(_options.ElectionTimeout.TotalNanoseconds * 0.8),
             UncommittedBytesMax = _options.UncommittedBytesMax,
             ApplyBytesMax = _options.UncommittedBytesMax / 8,
+            WaivesLease = !_options.ReadsByLease,
+            HasQuickFailover = true,
             IsThrifty = true,
             MayLoseTail = _options.Durability != Durability.High,
             Seed = NodeIdentity.RandomId(),
@@ -392,6 +395,9 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
 
     private void OnTimeJumped(long ms) =>
         Noted?.Invoke(true, $"the cluster's time jumped {ms} ms ahead, to where the clocks of most members are");
+
+    private void OnHandsOverForReach(ulong voter) =>
+        Noted?.Invoke(true, $"this leader hands over to {AddressOf(voter)}, which reaches members that do not answer here: check the network");
 
     private void OnLeader(ulong term, ulong leader)
     {

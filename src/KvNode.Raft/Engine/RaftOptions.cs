@@ -35,6 +35,10 @@ public sealed record RaftOptions
     /// <summary>Silence of the leader's after which another is elected; twice as long at most.</summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>False: this node has no lease, and <see cref="ReadLevel.LeaderLease"/> asks a majority. If that holds for all members, they
+    /// replace a leader whose process is gone at once.</summary>
+    public bool ReadsByLease { get; init; } = true;
+
     /// <summary>Size of a log segment, a multiple of 512.</summary>
     public long SegmentBytes { get; init; } = 64 << 20;
 

@@ -41,6 +41,9 @@ internal interface IPeerSink
     /// <summary>The way to a peer broke and there is no other, or an Append was dropped because too much waits.</summary>
     void OnUnreachable(ulong peer);
 
+    /// <summary>There is no way to a member, and a call has failed: most likely its process is gone. Said again after each call.</summary>
+    void OnGone(ulong peer);
+
     /// <summary>There is a way to a peer, or a new way in place of the one before.</summary>
     /// <param name="address">The peer's address, as it says itself.</param>
     /// <param name="level">The cluster level of its program.</param>

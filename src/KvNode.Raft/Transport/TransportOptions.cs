@@ -60,12 +60,12 @@ internal sealed record TransportOptions
     /// <summary>A peer that could not be called for so long, and does not call either, is said to be out of reach.</summary>
     public TimeSpan UnreachableAfter { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A connection on which nothing went out for so long carries a ping.</summary>
-    public TimeSpan PingInterval { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>Each connection carries a ping so often.</summary>
+    public TimeSpan PingInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>A connection from which nothing came for so many ping intervals is closed; of one that carries a snapshot, where
     /// nothing moved.</summary>
-    public int SilentIntervalsMax { get; init; } = 5;
+    public int SilentIntervalsMax { get; init; } = 20;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -93,6 +93,12 @@ internal static class TransportLimits
 
     /// <summary>Nodes that are not members and are connected all the same: joining or removed ones. More are refused.</summary>
     public const int StrangersMax = 64;
+
+    /// <summary>After so many ping intervals of silence, a large proposal does not wait for the peer any more.</summary>
+    public const int LatePingsMax = 3;
+
+    /// <summary>A connection is closed when it stays silent while the peer's other connection brings so many pings.</summary>
+    public const int MissedPingsMax = 5;
 
     /// <summary>Connections in a row without progress before a snapshot transfer is given up.</summary>
     public const int SnapshotAttemptsMax = 5;

@@ -166,6 +166,7 @@ internal sealed class Node : IAsyncDisposable
         },
         LeaderWait = TimeSpan.FromMilliseconds(options.LeaderWaitMs),
         ElectionTimeout = TimeSpan.FromMilliseconds(options.ElectionMs),
+        ReadsByLease = options.Consistency == ReadLevel.LeaderLease,
         SegmentBytes = options.WalSegmentBytes,
         LogBytesMax = options.LogKeepBytes,
         UncommittedBytesMax = options.Memory.QueueBytes,

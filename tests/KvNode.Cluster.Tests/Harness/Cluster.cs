@@ -199,6 +199,7 @@ internal sealed class Cluster : IDisposable
         foreach (var node in _nodes)
         {
             node.Faults.Set("");
+            node.Proxy.Heal();
             if (node.IsPaused)
             {
                 node.Resume();

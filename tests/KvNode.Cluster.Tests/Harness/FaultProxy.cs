@@ -25,6 +25,7 @@ internal sealed class FaultProxy : IDisposable
     private readonly Func<int, int, int?> _callerOf;
     private readonly List<Pipe> _pipes = [];
     private volatile int _target;
+    private volatile bool _refuses;
 
     /// <param name="node">The node behind this proxy.</param>
     /// <param name="callerOf">The node that holds this port of a connection to that port; null when it is none.</param>
@@ -51,13 +52,43 @@ internal sealed class FaultProxy : IDisposable
     /// <summary>Connections taken whose caller could not be found: they pass unharmed.</summary>
     public int Strangers { get; private set; }
 
+    /// <summary>Cut: nothing passes this proxy, as if a firewall dropped the packets of the node's port. The node's own calls go on.</summary>
+    public Link Door { get; } = new();
+
+    /// <summary>How many nodes have a connection through it.</summary>
+    public int Callers
+    {
+        get
+        {
+            lock (_pipes)
+            {
+                return _pipes.Select(static pipe => pipe.Caller).Distinct().Count(static caller => caller is not null);
+            }
+        }
+    }
+
+    /// <summary>Resets every connection, also new ones, until <see cref="Heal"/>.</summary>
+    public void Refuse()
+    {
+        _refuses = true;
+        Break(static _ => true);
+    }
+
+    public void Heal()
+    {
+        _refuses = false;
+        Door.Heal();
+    }
+
     /// <summary>Breaks every connection with that node; both ends see a reset.</summary>
-    public void Break(int caller)
+    public void Break(int caller) => Break(pipe => pipe.Caller == caller);
+
+    private void Break(Func<Pipe, bool> isMeant)
     {
         Pipe[] pipes;
         lock (_pipes)
         {
-            pipes = [.. _pipes.Where(pipe => pipe.Caller == caller)];
+            pipes = [.. _pipes.Where(isMeant)];
         }
 
         Array.ForEach(pipes, static pipe => pipe.Break());
@@ -106,7 +137,13 @@ internal sealed class FaultProxy : IDisposable
         {
             // A connection into a partition hangs like one into a network that drops it.
             var (there, back) = from is { } index ? (_links[index, _node], _links[_node, index]) : (new Link(), new Link());
-            while (there.IsCut || back.IsCut)
+            if (_refuses)
+            {
+                pipe.Break();
+                return;
+            }
+
+            while (there.IsCut || back.IsCut || Door.IsCut)
             {
                 await Task.Delay(Poll, _end.Token);
             }
@@ -165,14 +202,14 @@ internal sealed class FaultProxy : IDisposable
     }
 
     /// <param name="stop">Cancelled when nothing more can be written.</param>
-    private static async Task WriteAsync(
+    private async Task WriteAsync(
         ChannelReader<(byte[] Bytes, long Due)> chunks, Socket target, Link link, CancellationTokenSource stop)
     {
         try
         {
             await foreach (var (bytes, due) in chunks.ReadAllAsync(stop.Token))
             {
-                while (link.IsCut || Stopwatch.GetTimestamp() < due)
+                while (link.IsCut || Door.IsCut || Stopwatch.GetTimestamp() < due)
                 {
                     await Task.Delay(Poll, stop.Token);
                 }
@@ -186,6 +223,11 @@ internal sealed class FaultProxy : IDisposable
                 {
                     await Task.Delay(TimeSpan.FromSeconds((double)bytes.Length / link.BytesPerSecond), stop.Token);
                 }
+            }
+
+            while (Door.IsCut)
+            {
+                await Task.Delay(Poll, stop.Token);
             }
 
             target.Shutdown(SocketShutdown.Send);

@@ -31,6 +31,13 @@ internal sealed class Nemesis
             ("deafen leader", load => Depose(load, leader => Links.Silence(Others(leader), [leader.Index]))),
             ("mute leader", load => Depose(load, leader => Links.Silence([leader.Index], Others(leader)))),
             ("bridge", Bridge),
+            ("unlink follower", load => CutLinkOfLeader(load, (leader, follower) => Links.Partition([leader], [follower]))),
+            ("one way to leader", load => CutLinkOfLeader(load, (leader, follower) => Links.Silence([leader], [follower]))),
+            ("one way to follower", load => CutLinkOfLeader(load, (leader, follower) => Links.Silence([follower], [leader]))),
+            ("deafen follower", load => Harm(load, () => Deafen(Follower()))),
+            ("cut some ways", CutSomeWays),
+            ("close port", load => Harm(load, () => Any().Proxy.Door.IsCut = true)),
+            ("refuse for leader", load => Depose(load, RefuseFor)),
             ("break connections", BreakConnections),
             ("slow links", SlowLinks),
             ("slow sync", load => Depose(load, static leader => leader.Faults.Set("fsync=delay:3000"))),
@@ -158,6 +165,46 @@ internal sealed class Nemesis
         var half = indices.Length / 2;
         Links.Partition(indices[..half], indices[(half + 1)..]);
         _ = load.WaitForWriteSentAfter(HistoryLoad.Now + 1_500_000);
+    }
+
+    /// <summary>The leader must hand over to a node that reaches all.</summary>
+    private void CutLinkOfLeader(HistoryLoad load, Action<int, int> cut)
+    {
+        var follower = Follower();
+        cut(_cluster.WaitForLeader().Index, follower.Index);
+        _cluster.WaitUntil(() => !Cluster.Ask(follower, "EXISTS", "no such key").IsError, $"node {follower.Index} serves nothing");
+        load.WaitForProgress(_random.Next(20, 200));
+    }
+
+    private void Deafen(ClusterNode node) => Links.Silence(Others(node), [node.Index]);
+
+    /// <summary>Any directions of any links, but a majority keeps the links among its nodes.</summary>
+    private void CutSomeWays(HistoryLoad load)
+    {
+        var indices = _cluster.Indices;
+        _random.Shuffle(indices);
+        var majority = indices[..((indices.Length / 2) + 1)];
+        foreach (var from in indices)
+        {
+            foreach (var to in indices)
+            {
+                var isKept = majority.Contains(from) && majority.Contains(to);
+                Links[from, to].IsCut = !isKept && _random.Next(2) == 0;
+            }
+        }
+
+        _ = load.WaitForWriteSentAfter(HistoryLoad.Now + 2_500_000);
+    }
+
+    /// <summary>To the others it looks as if the leader's process were gone, but it lives and has clients.</summary>
+    private void RefuseFor(ClusterNode leader)
+    {
+        Links.Partition([leader.Index], Others(leader));
+        leader.Proxy.Refuse();
+        foreach (var node in _cluster.Nodes)
+        {
+            node.Proxy.Break(leader.Index);
+        }
     }
 
     private void BreakConnections(HistoryLoad load)

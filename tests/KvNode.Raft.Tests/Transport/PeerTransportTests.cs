@@ -90,7 +90,7 @@ public sealed class PeerTransportTests
     public async Task EveryMessageOfEveryTypeArrivesAsItWasSent()
     {
         using var one = new TestNode(1);
-        using var two = new TestNode(2);
+        using var two = new TestNode(2, configure: static options => options with { Identity = options.Identity with { Level = 2 } });
         TestNode.Join(one, two);
         await one.WhenCalledByAsync(two);
         var random = new Random(Seeds.Next(nameof(EveryMessageOfEveryTypeArrivesAsItWasSent)));

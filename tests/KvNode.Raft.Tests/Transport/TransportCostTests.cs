@@ -74,6 +74,8 @@ public sealed class TransportCostTests
 
         public void OnUnreachable(ulong peer) => throw new InvalidOperationException();
 
+        public void OnGone(ulong peer) => throw new InvalidOperationException();
+
         public void OnConnected(ulong peer, string address, int level) => throw new InvalidOperationException();
 
         public ValueTask<ControlReply> OnControlAsync(ControlRequest request, CancellationToken cancellation) =>

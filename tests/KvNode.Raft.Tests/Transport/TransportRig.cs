@@ -84,7 +84,12 @@ internal sealed class RecordingSink : IPeerSink
     {
     }
 
+    /// <summary>The peers that were said to be gone.</summary>
+    public ConcurrentDictionary<ulong, bool> Gone { get; } = [];
+
     public void OnUnreachable(ulong peer) => Add(new Told.Unreachable(peer));
+
+    public void OnGone(ulong peer) => Gone[peer] = true;
 
     public void OnConnected(ulong peer, string address, int level) => Add(new Told.Connected(peer, address));
 

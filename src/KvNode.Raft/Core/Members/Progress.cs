@@ -36,8 +36,17 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     /// <summary>The least position that a snapshot under way may have; 0 in other states.</summary>
     public ulong PendingSnapshot { get; private set; }
 
-    /// <summary>Heard from since the last check of the quorum.</summary>
+    /// <summary>Heard from within an election timeout.</summary>
     public bool RecentlyActive { get; set; }
+
+    /// <summary>Since it was heard from, or since this record was made. Stops at the election timeout.</summary>
+    public int SilentTicks { get; private set; }
+
+    /// <summary>As it said last: see <see cref="ReachSurvey"/>.</summary>
+    public ulong Reach { get; set; }
+
+    /// <summary>It has said that it would read by lease as a leader.</summary>
+    public bool WantsLease { get; set; }
 
     /// <summary>Probe: one Append is out. Replicate: the window is full.</summary>
     private bool _held;
@@ -80,6 +89,14 @@ internal sealed class Progress(ulong id, ulong next, int inflightMessagesMax, lo
     public bool IsCommitNews(ulong commit) => commit > _sentCommit && _sentCommit < Next - 1;
 
     public PeerView View() => new(Id, State, Match, Next, RecentlyActive, IsPaused, PendingSnapshot, EchoedRound);
+
+    public void OnHeard() => (RecentlyActive, SilentTicks) = (true, 0);
+
+    public void Tick(int electionTicks)
+    {
+        SilentTicks = Math.Min(SilentTicks + 1, electionTicks);
+        RecentlyActive &= SilentTicks < electionTicks;
+    }
 
     /// <summary>For the leader's own place among the voters: what its own disk has.</summary>
     public void OwnDurable(ulong index)

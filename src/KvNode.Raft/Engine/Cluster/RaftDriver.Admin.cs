@@ -8,6 +8,9 @@ internal sealed partial class RaftDriver
     // A leader with a full store hands over after so many election timeouts.
     private const int FullLeaderTimeouts = 10;
 
+    // A node that has handed over because of its disk is not given the lead for its reach, for so many election timeouts.
+    private const int SlowLeaderTimeouts = 60;
+
     private readonly List<PendingChange> _changes = [];
     private readonly Dictionary<ulong, Promotion> _promotions = [];
 
@@ -126,6 +129,16 @@ internal sealed partial class RaftDriver
         return best;
     }
 
+    /// <summary>A leader hands over to a voter that reaches more members.</summary>
+    private void MoveToBetterLeader()
+    {
+        if (_core.BetterLeader is not 0 and var better)
+        {
+            _parts.HandsOverForReach(better);
+            _core.TransferLeader(better);
+        }
+    }
+
     /// <summary>A leader whose disk is full, or slower than the others', hands over.</summary>
     private void WatchDisk()
     {
@@ -143,6 +156,12 @@ internal sealed partial class RaftDriver
             }
 
             return;
+        }
+
+        if (_handingOver || _persist.Refusal is not null || _parts.Machine.WriteRefusal is not null)
+        {
+            // Else the lead would go back and forth between the node with the better disk and the one with the better network.
+            _core.DeclineLead(_handingOver ? SlowLeaderTimeouts : 1);
         }
 
         if (!IsLeader)

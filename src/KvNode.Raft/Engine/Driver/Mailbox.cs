@@ -18,6 +18,9 @@ internal enum EventKind : byte
     /// <summary>Peer.</summary>
     Unreachable,
 
+    /// <summary>Peer.</summary>
+    Gone,
+
     /// <summary>Peer and Level.</summary>
     Connected,
 
@@ -212,6 +215,8 @@ internal abstract class MailboxSink(Mailbox mailbox)
     public void OnPayloadHeld(ulong peer) => mailbox.Add(new Event { Kind = EventKind.PayloadHeld, Peer = peer });
 
     public virtual void OnUnreachable(ulong peer) => mailbox.Post(new Event { Kind = EventKind.Unreachable, Peer = peer });
+
+    public void OnGone(ulong peer) => mailbox.Post(new Event { Kind = EventKind.Gone, Peer = peer });
 
     public virtual void OnConnected(ulong peer, string address, int level) =>
         mailbox.Post(new Event { Kind = EventKind.Connected, Peer = peer, Level = level });

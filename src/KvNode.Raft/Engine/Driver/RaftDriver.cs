@@ -165,6 +165,9 @@ internal sealed partial class RaftDriver
             case EventKind.Unreachable:
                 _core.ReportUnreachable(item.Peer);
                 break;
+            case EventKind.Gone:
+                _core.ReportGone(item.Peer);
+                break;
             case EventKind.Connected:
                 OnConnected(item.Peer, item.Level);
                 break;
@@ -278,6 +281,7 @@ internal sealed partial class RaftDriver
         for (var i = 0L; i < ticks; i++)
         {
             _core.Tick();
+            MoveToBetterLeader();
         }
 
         if (isPause || _core.Leader == 0)

@@ -100,7 +100,7 @@ internal sealed partial class RaftDriver
     }
 
     /// <summary>
-    /// A proposal waits until every connected member has its bytes. Once the leader and a majority have them, slower members get as
+    /// A proposal waits until every member that is heard has its bytes. Once the leader and a majority have them, slower members get as
     /// much time again: a member without them would keep its own clients waiting.
     /// </summary>
     private bool IsWaiting(Ahead ahead, bool isRefused)
@@ -123,7 +123,7 @@ internal sealed partial class RaftDriver
         var isEverywhere = true;
         foreach (var (member, _) in _membership.Addresses)
         {
-            isEverywhere &= Has(member, ahead.Payload) || (member != _core.Leader && !_links.IsConnected(member));
+            isEverywhere &= Has(member, ahead.Payload) || (member != _core.Leader && !_links.IsHeard(member));
         }
 
         if (isEverywhere)
@@ -137,8 +137,9 @@ internal sealed partial class RaftDriver
             ahead.MajoritySince = _now;
         }
 
-        return ahead.MajoritySince == 0
-            || _now - ahead.MajoritySince <= ahead.MajoritySince - ahead.Since + (long)_options.ElectionTimeout.TotalNanoseconds;
+        // The time without a leader says nothing about the links.
+        var took = Math.Max(0, ahead.MajoritySince - Math.Max(ahead.Since, View.AwayAt));
+        return ahead.MajoritySince == 0 || _now - ahead.MajoritySince <= took + (long)_options.ElectionTimeout.TotalNanoseconds;
     }
 
     private bool HasMajority(ReadOnlySpan<ulong> voters, LargePayload payload)

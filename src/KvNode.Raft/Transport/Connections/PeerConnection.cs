@@ -36,8 +36,11 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
 
     private int _sent;
     private bool _hasWaiting;
-    private bool _wasBusy;
     private int _silentIntervals;
+
+    // Pings that have come, and how many the link's other connection had when this one fell silent.
+    private int _pings;
+    private int _pingsBeside;
     private LogEntry[] _entries = new LogEntry[16];
 
     // The receiving loop's.
@@ -58,6 +61,9 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
 
     /// <summary>Why it ended; null while it has not or when the other end just finished.</summary>
     public string? EndReason { get; private set; }
+
+    /// <summary>Something has come within the last few ping intervals.</summary>
+    public bool IsHeard => Volatile.Read(ref _silentIntervals) <= TransportLimits.LatePingsMax;
 
     public long QueuedBytes
     {
@@ -207,13 +213,22 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
             return;
         }
 
-        if (!Interlocked.Exchange(ref _wasBusy, false) && QueuedBytes == 0)
-        {
-            _ = Send(FrameType.Ping, flags: 0, default, payload: []);
-        }
+        _ = Send(FrameType.Ping, flags: 0, default, payload: []);
 
         // Also sends what somebody forgot to flush.
         Flush();
+    }
+
+    /// <summary>After each <see cref="Tick"/>. The peer pings on both connections at once. If only the other one brings them, a firewall drops this
+    /// one's packets, as it does when a port is closed.</summary>
+    public void CloseIfMuteBeside(PeerConnection other)
+    {
+        var (silent, pings) = (Volatile.Read(ref _silentIntervals), Volatile.Read(ref other._pings));
+        _pingsBeside = silent <= 1 ? pings : _pingsBeside;
+        if (silent > TransportLimits.MissedPingsMax && pings - _pingsBeside >= TransportLimits.MissedPingsMax)
+        {
+            Close("pings came only on the other connection");
+        }
     }
 
     /// <summary>Ends the connection; <see cref="DeliverAllAsync"/> comes back.</summary>
@@ -281,7 +296,6 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
         _isSending = _waiting.IsReady;
         if (_isSending)
         {
-            _wasBusy = true;
             _waiting.Take(ref _sending);
         }
 
@@ -490,6 +504,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
                 OnConfirmed(header.Slots[0]);
                 return;
             case FrameType.Ping:
+                _ = Interlocked.Increment(ref _pings);
                 payload?.Release();
                 return;
             case FrameType.Note:

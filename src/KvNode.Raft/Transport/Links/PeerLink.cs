@@ -87,6 +87,17 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
         }
     }
 
+    public void OnCallFailed()
+    {
+        lock (_lock)
+        {
+            if (_outgoing is null && !_isClosed)
+            {
+                sink.OnGone(peer);
+            }
+        }
+    }
+
     /// <summary>Makes way for a snapshot on a new connection: ends the one before and waits until it has let go.</summary>
     /// <param name="end">Completes when the new one has let go.</param>
     public async Task BeginBulkAsync(PeerChannel channel, Task end)
@@ -126,6 +137,11 @@ internal sealed class PeerLink(ulong peer, IPeerSink sink, PayloadShelf payloads
 
         called?.Tick();
         accepted?.Tick();
+        if (called is not null && accepted is not null)
+        {
+            called.CloseIfMuteBeside(accepted);
+            accepted.CloseIfMuteBeside(called);
+        }
     }
 
     /// <summary>This node stops: as <see cref="Close"/>, and no news for people.</summary>

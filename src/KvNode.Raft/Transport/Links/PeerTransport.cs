@@ -110,8 +110,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
 
     public void Send(in Message message)
     {
-        if (OutgoingConnection(message.To)?.Send(_payloads.Shorten(in message)) == SendResult.Full
-            && message.Type == MessageType.Append)
+        if (OutgoingConnection(message.To) is { } connection && MessageCodec.IsKnownAt(message.Type, connection.Peer.Level)
+            && connection.Send(_payloads.Shorten(in message)) == SendResult.Full && message.Type == MessageType.Append)
         {
             _sink!.OnUnreachable(message.To);
         }
@@ -148,6 +148,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
     }
 
     public bool IsConnected(ulong peer) => OutgoingConnection(peer) is not null;
+
+    public bool IsHeard(ulong peer) => OutgoingConnection(peer) is { IsHeard: true };
 
     /// <summary>Bytes that the peer's socket has not taken yet. For tests.</summary>
     public long QueuedBytes(ulong peer) => OutgoingConnection(peer)?.QueuedBytes ?? 0;
@@ -469,9 +471,10 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
         var failingSince = 0L;
         while (!either.IsCancellationRequested)
         {
+            long? connectedAt = null;
             try
             {
-                await CallAsync(link, () => (attempts, failingSince) = (0, 0), either.Token);
+                await CallAsync(link, () => (attempts, failingSince, connectedAt) = (0, 0, _options.Time.GetTimestamp()), either.Token);
             }
             catch (Exception e) when (e is PeerRefusedException { Refusal: not PeerRefusal.NoCluster } or PeerProtocolException)
             {
@@ -488,6 +491,16 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
             {
                 // Memory may have run out, say. The peer must be called again all the same.
                 _board.Post(new PeerNotice(PeerNoticeKind.CallRefused, link.Peer, link.Address ?? "", $"a defect of this node: {e.Message}", 0));
+            }
+
+            if (connectedAt is null)
+            {
+                link.OnCallFailed();
+            }
+            else if (_options.Time.GetElapsedTime(connectedAt.Value) >= _options.BackOffMax)
+            {
+                // The next call tells whether the peer is gone, and an election may wait for that.
+                continue;
             }
 
             await Task.Delay(BackOff(attempts++), _options.Time, either.Token)
