@@ -13,7 +13,7 @@ need_peers() {
     command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
 }
 
-# need_oracle variable package version: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
+# need_oracle variable package version [program]: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
 need_oracle() {
     local folder=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/$2-$3
     [ -z "${!1:-}" ] || return 0
@@ -27,7 +27,7 @@ need_oracle() {
             quietly micromamba create -y -p "$folder" --override-channels -c conda-forge "$2=$3" && touch "$folder.installed"
         ) 9>"$folder.lock" || return
     fi
-    export "$1=$folder/bin/$2"
+    export "$1=$folder/bin/${4:-$2}"
 }
 
 # A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.
@@ -47,8 +47,9 @@ need_test_tools() {
     need_library liblua5.1.so.0 liblua5.1-0
     need_headers
     need_peers || true
-    # Without these two their tests fail in continuous integration, and are skipped elsewhere.
+    # Without these their tests fail in continuous integration, and are skipped elsewhere.
     need_oracle REDIS redis-server 8.8 || true
     need_oracle VALKEY valkey-server 9.1 || true
+    need_oracle SEAWEEDFS seaweedfs 4.18 weed || true
     export_dotnet_root
 }

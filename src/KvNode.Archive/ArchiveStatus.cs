@@ -1,3 +1,6 @@
+using System.Buffers.Binary;
+using System.Text;
+
 namespace KvNode.Archive;
 
 /// <summary>The state of the cluster's archive. A follower reports what its leader told it, and the ages grow while it hears nothing.</summary>
@@ -7,12 +10,30 @@ namespace KvNode.Archive;
 /// <param name="Error">Why the archive is late or has a gap; null while all is well.</param>
 internal sealed record ArchiveStatus(long FullBackupMs, ulong Index, long UntilMs, string? Error)
 {
+    private const int FixedBytes = 24;
+
     /// <param name="nowMs">The cluster's time.</param>
     /// <returns>Null while none is known.</returns>
     public TimeSpan? FullBackupAge(long nowMs) => AgeOf(FullBackupMs, nowMs);
 
     /// <inheritdoc cref="FullBackupAge"/>
     public TimeSpan? Age(long nowMs) => AgeOf(UntilMs, nowMs);
+
+    /// <summary>For followers. Little-endian: <code>i64 full backup   u64 index   i64 until   error in UTF-8</code></summary>
+    public byte[] Encode()
+    {
+        byte[] bytes = [.. new byte[FixedBytes], .. Encoding.UTF8.GetBytes(Error?[..Math.Min(Error.Length, ArchiveLimits.ErrorLengthMax)] ?? "")];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, FullBackupMs);
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(8), Index);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(16), UntilMs);
+        return bytes;
+    }
+
+    public static ArchiveStatus? TryDecode(ReadOnlySpan<byte> bytes) => bytes.Length < FixedBytes ? null : new(
+        BinaryPrimitives.ReadInt64LittleEndian(bytes),
+        BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]),
+        BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]),
+        bytes.Length > FixedBytes ? Encoding.UTF8.GetString(bytes[FixedBytes..]) : null);
 
     private static TimeSpan? AgeOf(long timeMs, long nowMs) => timeMs == 0 ? null : TimeSpan.FromMilliseconds(Math.Max(0, nowMs - timeMs));
 }

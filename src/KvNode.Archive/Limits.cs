@@ -28,6 +28,37 @@ internal static class ArchiveLimits
 
     public const int UploadBytesPerSecondMin = 128 * KiB;
 
+    /// <summary>A failed part of a multipart upload is sent again so many times, besides the SDK's own retries.</summary>
+    public const int PartRetriesMax = 3;
+
+    /// <summary>The leader uploads this often, and whenever the log has grown by a segment.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    /// <summary>A segment that is so much later than the interval gives less way to the log, by one step of <see cref="DiskShare"/>.</summary>
+    public const double MillisecondsPerUrgency = 1500;
+
+    /// <summary>An archive that is older counts as a problem, even if no request has failed.</summary>
+    public static readonly TimeSpan LateAfter = TimeSpan.FromSeconds(15);
+
+    /// <summary>A leader waits this long for the others to confirm it. It archives what it has in any case.</summary>
+    public static readonly TimeSpan BarrierTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>A node that stops waits this long for its last segment.</summary>
+    public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(3);
+
+    public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+
+    public static readonly TimeSpan BackupRetryPauseMax = TimeSpan.FromMinutes(5);
+
+    /// <summary>The leader lists its full backups this often.</summary>
+    public static readonly TimeSpan BackupCheckInterval = TimeSpan.FromMinutes(1);
+
+    /// <summary>The leader lists its whole history this often, to find gaps and expired objects.</summary>
+    public static readonly TimeSpan SurveyInterval = TimeSpan.FromHours(1);
+
+    /// <summary>The error that a leader tells its followers is cut to so many characters.</summary>
+    public const int ErrorLengthMax = 1000;
+
     /// <summary>A snapshot whose reader takes nothing for this long gives up its view of the store.</summary>
     public static readonly TimeSpan SnapshotIdleMax = TimeSpan.FromMinutes(5);
 }

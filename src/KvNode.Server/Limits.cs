@@ -224,6 +224,12 @@ internal static class Limits
     /// <summary><c>--memory</c>: the least that it may say.</summary>
     public const long MemoryBytesMin = 160 * MiB;
 
+    /// <summary><c>--backup-every</c>.</summary>
+    public static Bounds BackupSeconds { get; } = new(1, 86_400, 366 * 86_400);
+
+    /// <summary><c>--backup-keep-days</c>; 0: for ever.</summary>
+    public static Bounds BackupKeepDays { get; } = new(0, 7, 36_600);
+
     /// <summary><c>--wal-segment-size</c>: one file of the log, zero-filled before use.</summary>
     public static Bounds WalSegmentBytes { get; } = new(1 * MiB, 64 * MiB, 1024 * MiB);
 
@@ -239,7 +245,7 @@ internal static class Limits
         Bounds[] all =
         [
             CommandLimits.ValueBytes, QueryBufferBytes, OutputBufferBytes, Clients, CommandLimits.IdleSeconds, CommandLimits.KeepAliveSeconds, SnapshotsKeep,
-            WriteBufferBytes, WalSegmentBytes, LogKeepBytes, LeaderWaitMilliseconds, ElectionMilliseconds,
+            WriteBufferBytes, WalSegmentBytes, LogKeepBytes, LeaderWaitMilliseconds, ElectionMilliseconds, BackupSeconds, BackupKeepDays,
             CommandLimits.ScriptSteps, CommandLimits.ScriptMemoryBytes,
         ];
         foreach (var bounds in all)

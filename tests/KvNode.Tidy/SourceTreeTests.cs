@@ -100,6 +100,7 @@ public sealed partial class SourceTreeTests
     [Theory]
     [InlineData("src/KvNode.Server", "Log")]
     [InlineData("src/KvNode.Transfer", "TransferLog")]
+    [InlineData("src/KvNode.Archive", "ArchiveLog")]
     public void EveryLogLineIsWrittenBySomebody(string project, string catalogue)
     {
         var lines = LogLine().Matches(SourceTree.Read($"{project}/Log.cs")).Select(static match => match.Groups["name"].Value).ToArray();

@@ -152,10 +152,10 @@ internal sealed class EnvelopeWriter : IDisposable
     private int _length;
     private int _bytesLeft;
 
-    public EnvelopeWriter(IObjectStore store, string name, int contentBytes)
+    public EnvelopeWriter(IObjectStore store, string name, int contentBytes, double urgency = 0)
     {
         Invariant.Check(contentBytes <= ArchiveLimits.ContentBytesMax);
-        _target = store.Create(name);
+        _target = store.Create(name, urgency);
         _block = ArrayPool<byte>.Shared.Rent(Envelope.BlockBytes);
         _packed = ArrayPool<byte>.Shared.Rent(sizeof(uint) + Envelope.BlockBytes);
         var nameBytes = Encoding.UTF8.GetBytes(name);

@@ -40,7 +40,9 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
         var backup = this with { Seal = SealOf(buffer.AsSpan(0, count)) };
         using var writer = store.Create(backup.Name);
         var bytes = 0L;
-        for (; count > 0; count = state.Read(buffer, 0, buffer.Length))
+
+        // The reads of a large store go to the disk, which the log may share.
+        for (; count > 0; count = DiskShare.Step(urgency: 0, (state, buffer), static from => from.state.Read(from.buffer)))
         {
             writer.Write(buffer.AsSpan(0, count));
             bytes += count;

@@ -32,14 +32,15 @@ internal sealed record Segment(HistoryId History, ulong First, ulong Last, long 
             : null;
 
     /// <param name="untilMs">As far as the caller knows. The entries' own times may tell a later one.</param>
-    public static Segment Write(IObjectStore store, HistoryId history, ulong termBefore, IReadOnlyList<LoggedEntry> entries, long untilMs)
+    public static Segment Write(IObjectStore store, HistoryId history, ulong termBefore, IReadOnlyList<LoggedEntry> entries, long untilMs, double urgency = 0)
     {
         var lastMs = entries.Max(static entry => entry.TimeMs);
 
         // The next entry may be of the same millisecond.
         var segment = new Segment(history, entries[0].Id.Index, entries[^1].Id.Index, lastMs, Math.Max(untilMs, lastMs - 1));
         Invariant.Check(segment.Last - segment.First + 1 == (ulong)entries.Count);
-        using var writer = new EnvelopeWriter(store, segment.Name, sizeof(ulong) + entries.Sum(static entry => EntryHeaderBytes + entry.Payload.Length));
+        using var writer = new EnvelopeWriter(
+            store, segment.Name, sizeof(ulong) + entries.Sum(static entry => EntryHeaderBytes + entry.Payload.Length), urgency);
         Span<byte> header = stackalloc byte[EntryHeaderBytes];
         BinaryPrimitives.WriteUInt64LittleEndian(header, termBefore);
         writer.Append(header[..sizeof(ulong)]);

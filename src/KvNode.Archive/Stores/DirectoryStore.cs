@@ -47,11 +47,11 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
         }
     }
 
-    public IObjectWriter Create(string name)
+    public IObjectWriter Create(string name, double urgency = 0)
     {
         var path = PathOf(name);
         MakeDirectory(Path.GetDirectoryName(path)!);
-        return new Draft(path, keepsReserve ? DiskRoom.Of(Path.GetDirectoryName(path)!) : null);
+        return new Draft(path, keepsReserve ? DiskRoom.Of(Path.GetDirectoryName(path)!) : null, urgency);
     }
 
     public void Delete(string name) => LargeFile.Delete(PathOf(name));
@@ -90,7 +90,7 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
         private readonly BulkWriter _writer;
         private readonly DiskRoom? _room;
 
-        public Draft(string path, DiskRoom? room)
+        public Draft(string path, DiskRoom? room, double urgency)
         {
             // Two leaders may write the same object.
             (_path, _draft) = (path, $"{path}.{Guid.NewGuid():N}{DraftEnding}");
@@ -102,7 +102,7 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
 
             _room = room;
             _file = new FileStream(_draft, options);
-            _writer = new BulkWriter(_file.SafeFileHandle);
+            _writer = new BulkWriter(_file.SafeFileHandle) { Urgency = urgency };
         }
 
         public void Write(ReadOnlySpan<byte> bytes)

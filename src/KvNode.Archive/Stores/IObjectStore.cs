@@ -17,7 +17,8 @@ internal interface IObjectStore : IDisposable
     Stream Open(string name);
 
     /// <summary>Begins an object. It replaces one of the same name when it is committed.</summary>
-    IObjectWriter Create(string name);
+    /// <param name="urgency">For a disk that the log may share, see <see cref="DiskShare.Step"/>.</param>
+    IObjectWriter Create(string name, double urgency = 0);
 
     /// <summary>An object that does not exist is no error.</summary>
     void Delete(string name);

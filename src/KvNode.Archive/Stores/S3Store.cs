@@ -53,7 +53,7 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
 
     public Stream Open(string name) => new S3Download(this, name);
 
-    public IObjectWriter Create(string name) => new S3Upload(this, name);
+    public IObjectWriter Create(string name, double urgency = 0) => new S3Upload(this, name);
 
     public void Delete(string name) => _ = Call(name, (client, token) => client.DeleteObjectAsync(bucket, KeyOf(name), token));
 

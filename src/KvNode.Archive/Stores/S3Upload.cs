@@ -70,17 +70,28 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
     private void SendPart()
     {
         _uploadId ??= store.Call(name, (client, token) => client.InitiateMultipartUploadAsync(store.Bucket, store.KeyOf(name), token)).UploadId;
-        var request = new UploadPartRequest
+        for (var retries = 0; ; retries++)
         {
-            BucketName = store.Bucket,
-            Key = store.KeyOf(name),
-            UploadId = _uploadId,
-            PartNumber = _parts.Count + 1,
-            InputStream = Gathered(),
-            UseChunkEncoding = false,
-        };
-        _parts.Add(new PartETag(_parts.Count + 1, store.Call(name, (client, token) => client.UploadPartAsync(request, token), _length).ETag));
-        _length = 0;
+            var request = new UploadPartRequest
+            {
+                BucketName = store.Bucket,
+                Key = store.KeyOf(name),
+                UploadId = _uploadId,
+                PartNumber = _parts.Count + 1,
+                InputStream = Gathered(),
+                UseChunkEncoding = false,
+            };
+            try
+            {
+                _parts.Add(new PartETag(_parts.Count + 1, store.Call(name, (client, token) => client.UploadPartAsync(request, token), _length).ETag));
+                _length = 0;
+                return;
+            }
+            catch (IOException) when (retries < ArchiveLimits.PartRetriesMax)
+            {
+                // One lost request must not cost the hours of a large backup.
+            }
+        }
     }
 
     private MemoryStream Gathered() => new(_part, 0, _length, writable: false);

@@ -147,6 +147,9 @@ public sealed partial class RaftEngine
     private bool CanCatchUp => _driver is { View.Leader: not 0 } driver && !driver.CatchUp.IsLoading(Now())
         && _overdueBarrier is not { IsCompleted: false };
 
+    /// <summary>After the start.</summary>
+    public CommittedLog OpenLog() => new(_log!, _apply!, _machine!);
+
     /// <summary>The members' addresses, sorted, as the engine's part of a state has them: those in force at its entry.</summary>
     /// <exception cref="FormatException">Not what the engine gave to <see cref="IReplicatedStateMachine.Apply"/>.</exception>
     public static IReadOnlyList<string> MembersIn(ReadOnlyMemory<byte> engineState) =>

@@ -334,6 +334,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 LeaderWait = _options.LeaderWait,
                 Follower = _options.Follower,
                 LogBytesMax = _options.LogBytesMax,
+                ArchivedIndex = _options.ArchivedIndex,
                 CacheBytesMax = _options.UncommittedBytesMax / 2,
                 ApplyInline = _options.ApplyInline,
                 EntryBytesSoft = _options.EntryBytesSoft,

@@ -38,8 +38,9 @@ internal sealed partial class WriteAheadLog
     /// yet or not any more. Any thread, while others append, cut and retire. Reads from disk, at most some 64 KiB and a
     /// frame in vain.
     /// </summary>
+    /// <param name="buffer">Takes the payloads that fit, in the place of new memory.</param>
     /// <exception cref="LogCorruptException">The bytes on disk are not those that were written.</exception>
-    public List<LogEntry> ReadEntries(ulong first, ulong last, long bytesMax) => _reader.Read(first, last, bytesMax);
+    public List<LogEntry> ReadEntries(ulong first, ulong last, long bytesMax, Memory<byte> buffer = default) => _reader.Read(first, last, bytesMax, buffer);
 
     /// <summary>The last entry that is not in the log any more: given up, or a received snapshot's. Any thread.</summary>
     public EntryId BeforeFirst

@@ -1,3 +1,5 @@
+using KvNode.Archive;
+using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Protocol.Resp;
@@ -28,6 +30,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     /// <summary>The entry that is being applied. Apply thread.</summary>
     public ulong PresentIndex { get; private set; }
+
+    /// <summary>Followers ask for it; null: the node does not archive.</summary>
+    public IArchiveReport? Archive { get; init; }
 
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
@@ -161,7 +166,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        executor.Stats.KeyUses?.TryAddReport(store, question) == true ? [] : executor.Cursors.Answer(question);
+        question.SequenceEqual(Archiver.Question) ? Archive?.Status.Encode() ?? []
+        : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
+        : executor.Cursors.Answer(question);
 
     public void Dispose() => _discard.Dispose();
 

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
@@ -37,6 +38,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly UserWatch _users;
     private readonly SettingsWatch _settings;
     private readonly SnapshotFolder _snapshots;
+    private readonly Archiver? _archiver;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
     private readonly ChunkedReplies _answers;
@@ -78,7 +80,8 @@ internal sealed class Node : IAsyncDisposable
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
-        _machine = new KvStateMachine(_store, _executor) { SkippedEntry = options.SkippedEntry };
+        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log);
+        _machine = new KvStateMachine(_store, _executor) { Archive = _archiver, SkippedEntry = options.SkippedEntry };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(log, client.User, client.RemoteAddress, what, _machine.PresentIndex);
         _machine.LoadState();
         EachFeature(feature => feature.Open(options.DataDirectory));
@@ -89,7 +92,7 @@ internal sealed class Node : IAsyncDisposable
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options.Wanted, _store, _executor.State, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
-        _engine = new RaftEngine(RaftOptionsOf(options), _snapshots, _security, PeerLog.To(log), fatal.End);
+        _engine = new RaftEngine(RaftOptionsOf(options, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
         var others = new OtherNodes(_executor.Channels, _engine);
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
@@ -150,7 +153,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static RaftOptions RaftOptionsOf(NodeOptions options) => new()
+    private static RaftOptions RaftOptionsOf(NodeOptions options, Archiver? archiver) => new()
     {
         LogDirectory = options.LogDirectory,
         DataDirectory = options.DataDirectory,
@@ -169,6 +172,7 @@ internal sealed class Node : IAsyncDisposable
         ReadsByLease = options.Consistency == ReadLevel.LeaderLease,
         SegmentBytes = options.WalSegmentBytes,
         LogBytesMax = options.LogKeepBytes,
+        ArchivedIndex = archiver is null ? null : () => archiver.ArchivedIndex,
         UncommittedBytesMax = options.Memory.QueueBytes,
     };
 
@@ -213,6 +217,7 @@ internal sealed class Node : IAsyncDisposable
         await _engine.HandOverAsync();
         await _listeners.StopAsync();
         var clients = clock.ElapsedMilliseconds;
+        await (_archiver?.DisposeAsync() ?? ValueTask.CompletedTask);
         await _engine.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
         _machine.Dispose();
@@ -274,7 +279,7 @@ internal sealed class Node : IAsyncDisposable
             IsDebugAllowed = _options.IsDebugAllowed,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
+            Parts = [_log, _archiver, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
         };
         var services = new SessionServices(
             CommandTable.Default,
@@ -297,6 +302,7 @@ internal sealed class Node : IAsyncDisposable
 
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
+        _archiver?.Start(_engine, _machine, _options.DataDirectory);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
     }
 
@@ -334,5 +340,6 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Others?.Notify();
         _troubles.Poll(status);
         _outages.Poll(status);
+        _archiver?.Poll(status);
     }
 }

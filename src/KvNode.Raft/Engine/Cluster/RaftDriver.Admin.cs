@@ -1,4 +1,5 @@
 using KvNode.Raft.Core;
+using KvNode.Raft.Wal;
 
 namespace KvNode.Raft.Engine;
 
@@ -302,17 +303,28 @@ internal sealed partial class RaftDriver
 #if PLANTED_BUGS
         durable = Planted.Is(Bug.CompactsWhatIsNotDurable) ? Math.Min(_core.Applied, _core.Durable) : durable;
 #endif
+        var unneeded = Math.Min(durable, ArchivedIndex);
         if (IsLeader || _alone)
         {
-            _ = RetireThrough(Math.Min(durable, slowest));
+            _ = RetireThrough(Math.Min(unneeded, slowest));
         }
 
         var kept = _persist.Refusal is null ? Math.Min(_options.LogBytesMax, log.Disk.FreeBytes) : 0;
         if (log.Bytes - kept is > 0 and var beyond)
         {
             slowest = beyond <= Math.Max(_options.LogBytesMax, _parts.Machine.StateBytes) ? SlowestOnItsWay() : ulong.MaxValue;
-            _ = RetireThrough(Math.Min(durable, slowest), kept);
+            _ = RetireThrough(Math.Min(unneeded, slowest), kept);
+            _ = RetireThrough(Math.Min(durable, slowest), Math.Max(kept, KeptForArchive(log)));
         }
+    }
+
+    private ulong ArchivedIndex => _options.ArchivedIndex?.Invoke() ?? ulong.MaxValue;
+
+    /// <summary>A log of few segments would lose one that is not archived each time that it begins a new one.</summary>
+    private long KeptForArchive(WriteAheadLog log)
+    {
+        const int Segments = 8;
+        return _persist.Refusal is null ? Math.Min(Segments * log.Options.SegmentBytes, log.Disk.FreeBytes) : 0;
     }
 
     private ulong SlowestOnItsWay()
@@ -327,8 +339,8 @@ internal sealed partial class RaftDriver
         return slowest;
     }
 
-    /// <summary>Gives up all log that the state machine has made durable. Raft thread.</summary>
-    public int RetireAll() => RetireThrough(_parts.Machine.Durable.Index);
+    /// <summary>Gives up all log that the state machine has made durable, and that is archived. Raft thread.</summary>
+    public int RetireAll() => RetireThrough(Math.Min(_parts.Machine.Durable.Index, ArchivedIndex));
 
     private int RetireThrough(ulong index, long keptBytes = 0)
     {

@@ -14,7 +14,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
     private const int WindowBytes = 128 << 10;
 
     /// <summary>See <see cref="WriteAheadLog.ReadEntries"/>.</summary>
-    public List<LogEntry> Read(ulong first, ulong last, long bytesMax)
+    public List<LogEntry> Read(ulong first, ulong last, long bytesMax, Memory<byte> buffer = default)
     {
         List<LogPiece> pieces;
         int generation;
@@ -36,7 +36,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
         {
             foreach (var piece in pieces)
             {
-                if (!TryRead(piece, first, ref budget, window, entries))
+                if (!TryRead(piece, first, ref budget, ref buffer, window, entries))
                 {
                     break;
                 }
@@ -52,7 +52,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
     }
 
     /// <summary>False: enough, or the rest has been given up.</summary>
-    private bool TryRead(LogPiece piece, ulong first, ref long budget, byte[] window, List<LogEntry> entries)
+    private bool TryRead(LogPiece piece, ulong first, ref long budget, ref Memory<byte> buffer, byte[] window, List<LogEntry> entries)
     {
         IDiskFile file;
         try
@@ -85,7 +85,7 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
                             return false;
                         }
 
-                        entries.Add(new LogEntry(record.Id, record.EntryKind, record.Payload.ToArray()));
+                        entries.Add(new LogEntry(record.Id, record.EntryKind, Copy(record.Payload.Span, ref buffer)));
                         break;
                     default:
                         // A segment that was given up is filled with zeros while it is still open here.
@@ -93,6 +93,18 @@ internal sealed class LogReader(IDisk disk, ulong logId, Lock gate, LogMap map, 
                 }
             }
         }
+    }
+
+    private static Memory<byte> Copy(ReadOnlySpan<byte> payload, ref Memory<byte> buffer)
+    {
+        if (!payload.TryCopyTo(buffer.Span))
+        {
+            return payload.ToArray();
+        }
+
+        var copy = buffer[..payload.Length];
+        buffer = buffer[payload.Length..];
+        return copy;
     }
 
     private bool IsGone(LogPiece piece)

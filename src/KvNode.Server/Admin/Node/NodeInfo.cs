@@ -120,6 +120,7 @@ internal static class NodeInfo
         to.AddConstants(
             "aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_rewrite_time_sec:-1 aof_current_rewrite_time_sec:-1"
             + " aof_last_bgrewrite_status:ok aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0");
+        ArchiveInfo.Write(to, node);
         to.Add("write_refusal", status.WriteRefusal ?? "");
         to.Add("wal_durable_index", status.DurableIndex);
         to.Add("wal_bytes_written", metrics.LogBytesWritten);

@@ -117,6 +117,7 @@ internal sealed class CommandLine
             "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
         (_memory, _writeBuffer) = AddMemory();
         AddStorage();
+        AddArchive();
         AddSecurity();
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
             static (options, value) => options with { IsDebugAllowed = value });
@@ -267,6 +268,17 @@ internal sealed class CommandLine
 
         void Row(string flag, string value, string meaning, Func<SecurityOptions, string, SecurityOptions> take) =>
             _ = Add<string>(flag, value, "", meaning, ValueParsers.NotEmpty, (options, text) => options with { Security = take(options.Security, text ?? "") });
+    }
+
+    private void AddArchive()
+    {
+        _ = Add<string>("--backup-to", "DIR", "",
+            "Directory or `s3://bucket/prefix` for continuous backup: full backups and the log. All nodes get the same.", ValueParsers.ArchiveLocation,
+            static (options, value) => options with { Archive = options.Archive with { Location = value ?? "" } });
+        _ = AddNumber("--backup-every", Limits.BackupSeconds, "Seconds from one full backup in `--backup-to` to the next.",
+            static (options, value) => options with { Archive = options.Archive with { EverySeconds = value } });
+        _ = AddNumber("--backup-keep-days", Limits.BackupKeepDays, "Days for which `--backup-to` keeps each moment; 0 is for ever.",
+            static (options, value) => options with { Archive = options.Archive with { KeepDays = value } });
     }
 
     private void AddStorage()

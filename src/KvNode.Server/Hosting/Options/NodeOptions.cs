@@ -1,3 +1,4 @@
+using KvNode.Archive.Writing;
 using KvNode.Protocol;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -114,6 +115,9 @@ internal sealed record NodeOptions
 
     /// <summary><c>--snapshots-keep</c>.</summary>
     public int SnapshotsKeep { get; init; }
+
+    /// <summary><c>--backup-to</c> and what belongs to it.</summary>
+    public ArchiveOptions Archive { get; init; } = new();
 
     /// <summary><c>--write-buffer</c>.</summary>
     public int WriteBufferBytes { get; init; }

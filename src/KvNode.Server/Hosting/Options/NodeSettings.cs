@@ -41,6 +41,9 @@ internal static class NodeSettings
         Setting("log-keep", options.LogKeepBytes),
         Setting("client-output-buffer", options.OutputBufferBytes),
         Setting("snapshots-keep", options.SnapshotsKeep),
+        Setting("backup-to", options.Archive.Location),
+        Setting("backup-every", options.Archive.EverySeconds),
+        Setting("backup-keep-days", options.Archive.KeepDays),
         Setting("write-buffer", options.WriteBufferBytes),
         Setting("wal-segment-size", options.WalSegmentBytes),
 

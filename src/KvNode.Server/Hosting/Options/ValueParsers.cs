@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Raft;
@@ -26,6 +27,9 @@ internal static class ValueParsers
         value = text;
         return text.Length == 0 ? "it is empty; leave the flag out to go without" : null;
     }
+
+    /// <summary>A script's variable that is not set must not leave a cluster without backups.</summary>
+    public static string? ArchiveLocation(string text, out string value) => NotEmpty(text, out value) ?? ObjectStore.Problem(text);
 
     /// <summary>Empty, or an address with a host.</summary>
     public static string? OptionalAddress(string text, out string value)

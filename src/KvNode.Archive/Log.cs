@@ -1,0 +1,31 @@
+using Microsoft.Extensions.Logging;
+
+namespace KvNode.Archive;
+
+/// <summary>The log lines of the archiver. They share their event ids with those of the server: no id is used twice, or for another meaning.</summary>
+internal static partial class ArchiveLog
+{
+    [LoggerMessage(5000, LogLevel.Information, "Archiving to {History}, from entry {Index} on")]
+    public static partial void Archiving(ILogger logger, string history, ulong index);
+
+    [LoggerMessage(5001, LogLevel.Information, "Archived a full backup of entry {Index}: {Keys} keys, {Bytes} bytes, {Milliseconds} ms")]
+    public static partial void BackupWritten(ILogger logger, ulong index, long keys, long bytes, long milliseconds);
+
+    [LoggerMessage(5002, LogLevel.Warning, "The archive is not up to date: {Problem}")]
+    public static partial void Troubled(ILogger logger, string problem);
+
+    [LoggerMessage(5003, LogLevel.Information, "The archive is up to date again")]
+    public static partial void Healthy(ILogger logger);
+
+    [LoggerMessage(5004, LogLevel.Warning, "The log does not have entry {Index} any more, so {Location} has a gap. A full backup will close it")]
+    public static partial void GapOpened(ILogger logger, ulong index, string location);
+
+    [LoggerMessage(5005, LogLevel.Warning, "{History} cannot be continued: {Problem}. It stays as it is, and a new history begins")]
+    public static partial void Branched(ILogger logger, string history, string problem);
+
+    [LoggerMessage(5006, LogLevel.Warning, "Old objects of the archive were not deleted: {Problem}")]
+    public static partial void NotDeleted(ILogger logger, string problem);
+
+    [LoggerMessage(5007, LogLevel.Warning, "The node stops without archiving its last entries: {Problem}")]
+    public static partial void LastSegmentMissing(ILogger logger, string problem);
+}

@@ -1,0 +1,242 @@
+using System.Diagnostics;
+using KvNode.Archive.Stores;
+using KvNode.Native;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using Microsoft.Extensions.Logging;
+
+namespace KvNode.Archive.Writing;
+
+/// <summary>
+/// A node's part in continuous backup. While it leads, one thread uploads the log and another one the full backups. Otherwise it asks the leader
+/// how far the archive is. Nothing else ever waits for the target.
+/// </summary>
+internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveReport, IAsyncDisposable
+{
+    private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan IdleTick = TimeSpan.FromSeconds(1);
+
+    private readonly IObjectStore _store = ObjectStore.Open(options.Location);
+    private readonly ArchiveAlarm _alarm = new(log);
+    private readonly Signal _logWake = new();
+    private readonly Signal _backupWake = new();
+    private Parts? _parts;
+    private Task _uploading = Task.CompletedTask;
+    private Task _keeping = Task.CompletedTask;
+    private volatile ArchiveStatus _known = new(0, 0, 0, null);
+    private volatile string? _logError;
+    private volatile string? _backupError;
+    private volatile bool _isStopping;
+    private long _leadsSince;
+
+    private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper);
+
+    /// <summary>A follower's question to the leader's host. Other questions have other lengths.</summary>
+    public static ReadOnlySpan<byte> Question => "archive"u8;
+
+    public ArchiveStatus Status
+    {
+        get
+        {
+            var known = _known;
+            if (Volatile.Read(ref _leadsSince) is not (not 0 and var since) || _parts is not { } parts)
+            {
+                return known;
+            }
+
+            var run = parts.Uploader.Run;
+            known = Merge(known, run);
+            var late = TimeSpan.FromMilliseconds(Math.Min(parts.Engine.TimeMs - known.UntilMs, Stopwatch.GetElapsedTime(since).TotalMilliseconds));
+            return known with
+            {
+                Error = _logError
+                    ?? (late > ArchiveLimits.LateAfter ? $"{_store.Location} is {(long)late.TotalSeconds} s behind: it is slow or does not answer" : null)
+                    ?? (_backupError is { } failure ? $"the full backup failed: {failure}" : null)
+                    ?? (run is not null && parts.Keeper.HasGap(run) ? "the archive has a gap, and a full backup is under way to close it" : null),
+            };
+        }
+    }
+
+    /// <summary>The log is kept after this entry. Cheap; any thread.</summary>
+    public ulong ArchivedIndex => (Volatile.Read(ref _leadsSince) == 0 ? null : _parts?.Uploader.Run?.End.Last.Index) ?? _known.Index;
+
+    /// <param name="engine">Has started.</param>
+    public void Start(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory)
+    {
+        var source = new EngineSource(engine, machine, dataDirectory);
+        var uploader = new LogUploader(_store, source, log);
+        var parts = _parts = new Parts(
+            engine, uploader, new BackupKeeper(_store, source, options, () => _isStopping || LeadingTerm(engine) == 0 ? null : uploader.Run, log));
+        engine.LeaderChanged += _ => _logWake.Set();
+        _uploading = RunOnThread("archive-log", () => UploadLog(parts));
+        _keeping = RunOnThread("archive-full", () => KeepBackups(parts));
+    }
+
+    /// <summary>Once a second. It does not wait for the target.</summary>
+    public void Poll(NodeStatus node)
+    {
+        if (_parts is not { } parts)
+        {
+            return;
+        }
+
+        if (node.Role == RaftRole.Leader)
+        {
+            _alarm.Note(Status.Error);
+            return;
+        }
+
+        // Both threads may hang in the target.
+        Volatile.Write(ref _leadsSince, 0);
+        parts.Keeper.Interrupt();
+        if (node.LeaderId != 0)
+        {
+            _ = AskLeaderAsync(parts.Engine, node.LeaderId);
+        }
+    }
+
+    /// <summary>Uploads the last segment, if the target takes it soon. No client writes any more, and the engine still runs.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        _isStopping = true;
+        _parts?.Keeper.Interrupt();
+        _logWake.Set();
+        _backupWake.Set();
+        _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping), Task.Delay(ArchiveLimits.StopTimeout));
+        if (!_uploading.IsCompleted)
+        {
+            ArchiveLog.LastSegmentMissing(log, $"{_store.Location} did not take them within {ArchiveLimits.StopTimeout.TotalSeconds} s");
+        }
+
+        _store.Dispose();
+    }
+
+    /// <returns>0 when the node does not lead.</returns>
+    private static ulong LeadingTerm(RaftEngine engine) => engine.Status is { Role: RaftRole.Leader } status ? status.Term : 0;
+
+    private static void Sleep(Signal wake, TimeSpan time)
+    {
+        wake.Wait((int)time.TotalMilliseconds);
+        wake.Reset();
+    }
+
+    private static Task RunOnThread(string name, Action work) => Task.Factory.StartNew(
+        () =>
+        {
+            Thread.CurrentThread.Name = name;
+            work();
+        },
+        CancellationToken.None,
+        TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
+        TaskScheduler.Default);
+
+    /// <summary>A defect must not end the node either: it serves its clients without the archive.</summary>
+    private static string? Attempt(Action work)
+    {
+        try
+        {
+            work();
+            return null;
+        }
+        catch (Exception e)
+        {
+            return e is IOException or UnauthorizedAccessException or InvalidDataException ? e.Message : $"this is a defect of kvnode, please report it: {e}";
+        }
+    }
+
+    private ArchiveStatus Merge(ArchiveStatus known, SegmentRun? run) => run is { End: var end }
+        ? new ArchiveStatus(_parts!.Keeper.NewestMs(run) ?? known.FullBackupMs, end.Last.Index, end.UntilMs, null)
+        : known;
+
+    private void UploadLog(Parts parts)
+    {
+        while (!_isStopping)
+        {
+            if (LeadingTerm(parts.Engine) is not 0 and var term)
+            {
+                Lead(parts, term);
+            }
+            else
+            {
+                Sleep(_logWake, IdleTick);
+            }
+        }
+    }
+
+    private void Lead(Parts parts, ulong term)
+    {
+        var (engine, uploader, keeper) = parts;
+        var (dueMs, dueBytes, pauses) = (0L, 0L, new Backoff(Tick, ArchiveLimits.Interval));
+        (_logError, _backupError) = (null, null);
+        for (; !_isStopping && LeadingTerm(engine) == term; Sleep(_logWake, Tick))
+        {
+            _ = Interlocked.CompareExchange(ref _leadsSince, Stopwatch.GetTimestamp(), 0);
+            var (beganMs, bytes, run) = (Environment.TickCount64, engine.Metrics.LogBytesWritten, uploader.Run);
+            if (beganMs < dueMs && bytes < dueBytes)
+            {
+                continue;
+            }
+
+            var isDone = false;
+            _known = Merge(_known, run);
+            _logError = Attempt(() => isDone = uploader.Upload());
+            (dueMs, dueBytes) = isDone
+                ? (beganMs + (long)ArchiveLimits.Interval.TotalMilliseconds, bytes + ArchiveLimits.SegmentBytesMax)
+                : (Environment.TickCount64 + (long)pauses.Next().TotalMilliseconds, long.MaxValue);
+            if (isDone)
+            {
+                pauses.Reset();
+            }
+
+            if (uploader.Run != run)
+            {
+                _backupWake.Set();
+            }
+        }
+
+        // There may be no next leader: the cluster stops, or has lost its majority.
+        keeper.Interrupt();
+        if (Attempt(() => uploader.Upload(leads: false)) is { } problem && _isStopping)
+        {
+            ArchiveLog.LastSegmentMissing(log, problem);
+        }
+
+        _known = Merge(_known, uploader.Run);
+        Volatile.Write(ref _leadsSince, 0);
+        uploader.Forget();
+    }
+
+    private void KeepBackups(Parts parts)
+    {
+        var (dueMs, pauses) = (0L, new Backoff(IdleTick, ArchiveLimits.BackupRetryPauseMax));
+        for (; !_isStopping; Sleep(_backupWake, IdleTick))
+        {
+            if (parts.Uploader.Run is null)
+            {
+                // The target or the leadership is lost. The next run needs no pause.
+                dueMs = 0;
+            }
+            else if (Environment.TickCount64 >= dueMs)
+            {
+                _backupError = Attempt(parts.Keeper.Step);
+                dueMs = _backupError is null ? 0 : Environment.TickCount64 + (long)pauses.Next().TotalMilliseconds;
+                if (_backupError is null)
+                {
+                    pauses.Reset();
+                }
+            }
+        }
+    }
+
+    private async Task AskLeaderAsync(RaftEngine engine, ulong leader)
+    {
+        if (await engine.AskHostAsync(leader, Question.ToArray()) is { } answer)
+        {
+            var told = ArchiveStatus.TryDecode(answer);
+
+            // A leader that has just started knows less.
+            _known = told is { Index: > 0 } ? told : _known with { Error = told is null ? "the leader does not archive: it has no --backup-to" : told.Error };
+            _alarm.Note(told is null ? _known.Error : null, isOwn: false);
+        }
+    }
+}

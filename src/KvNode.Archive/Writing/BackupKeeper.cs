@@ -1,0 +1,133 @@
+using System.Diagnostics;
+using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
+using KvNode.Archive.Stores;
+using Microsoft.Extensions.Logging;
+
+namespace KvNode.Archive.Writing;
+
+/// <summary>Makes the full backups, and deletes what has expired. It decides by the archive's listing, so the schedule survives a change of leader.</summary>
+/// <remarks>One thread, which may block for as long as the target likes. Any thread may read the properties and interrupt.</remarks>
+/// <param name="currentRun">The uploader's; null when the node does not lead, or stops.</param>
+internal sealed class BackupKeeper(IObjectStore store, IArchiveSource source, ArchiveOptions options, Func<SegmentRun?> currentRun, ILogger log)
+{
+    private readonly Lock _gate = new();
+    private SnapshotLease? _lease;
+    private volatile Survey? _survey;
+    private long _checkedMs;
+
+    /// <param name="Newest">The full backup; null: there is none.</param>
+    /// <param name="IsCovered">The end of the run can be restored.</param>
+    private sealed record Survey(SegmentRun Run, long AtMs, FullBackup? Newest, bool IsCovered);
+
+    /// <summary>When the newest full backup of a run's history began; 0: there is none. Null: it is not known yet.</summary>
+    public long? NewestMs(SegmentRun run) => _survey is { } survey && survey.Run.History == run.History ? survey.Newest?.TakenMs ?? 0 : null;
+
+    /// <summary>The run's entries cannot be restored until the next full backup, though earlier ones can.</summary>
+    public bool HasGap(SegmentRun run) => _survey is { } survey && survey.Run == run ? survey is { IsCovered: false, Newest: not null } : run.FollowsGap;
+
+    /// <summary>Does what is due.</summary>
+    public void Step()
+    {
+        if (currentRun() is not { } run)
+        {
+            return;
+        }
+
+        var history = MustSurvey(run) ? Look(run) : null;
+        if (_survey is not { IsCovered: true, Newest: { } newest } || HasPassed(newest.TakenMs, TimeSpan.FromSeconds(options.EverySeconds)))
+        {
+            // First, because a full target may need the room. A target that refuses to delete still gets its backup.
+            _ = TryTidy(run, history ?? Look(run));
+            Backup(run);
+            history = Look(run);
+        }
+
+        if (history is not null && TryTidy(run, history) is { } problem)
+        {
+            ArchiveLog.NotDeleted(log, problem);
+        }
+    }
+
+    /// <summary>Ends a full backup that is under way. The store has no open snapshot afterwards, and none is opened while there is no run.</summary>
+    public void Interrupt()
+    {
+        lock (_gate)
+        {
+            _lease?.Revoke("the node does not lead any more");
+        }
+    }
+
+    /// <summary>A time that is as far ahead counts too: the clock was wrong then.</summary>
+    private bool HasPassed(long sinceMs, TimeSpan time) => Math.Abs(source.TimeMs - sinceMs) >= time.TotalMilliseconds;
+
+    private bool MustSurvey(SegmentRun run)
+    {
+        if (_survey is not { } survey || survey.Run != run || HasPassed(survey.AtMs, ArchiveLimits.SurveyInterval))
+        {
+            return true;
+        }
+
+        if (!HasPassed(_checkedMs, ArchiveLimits.BackupCheckInterval))
+        {
+            return false;
+        }
+
+        // Somebody may have emptied the target, or its disk may be unmounted.
+        _checkedMs = source.TimeMs;
+        return History.ListBackups(store, run.History).LastOrDefault() != survey.Newest;
+    }
+
+    private History Look(SegmentRun run)
+    {
+        // Before the listing, which then has all segments up to here.
+        var archived = run.End.Last.Index;
+        var history = History.List(store, run.History);
+        _checkedMs = source.TimeMs;
+        _survey = new Survey(run, _checkedMs, history.Backups.LastOrDefault(), history.Ranges is [.., var range] && range.Last >= archived);
+        return history;
+    }
+
+    private void Backup(SegmentRun run)
+    {
+        var (takenMs, began) = (source.TimeMs, Stopwatch.GetTimestamp());
+        long clockMs;
+        lock (_gate)
+        {
+            if (currentRun()?.History != run.History)
+            {
+                return;
+            }
+
+            (_lease, clockMs) = source.OpenSnapshot();
+        }
+
+        using var state = _lease;
+        var backup = new FullBackup(run.History, state.Meta.Position, clockMs, takenMs).Write(store, state);
+        ArchiveLog.BackupWritten(log, backup.Position.Index, state.Meta.Count, backup.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
+    }
+
+    /// <returns>Null, or why something could not be deleted.</returns>
+    private string? TryTidy(SegmentRun run, History history)
+    {
+        try
+        {
+            var expired = options.KeepDays == 0 ? [] : Retention.Expired(history, source.TimeMs - (long)TimeSpan.FromDays(options.KeepDays).TotalMilliseconds);
+            foreach (var name in expired.TakeWhile(_ => currentRun() == run))
+            {
+                store.Delete(name);
+            }
+
+            if (currentRun() == run)
+            {
+                store.DeleteDrafts(run.History.FullFolder);
+            }
+
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e.Message;
+        }
+    }
+}

@@ -1,0 +1,186 @@
+using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
+using KvNode.Archive.Stores;
+using KvNode.Raft;
+using Microsoft.Extensions.Logging;
+
+namespace KvNode.Archive.Writing;
+
+/// <summary>Segments that this node writes one after the other, without a hole. Each run is another instance.</summary>
+/// <param name="followsGap">Entries before it are lost to the archive.</param>
+internal sealed class SegmentRun(HistoryId history, LogEnd end, bool followsGap)
+{
+    private volatile LogEnd _end = end;
+
+    public HistoryId History => history;
+
+    public bool FollowsGap => followsGap;
+
+    /// <summary>Any thread.</summary>
+    public LogEnd End
+    {
+        get => _end;
+        set => _end = value;
+    }
+}
+
+/// <summary>Brings committed entries to the archive. It keeps nothing that the next leader could not find there.</summary>
+/// <remarks>One thread, which may block for as long as the target likes.</remarks>
+internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILogger log)
+{
+    private byte[]? _buffer;
+    private volatile SegmentRun? _run;
+
+    /// <summary>Null until the end of the archive is found, and after a failure. Any thread.</summary>
+    public SegmentRun? Run => _run;
+
+    /// <summary>The next upload looks for the archive's end again, because another node may write there.</summary>
+    public void Forget() => (_run, _buffer) = (null, null);
+
+    /// <summary>Archives all that is applied now.</summary>
+    /// <param name="leads">False: the node has just stopped leading, and asks no other node.</param>
+    /// <returns>False: the node could not confirm that it has all committed entries.</returns>
+    public bool Upload(bool leads = true)
+    {
+        try
+        {
+            if ((_run ??= TryResume(leads)) is not { } run)
+            {
+                return false;
+            }
+
+            var nowMs = source.TimeMs;
+            var isCurrent = source.TryCatchUp(mayWait: leads);
+            var last = source.SyncLast();
+            while (run.End.Last.Index < last.Index)
+            {
+                _run = run = UploadSegment(run, last, isCurrent ? nowMs : 0);
+            }
+
+            var end = isCurrent ? run.End with { UntilMs = Math.Max(run.End.UntilMs, nowMs) } : run.End;
+            end.Write(store, run.History);
+            run.End = end;
+            return isCurrent;
+        }
+        catch
+        {
+            // The write may have arrived, or the target may come back with other content.
+            _run = null;
+            throw;
+        }
+    }
+
+    /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>
+    private SegmentRun UploadSegment(SegmentRun run, EntryId last, long untilMs)
+    {
+        var (before, _, knownUntilMs) = run.End;
+        var entries = source.Read(before.Index + 1, last.Index, _buffer ??= GC.AllocateUninitializedArray<byte>(ArchiveLimits.SegmentBytesMax));
+        if (entries.Count == 0)
+        {
+            Invariant.Check(before.Index < source.BeforeFirst.Index);
+
+            // The entries that are left cannot be restored without a full backup, and that will be a later one.
+            ArchiveLog.GapOpened(log, before.Index + 1, store.Location);
+            return new SegmentRun(run.History, new LogEnd(last, Digest: 0, knownUntilMs), followsGap: true);
+        }
+
+        var lateMs = source.TimeMs - Math.Max(knownUntilMs, entries[0].TimeMs) - ArchiveLimits.Interval.TotalMilliseconds;
+        var urgency = Math.Clamp(lateMs / ArchiveLimits.MillisecondsPerUrgency, 0, DiskShare.UrgencyMax);
+        var segment = Segment.Write(store, run.History, before.Term, entries, Math.Max(knownUntilMs, entries[^1].Id == last ? untilMs : 0), urgency);
+        run.End = new LogEnd(entries[^1].Id, LogEnd.DigestOf(entries[^1]), segment.UntilMs);
+        return run;
+    }
+
+    private SegmentRun? TryResume(bool leads)
+    {
+        var cluster = source.Cluster;
+        var history = new HistoryId(cluster, Histories.In(store).Where(id => id.Cluster == cluster).Select(static id => id.Branch).DefaultIfEmpty(1).Max());
+        var backup = History.ListBackups(store, history).LastOrDefault();
+        var end = FindEnd(history, out var problem) ?? (backup is null ? null : new LogEnd(backup.Position, Digest: 0, UntilMs: 0));
+
+        // After the look at the archive: a deposed leader finds entries there that it does not have, and must not take them for another history's.
+        if (!source.TryCatchUp(mayWait: leads))
+        {
+            return null;
+        }
+
+        var last = source.SyncLast();
+        problem ??= Conflict(end?.Last, end?.Digest ?? 0, last) ?? Conflict(backup?.Position, digest: 0, last);
+        if (problem is not null)
+        {
+            ArchiveLog.Branched(log, $"{store.Location}/{history}", problem);
+            (history, end) = (history with { Branch = history.Branch + 1 }, null);
+        }
+
+        if (!HasLabel(history))
+        {
+            source.MakeLabel().Write(store, history);
+        }
+
+        DeleteDrafts(history);
+        end ??= new LogEnd(last, Digest: 0, UntilMs: 0);
+        ArchiveLog.Archiving(log, $"{store.Location}/{history}", end.Last.Index + 1);
+        return new SegmentRun(history, end, followsGap: false);
+    }
+
+    private LogEnd? FindEnd(HistoryId history, out string? problem)
+    {
+        problem = null;
+        var end = UnlessDamaged(() => LogEnd.TryRead(store, history));
+
+        // A leader may have ended between a segment and the note of it.
+        if (History.ListSegments(store, history, (end?.Last.Index ?? 0) + 1).MaxBy(static segment => segment.Last) is not { } tail)
+        {
+            return end;
+        }
+
+        if (UnlessDamaged(() => tail.Read(store)) is not { Entries: [.., var entry] })
+        {
+            problem = $"{tail.Name} is damaged";
+            return null;
+        }
+
+        return new LogEnd(entry.Id, LogEnd.DigestOf(entry), tail.UntilMs);
+    }
+
+    /// <returns>Null if the archived entry is this cluster's, or too old to tell.</returns>
+    private string? Conflict(EntryId? archived, ulong digest, EntryId last)
+    {
+        if (archived is not { } id)
+        {
+            return null;
+        }
+
+        var isOwn = id.Index <= last.Index
+            && (source.TermOf(id.Index) is { } term ? term == id.Term : id.Term <= source.BeforeFirst.Term)
+            && (digest == 0 || source.Read(id.Index, id.Index, buffer: default) is not [var entry] || LogEnd.DigestOf(entry) == digest);
+        return isOwn ? null : $"it has an entry {id} that this cluster does not have";
+    }
+
+    private void DeleteDrafts(HistoryId history)
+    {
+        try
+        {
+            store.DeleteDrafts(history.LogFolder);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // They are small, and the keeper of the backups warns of a target that refuses to delete.
+        }
+    }
+
+    private bool HasLabel(HistoryId history) => UnlessDamaged(() => HistoryLabel.TryRead(store, history)) is not null;
+
+    private static T? UnlessDamaged<T>(Func<T?> read)
+        where T : class
+    {
+        try
+        {
+            return read();
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,43 @@
+using KvNode.Raft.Wal;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>The committed entries of a running node, for a reader beside the engine. Any thread that may block.</summary>
+public sealed class CommittedLog
+{
+    private readonly WriteAheadLog _log;
+    private readonly ApplyStage _apply;
+    private readonly IReplicatedStateMachine _machine;
+
+    internal CommittedLog(WriteAheadLog log, ApplyStage apply, IReplicatedStateMachine machine) => (_log, _apply, _machine) = (log, apply, machine);
+
+    /// <summary>The last entry that the log does not have any more.</summary>
+    public EntryId BeforeFirst => _log.BeforeFirst;
+
+    /// <summary>The last applied entry. Null for a moment after a snapshot was installed: the log may still have void entries up to there.</summary>
+    public EntryId? Last
+    {
+        get
+        {
+            // In this order: an install moves the machine, then the applied index, then the log.
+            var applied = _apply.AppliedIndex;
+            var installed = _machine.InstalledAt;
+            var continues = installed.Index <= _log.BeforeFirst.Index || TermOf(installed.Index) == installed.Term;
+            return continues && TermOf(applied) is { } term ? new EntryId(term, applied) : null;
+        }
+    }
+
+    /// <summary>The state's clock in the engine's part of a state.</summary>
+    /// <exception cref="FormatException">Not what the engine gave to <see cref="IReplicatedStateMachine.Apply"/>.</exception>
+    public static long ClockIn(ReadOnlyMemory<byte> engineState) => EngineState.Decode(engineState.Span).ClockMs;
+
+    /// <returns>Null unless the log has the entry, or it is <see cref="BeforeFirst"/>.</returns>
+    public ulong? TermOf(ulong index) => _log.TryTerm(index, out var term) ? term : null;
+
+    /// <summary>As many entries as fit into the buffer, and at least one. None if the first one is not in the log any more.</summary>
+    /// <param name="last">Not after <see cref="Last"/>.</param>
+    /// <param name="buffer">Takes the payloads. One that is larger gets memory of its own.</param>
+    /// <exception cref="LogCorruptException">The bytes on disk are not those that were written.</exception>
+    public List<LoggedEntry> Read(ulong first, ulong last, Memory<byte> buffer) =>
+        _log.ReadEntries(first, last, buffer.Length, buffer).ConvertAll(static entry => new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+}
