@@ -28,10 +28,10 @@ public sealed class ReadmeTests : IDisposable
     }
 
     [Fact]
-    public void TheReadmeAndTwoPagesHaveTranscripts()
+    public void TheReadmeAndThreePagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["README.md", "docs/commands.md", "docs/operation.md"];
+        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/operation.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
     }
 

@@ -50,6 +50,8 @@ write_licences() {
         printf '\n\n==== %s, linked in ====\n\n' "$package"
         cat "/usr/share/doc/$package/copyright"
     done
+    printf '\n\n==== AWS SDK for .NET, linked in ====\n\nCopyright Amazon.com, Inc. or its affiliates. All Rights Reserved.\n'
+    cat /usr/share/common-licenses/Apache-2.0
     printf '\n\n==== .NET, linked in ====\n\n'
     cat "$(dirname "$(readlink -f "$(command -v dotnet)")")/ThirdPartyNotices.txt"
 }
