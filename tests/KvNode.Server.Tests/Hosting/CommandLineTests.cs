@@ -203,6 +203,7 @@ public sealed class CommandLineTests
             "--addr :1 --data other --log-dir other --join a:1 --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
+            "--backup-to there --backup-every 7 --backup-keep-days 0 " +
             "--parse-snapshot - --snapshot-format bitraft --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--cluster-mode true --hang-up true --config f --unix-socket s --enable-debug-command true "
@@ -236,6 +237,11 @@ public sealed class CommandLineTests
     [InlineData("--max-clients 0", "--max-clients")]
     [InlineData("--max-clients 1e3", "1e3")]
     [InlineData("--snapshots-keep 0", "--snapshots-keep")]
+    [InlineData("--backup-to s3://", "name of a bucket")]
+    [InlineData("--backup-to s3://key:secret@bucket", "name of a bucket")]
+    [InlineData("--backup-to s3:/bucket", "a directory or s3://")]
+    [InlineData("--backup-to gs://bucket", "a directory or s3://")]
+    [InlineData("--backup-every 0", "--backup-every")]
     [InlineData("--log-level loud", "--log-level")]
     [InlineData("--log-format xml", "--log-format")]
     [InlineData("--query-buffer 2mb", "--query-buffer")]
