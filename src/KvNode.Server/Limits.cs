@@ -17,6 +17,12 @@ internal static class Limits
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
+    /// <summary>Clients that fetch a backup at the same time. Each takes a thread and a view of the store.</summary>
+    public const int SentBackupsMax = 4;
+
+    /// <summary>A client that takes nothing of its backup for so long is cut off.</summary>
+    public static readonly TimeSpan SentBackupIdleMax = TimeSpan.FromMinutes(2);
+
     /// <summary>The largest file of <c>--config</c>, <c>--http-config</c> or <c>--cluster-secret-file</c>.</summary>
     public const int SettingsFileBytesMax = 16 * MiB;
 

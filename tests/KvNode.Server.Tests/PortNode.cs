@@ -67,6 +67,7 @@ internal sealed class PortNode : IAsyncDisposable
             _executor,
             new NodeControl(_engine, _store, _executor, proposer, Clients, null!, [], isClusterMode: false, static () => { })
             {
+                BackupSource = static () => Stream.Null,
                 SizeLimit = SizeLimit,
                 IsDebugAllowed = true,
             },

@@ -90,9 +90,10 @@ internal sealed class Monitors
         }
     }
 
-    private static void Quote(RespWriter text, ReadOnlySpan<byte> word)
+    /// <summary>Writes the beginning of a word with the escapes of redis-cli, and without quotes around it.</summary>
+    public static void Quote(RespWriter text, ReadOnlySpan<byte> word, int bytesMax = ArgumentBytesMax)
     {
-        foreach (var letter in word[..Math.Min(word.Length, ArgumentBytesMax)])
+        foreach (var letter in word[..Math.Min(word.Length, bytesMax)])
         {
             switch (letter)
             {

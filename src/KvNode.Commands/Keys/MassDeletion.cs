@@ -9,7 +9,7 @@ internal static class MassDeletion
     /// <param name="what">The command and its effect, for people.</param>
     public static void Report(ref WriteContext cx, string what)
     {
-        if (ClientInfo.Behind(cx.Reply) is { } client)
+        if ((cx.ScriptClient ?? ClientInfo.Behind(cx.Reply)) is { } client)
         {
             cx.State.MassDeleted?.Invoke(client, what);
         }

@@ -242,7 +242,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             {
                 case WriteCommand write:
                     _writes!.BeginInnerCommand();
-                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state };
+                    var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client };
                     _reply.BeginWrite();
                     write.RunAndNotify(ref writing);
                     _ = _reply.TryEndWrite();

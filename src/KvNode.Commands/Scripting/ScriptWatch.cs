@@ -18,6 +18,9 @@ internal sealed class ScriptWatch(ClusterState state)
     private string _user = "";
     private string? _description;
 
+    /// <summary>Null: the script is not of a client of this node.</summary>
+    public ClientInfo? Client => _client;
+
     /// <param name="client">Null: the script is not of a client of this node.</param>
     public void Begin(ClientInfo? client, string user)
     {

@@ -91,6 +91,9 @@ internal ref struct WriteContext(CommandArgs args, WriteView db, RespWriter repl
     /// <inheritdoc cref="ReadContext.User"/>
     public Caller? User { get; init; }
 
+    /// <summary>The client of this node whose script calls the command. It is only for reports, because other nodes have none.</summary>
+    public ClientInfo? ScriptClient { get; init; }
+
     /// <summary>For a command that this one runs. It has no user of its own yet.</summary>
     public readonly WriteContext ForInner(CommandArgs args) =>
         new(args, Db, Reply) { Level = Level, Channels = Channels, State = State, ScriptBudget = ScriptBudget };

@@ -54,6 +54,9 @@ internal static class RunAsCommands
     private static byte[] Write(ReadOnlySpan<byte> name, CommandArgs args, Caller user) =>
         args.Behind(0, name.ToArray(), Encoding.Latin1.GetBytes(user.Name));
 
+    /// <summary>The name of the user that stands before a command; null if there is none.</summary>
+    public static string? UserOf(CommandSpec command, CommandArgs args) => command.Name == "AS" ? Encoding.Latin1.GetString(args[1]) : null;
+
     /// <summary>The command that the client has sent: its user's name may stand before it.</summary>
     public static CommandSpec SentBy(CommandSpec command, ref CommandArgs args)
     {

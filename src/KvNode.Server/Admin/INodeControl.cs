@@ -63,6 +63,9 @@ internal interface INodeControl : IFeatureHost
     /// writes nothing: asking twice must not push an older backup out.</summary>
     ValueTask<AdminOutcome> SnapshotAsync();
 
+    /// <summary>The bytes of a <c>state.bin</c> of the present state. Reading may block, and fails when the backup would fill the disk.</summary>
+    Stream OpenBackup();
+
     ValueTask<AdminOutcome> ShrinkLogAsync();
 
     /// <summary>Begins to rewrite this node's store, and returns at once. <see cref="StoreStatus"/> tells how it goes.</summary>

@@ -11,6 +11,7 @@ using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
+using KvNode.Raft.Snapshots;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
@@ -276,6 +277,7 @@ internal sealed class Node : IAsyncDisposable
             _engine, _store, _executor, proposer, _clients, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
         {
             Sentinel = _sentinel,
+            BackupSource = () => new SnapshotLease(_machine.OpenSnapshot, DiskRoom.Of(_options.DataDirectory), TimeProvider.System),
             IsDebugAllowed = _options.IsDebugAllowed,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,

@@ -27,6 +27,8 @@ internal sealed class NodeControl(
 {
     private readonly long _startedAt = Stopwatch.GetTimestamp();
 
+    public required Func<Stream> BackupSource { get; init; }
+
     public NodeStatus Status => engine.Status;
 
     public EngineMetrics Metrics => engine.Metrics;
@@ -96,6 +98,8 @@ internal sealed class NodeControl(
     }
 
     public ValueTask<AdminOutcome> SnapshotAsync() => engine.SnapshotNowAsync();
+
+    public Stream OpenBackup() => BackupSource();
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => engine.ShrinkLogAsync();
 

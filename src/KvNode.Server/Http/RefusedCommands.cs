@@ -13,7 +13,7 @@ internal static class RefusedCommands
     private static readonly FrozenSet<string> Words = FrozenSet.Create(
         StringComparer.OrdinalIgnoreCase,
         "MULTI", "EXEC", "WATCH", "UNWATCH", "DISCARD", "SELECT", "AUTH", "HELLO", "RESET", "QUIT", "MONITOR", "SYNC", "PSYNC", "READONLY",
-        "READWRITE", "REPLCONF", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "POST", "HOST:");
+        "READWRITE", "REPLCONF", "RAFTBACKUP", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "POST", "HOST:");
 
     /// <param name="word">The command.</param>
     /// <param name="first">Its first argument. CLIENT REPLY would leave the next request without an answer.</param>

@@ -265,6 +265,8 @@ internal sealed class FakeNode : INodeControl
         return SnapshotOutcome;
     }
 
+    public Stream OpenBackup() => throw new NotSupportedException();
+
     public ValueTask<AdminOutcome> ShrinkLogAsync() => new(ShrinkOutcome);
 
     public void RequestShutdown() => ShutdownRequested = true;

@@ -32,6 +32,7 @@ internal static class RaftCommands
             Complexity = "O(N) where N is the number of keys.",
             CatchesUp = static _ => true,
         },
+        BackupCommand.Row,
         new AsyncCommand("RAFTSHRINKLOG", 1, KeySpec.None, Recovered | CommandFlags.Admin, "raft",
             "Makes the applied state durable and drops the log it covers.", ShrinkLogAsync)
         {

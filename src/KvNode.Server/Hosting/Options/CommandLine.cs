@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using KvNode.Commands;
 using KvNode.Protocol;
+using KvNode.Protocol.Client;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
@@ -29,7 +30,7 @@ internal abstract record Invocation
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
-    /// <summary>A tool of a feature.</summary>
+    /// <summary>A tool that has all its arguments.</summary>
     /// <param name="Run">Returns the exit code.</param>
     public sealed record Tool(Func<int> Run) : Invocation;
 
@@ -321,6 +322,9 @@ internal sealed class CommandLine
         Subcommand(new Command("recover") { _forceNewCluster }, Recover);
         var restore = new RestoreArguments();
         Subcommand(restore.Command, result => Restore(restore, result));
+        var log = new LogArguments();
+        Subcommand(log.Command, log.Read);
+        Subcommand(new Command("backup") { new Argument<string>("SERVER"), new Argument<string>("FILE") }, Backup);
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
         Subcommand(new Command("sync") { TreatUnmatchedTokensAsErrors = false }, result => TransferFeatures.Sync([.. result.UnmatchedTokens], _environment));
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
@@ -360,6 +364,17 @@ internal sealed class CommandLine
         {
             WriteBufferBytes = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes,
         });
+    }
+
+    private Invocation Backup(ParseResult result)
+    {
+        if (ServerAddress.Parse(result.GetRequiredValue<string>("SERVER")) is not { } server)
+        {
+            return new Invocation.Refuse("backup needs the address of a node: HOST:PORT or redis://USER:PASSWORD@HOST:PORT");
+        }
+
+        server = server.Password.Length > 0 ? server : server with { Password = _environment("REDISCLI_AUTH") ?? "" };
+        return new Invocation.Tool(() => BackupTool.Run(server, result.GetRequiredValue<string>("FILE"), Console.Out));
     }
 
     private Invocation MoveSlots(ParseResult result)

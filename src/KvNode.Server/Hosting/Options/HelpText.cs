@@ -26,6 +26,10 @@ internal static class HelpText
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md
+              kvnode log FROM [--since TIME] [--until TIME] [--command NAME] [--key PATTERN] [--values] [--history NAME]
+                                                list the writes in an archive or in a node's directory
+              kvnode backup HOST:PORT FILE      fetch a running node's state as a state.bin; the address may be
+                                                as for compare, and REDISCLI_AUTH is the password
               kvnode recover --force-new-cluster [--data DIR] [--log-dir DIR] [--advertise HOST:PORT]
                                                 make a stopped node a cluster of its own, when most of the others
                                                 are gone for good; its flags are those of a node

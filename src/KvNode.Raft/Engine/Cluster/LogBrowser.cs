@@ -1,0 +1,75 @@
+using KvNode.Raft.Identity;
+using KvNode.Raft.Wal;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>Reads entries for people, as a node would execute them.</summary>
+/// <remarks>One thread.</remarks>
+public sealed class LogBrowser
+{
+    private const int AttemptsMax = 10;
+
+    private readonly EngineState _state = new();
+
+    /// <summary>The state's clock at the last entry.</summary>
+    public long ClockMs => _state.ClockMs;
+
+    public static bool HasLog(string logDirectory) => Directory.Exists(WalFormat.Folder(logDirectory));
+
+    /// <summary>Hands out each entry of a node's log. It takes no lock and changes nothing, so the node may be running.</summary>
+    /// <param name="take">The payload is valid during the call.</param>
+    /// <returns>The entries up to this index were committed. Later ones may be.</returns>
+    /// <exception cref="LogCorruptException">The log is damaged, or the node has given up entries before they were read.</exception>
+    public static ulong ReadLog(string logDirectory, Action<LoggedEntry> take)
+    {
+        OwnLog.CheckPresent(logDirectory);
+        var disk = FileDisk.OpenExisting(WalFormat.Folder(logDirectory));
+        var image = Inspect(disk);
+        WalReplay.Run(disk, image.LogId, image.Map, after: 0, through: image.Last.Index, entries =>
+        {
+            foreach (ref readonly var entry in entries)
+            {
+                take(new LoggedEntry(entry.Id, entry.Kind, entry.Payload));
+            }
+        });
+        return image.Commit;
+    }
+
+    /// <summary>The payloads of the proposals in the next entry. A copy of a proposal that an earlier call has returned is left out.</summary>
+    public List<ReadOnlyMemory<byte>> ProposalsOf(LoggedEntry entry)
+    {
+        List<ReadOnlyMemory<byte>> proposals = [];
+        if (entry.Kind != EntryKind.Normal)
+        {
+            return proposals;
+        }
+
+        var payload = entry.Payload;
+        _state.MoveClock(EntryStamp.Read(ref payload).TimeMs);
+        while (EntryPart.TryRead(ref payload, out var part))
+        {
+            if (_state.TryExecute(part, entry.Id.Index) && !part.Payload.IsEmpty)
+            {
+                proposals.Add(part.Payload);
+            }
+        }
+
+        return proposals;
+    }
+
+    // A log that is being written can look damaged at its end.
+    private static WalImage Inspect(FileDisk disk)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return WalRecovery.Inspect(disk);
+            }
+            catch (Exception e) when (e is LogCorruptException or FileNotFoundException && attempt < AttemptsMax)
+            {
+                // The next look finds the writer at another place.
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using System.Text;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>RAFTBACKUP sends a <c>state.bin</c> as a series of strings. Then <c>+OK</c> or an error follows, and the connection ends.</summary>
+internal static class BackupCommand
+{
+    private const int PieceBytes = 256 * 1024;
+
+    private static int s_running;
+
+    public static CommandSpec Row { get; } = new LocalCommand(
+        "RAFTBACKUP", 1, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.NoMulti | CommandFlags.Stale, "raft",
+        "Sends a backup of this node's state to the client, for kvnode backup.", HandOver)
+    {
+        Complexity = "O(N) where N is the number of keys.",
+        CatchesUp = static _ => true,
+    };
+
+    private static void HandOver(ref LocalContext cx)
+    {
+        var node = cx.Control;
+        cx.Client.HandOver(connection => ServeAsync(connection, node));
+    }
+
+    private static async Task ServeAsync(IHandedConnection connection, INodeControl node)
+    {
+        using var reply = new RespWriter();
+        try
+        {
+            if (Interlocked.Increment(ref s_running) > Limits.SentBackupsMax)
+            {
+                reply.Error(Encoding.ASCII.GetBytes($"BUSY this node is sending {Limits.SentBackupsMax} backups already"));
+            }
+            else
+            {
+                // Reading the store may wait for the disk.
+                await Task.Factory.StartNew(() => Send(connection, node, reply), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            }
+        }
+        finally
+        {
+            _ = Interlocked.Decrement(ref s_running);
+        }
+
+        await connection.SendAsync(reply.Written);
+    }
+
+    /// <param name="reply">Holds the last reply afterwards.</param>
+    private static void Send(IHandedConnection connection, INodeControl node, RespWriter reply)
+    {
+        try
+        {
+            using var backup = node.OpenBackup();
+            var piece = new byte[PieceBytes];
+            int count;
+            while (!connection.IsClosed && (count = backup.ReadAtLeast(piece, piece.Length, throwOnEndOfStream: false)) > 0)
+            {
+                reply.Bulk(piece.AsSpan(0, count));
+                var sent = connection.SendAsync(reply.Written);
+                reply.Reset();
+                if (!sent.Wait(Limits.SentBackupIdleMax))
+                {
+                    connection.CutOff("it takes nothing of its backup");
+                }
+            }
+
+            reply.Ok();
+        }
+        catch (IOException e)
+        {
+            reply.Error(Encoding.UTF8.GetBytes($"ERR the backup has failed: {e.Message.ReplaceLineEndings(" ")}"));
+        }
+    }
+}

@@ -1,0 +1,21 @@
+namespace KvNode.Server.Hosting;
+
+/// <summary>The arguments of <c>kvnode log</c>. A command is listed if it passes all filters.</summary>
+/// <param name="From">An archive, or the directory of a node's log.</param>
+internal sealed record LogQuery(string From)
+{
+    /// <summary><c>--history</c>.</summary>
+    public string? History { get; init; }
+
+    public long SinceMs { get; init; } = long.MinValue;
+
+    public long UntilMs { get; init; } = long.MaxValue;
+
+    /// <summary>Empty for all.</summary>
+    public string[] Commands { get; init; } = [];
+
+    /// <summary>A pattern as for KEYS; null for all.</summary>
+    public string? Key { get; init; }
+
+    public bool ShowsValues { get; init; }
+}

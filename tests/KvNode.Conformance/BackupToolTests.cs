@@ -1,0 +1,69 @@
+using KvNode.Testing;
+
+namespace KvNode.Conformance;
+
+/// <summary><c>kvnode backup</c>.</summary>
+public sealed class BackupToolTests : IDisposable
+{
+    private const int Keys = 40;
+
+    private readonly TempDirectory _directory = new("backup");
+    private readonly NodeProcess _node;
+    private readonly RespClient _client;
+
+    public BackupToolTests()
+    {
+        _node = NodeProcess.Start(_directory.Sub("data"));
+        _client = _node.Connect();
+        var (random, value) = (new Random(1), new byte[1 << 20]);
+        for (var i = 0; i < Keys; i++)
+        {
+            random.NextBytes(value);
+            Assert.Equal("+OK", _client.Text("SET", $"key{i}", value));
+        }
+    }
+
+    private string Target => _directory.Sub("state.bin");
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _node.Dispose();
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public void TheFileHasTheBytesOfASnapshotAndIsPrivate()
+    {
+        var result = Fetch($"127.0.0.1:{_node.Port}");
+        Assert.Contains($"{Keys} keys", result.Text, StringComparison.Ordinal);
+        _ = _client.Call("RAFTSNAPSHOT");
+        var snapshot = Assert.Single(Directory.GetFiles(_directory.Sub("data/snapshots"), "state.bin", SearchOption.AllDirectories));
+        Assert.True(File.ReadAllBytes(snapshot).AsSpan().SequenceEqual(File.ReadAllBytes(Target)));
+        Assert.Equal("600\n", Tool.RunOk("stat", ["-c", "%a", Target]).Text);
+    }
+
+    [Fact]
+    public void AFailedFetchLeavesTheEarlierFile()
+    {
+        File.WriteAllText(Target, "earlier");
+        Assert.Equal("+OK", _client.Text("ACL", "SETUSER", "reader", "on", ">word", "~*", "+@all", "-@admin"));
+        var result = Fetch($"redis://reader:word@127.0.0.1:{_node.Port}");
+        Assert.NotEqual(ExitCodes.Success, result.ExitCode);
+        Assert.Contains("NOPERM", result.Errors, StringComparison.Ordinal);
+        Assert.Equal("earlier", File.ReadAllText(Assert.Single(Directory.GetFiles(_directory.Path))));
+    }
+
+    [Fact]
+    public void ClientsThatTakeNothingStopNeitherWritesNorTheNodesEnd()
+    {
+        var idle = Enumerable.Range(0, 4).Select(_ => _node.Connect()).ToList();
+        idle.ForEach(static client => client.Call("RAFTBACKUP"));
+        Assert.Contains("BUSY", Fetch($"127.0.0.1:{_node.Port}").Errors, StringComparison.Ordinal);
+        Assert.Equal("+OK", _client.Text("FLUSHALL"));
+        Assert.Equal(ExitCodes.Success, _node.Terminate());
+        idle.ForEach(static client => client.Dispose());
+    }
+
+    private ToolResult Fetch(string address) => Tool.Run(Repository.NodeBinary, ["backup", address, Target]);
+}
