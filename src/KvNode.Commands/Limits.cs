@@ -191,6 +191,9 @@ internal static class CommandLimits
     /// <summary>Replies are handed to the connection in pieces of about this size.</summary>
     public const int ReplyChunkBytes = 64 * KiB;
 
+    /// <summary>Seconds that LATENCY TIMELINE remembers.</summary>
+    public const int TimelineSeconds = 600;
+
     /// <summary>How long a stopping node waits for its clients' last replies, in milliseconds.</summary>
     public const int StopGraceMilliseconds = 3_000;
 

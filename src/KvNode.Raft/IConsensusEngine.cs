@@ -101,11 +101,32 @@ public abstract class Proposal
     /// <summary>Of a sealed proposal that holds only reads: no other work of the engine's should wait for them. Any thread.</summary>
     public virtual bool ReadsAreLong => false;
 
+    /// <summary>For measuring its time. A step may be missing or come again. Within a turn, never after <see cref="Complete"/>; must be short.</summary>
+    public virtual void OnStep(ProposalStep reached)
+    {
+    }
+
     /// <summary>
     /// Tells the host how it ended. Called once, after Apply, in the order of the log, by one of the engine's threads at
     /// a time; must not block or throw.
     /// </summary>
     public abstract void Complete(ProposalOutcome outcome);
+}
+
+/// <summary>The way of a sealed proposal to the state machine.</summary>
+public enum ProposalStep
+{
+    /// <summary>The entry of a write goes to this node's log.</summary>
+    Logged,
+
+    /// <summary>A leader has confirmed the index of a read. The next two steps follow if the read must wait for entries.</summary>
+    Confirmed,
+
+    /// <summary>This node's log has the entry.</summary>
+    Durable,
+
+    /// <summary>The entry is committed too, so it waits only for the state machine.</summary>
+    Committed,
 }
 
 /// <summary>The log is damaged where a torn last write cannot explain it; starting could lose acknowledged entries.</summary>

@@ -29,6 +29,9 @@ internal static class Limits
     /// <summary>Files that <c>--config</c> reads, with those of <c>include</c>.</summary>
     public const int IncludedFilesMax = 256;
 
+    /// <summary>A quicker batch is never in SLOWLOG: with a low threshold, the waits for the log would push all commands out.</summary>
+    public const int SlowBatchMillisecondsMin = 10;
+
     /// <summary>The longest name of a channel; patterns of PSUBSCRIBE have at most <see cref="CommandLimits.PatternBytesMax"/>.</summary>
     public const int ChannelBytesMax = 1 * KiB;
 

@@ -66,7 +66,9 @@ public sealed class NodeCommandsTests(NodeFixture fixture) : IClassFixture<NodeF
         Assert.Equal("+OK", client.Text("AUTH", "guest", "x"));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-log-slower-than", "0"));
         _ = client.Call(script, "return 1", "0");
-        Assert.Equal($"[\"{script}\", \"return 1\", \"0\"]", client.Call("SLOWLOG", "GET", "1")[0][3].ToString());
+
+        // A slow commit may follow it.
+        Assert.Contains($"[\"{script}\", \"return 1\", \"0\"]", client.Call("SLOWLOG", "GET", "2").Items!.Select(static entry => entry[3].ToString()));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-log-slower-than", "10000"));
         Assert.Equal("+OK", client.Text("AUTH", "default", ""));
         Assert.Equal(":1", client.Text("ACL", "DELUSER", "guest"));

@@ -42,7 +42,7 @@ internal sealed class LoneNode : IDisposable
         _engine = new Engine(_machine, readsLocally, () => Store.Status.BufferBytes, Store.AppliedIndex);
         _services = new SessionServices(
             CommandTable.Default, Store, _engine,
-            new Proposer(_engine, new FailureReplies(CommandTable.Default, moved: false)),
+            new Proposer(_engine, new FailureReplies(CommandTable.Default, moved: false)) { Latency = new BatchLatency(CommandTable.Default, stats) },
             executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store, Stats = stats }, stats, new RespLimits(),
             new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero),
             new ChunkedReplies(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));

@@ -64,7 +64,38 @@ internal sealed class CallTimes
         return result;
     }
 
-    private long Total()
+    /// <summary>The calls of the buckets that end at this time or before it.</summary>
+    public long CountUpTo(long nanoseconds)
+    {
+        var calls = 0L;
+        for (var i = 0; i < _buckets.Length && EndOf(i) <= nanoseconds; i++)
+        {
+            calls += Volatile.Read(ref _buckets[i]);
+        }
+
+        return calls;
+    }
+
+    public CallTimes Copy()
+    {
+        var copy = new CallTimes();
+        _buckets.CopyTo(copy._buckets, 0);
+        return copy;
+    }
+
+    /// <summary>The calls that came after an earlier <see cref="Copy"/>.</summary>
+    public CallTimes Without(CallTimes earlier)
+    {
+        var rest = new CallTimes();
+        for (var i = 0; i < _buckets.Length; i++)
+        {
+            rest._buckets[i] = Math.Max(0, _buckets[i] - earlier._buckets[i]);
+        }
+
+        return rest;
+    }
+
+    public long Total()
     {
         var total = 0L;
         for (var i = 0; i < _buckets.Length; i++)

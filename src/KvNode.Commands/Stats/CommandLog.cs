@@ -3,7 +3,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Commands.Stats;
 
 /// <summary>The newest commands on this node that took long to run, or had a large request or reply.</summary>
-/// <remarks>Any thread. The time that a write waits for the log does not count.</remarks>
+/// <remarks>Any thread.</remarks>
 internal sealed class CommandLog
 {
     private const int ArgumentsMax = 32;
@@ -49,14 +49,15 @@ internal sealed class CommandLog
 
     /// <summary>Notes a command if it reaches the threshold.</summary>
     /// <param name="isSecret">Finds the passwords among the arguments; null: there are none.</param>
-    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, string clientAddress, string clientName)
+    /// <param name="note">A last word behind the arguments, which says why the command took long.</param>
+    public void Offer(CommandArgs args, Func<CommandArgs, int, bool>? isSecret, long amount, string clientAddress, string clientName, byte[]? note = null)
     {
         if (!Takes(Math.Max(amount, 0)))
         {
             return;
         }
 
-        var words = CopyWords(args, isSecret);
+        var words = note is null ? CopyWords(args, isSecret) : [.. CopyWords(args, isSecret), note];
         lock (_lock)
         {
             var time = DateTimeOffset.UtcNow.ToUnixTimeSeconds();

@@ -13,6 +13,9 @@ internal sealed class LatencyEvents
     /// <summary>Events that take at least so long are noted; 0: none.</summary>
     public long MillisecondsMin { get; set; }
 
+    /// <summary>The batch that SLOWLOG got last, whatever <see cref="MillisecondsMin"/> is.</summary>
+    public SlowBatch? LastSlowBatch { get; set; }
+
     public void Offer(string name, long milliseconds)
     {
         if (MillisecondsMin == 0 || milliseconds < MillisecondsMin)
@@ -58,6 +61,7 @@ internal sealed class LatencyEvents
             if (names.Count == 0)
             {
                 _events.Clear();
+                LastSlowBatch = null;
             }
 
             foreach (var name in names)
@@ -71,6 +75,8 @@ internal sealed class LatencyEvents
 
     /// <param name="Time">Seconds since 1970.</param>
     public readonly record struct Sample(long Time, long Milliseconds);
+
+    public sealed record SlowBatch(DateTimeOffset Time, RequestSplit Split, bool IsWrite);
 
     private sealed class Event(string name)
     {

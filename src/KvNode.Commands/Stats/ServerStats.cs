@@ -52,6 +52,13 @@ internal sealed class ServerStats
     private volatile ClusterSettings _settings = ClusterSettings.Default;
     private Sample _sample = new(Stopwatch.GetTimestamp(), 0, 0, 0);
 
+    public ServerStats()
+    {
+        Reads = new RequestTimes("read", Latency);
+        Writes = new RequestTimes("commit", Latency);
+        Timeline = new RequestTimeline(Reads, Writes);
+    }
+
     /// <summary>The settings of the cluster that were applied last.</summary>
     public ClusterSettings Settings => _settings;
 
@@ -67,6 +74,12 @@ internal sealed class ServerStats
     public CommandLog LargeReplies { get; } = new() { Threshold = ClusterSettings.Default.LargeReplyBytes };
 
     public LatencyEvents Latency { get; } = new();
+
+    public RequestTimes Reads { get; }
+
+    public RequestTimes Writes { get; }
+
+    public RequestTimeline Timeline { get; }
 
     /// <summary>Commands of the last second.</summary>
     public double CommandsPerSecond { get; private set; }
@@ -106,6 +119,7 @@ internal sealed class ServerStats
         InputBytesPerSecond = Math.Max(0, now.Input - _sample.Input) / seconds;
         OutputBytesPerSecond = Math.Max(0, now.Output - _sample.Output) / seconds;
         _sample = now;
+        Timeline.Add(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), (long)Math.Round(CommandsPerSecond));
     }
 
     /// <summary>Takes the counters of the node's commands, to clear them and to have them timed. Once, before any command runs.</summary>
@@ -136,6 +150,7 @@ internal sealed class ServerStats
         (LargeRequests.Threshold, LargeRequests.LengthMax) = (settings.LargeRequestBytes, settings.LargeRequestsLength);
         (LargeReplies.Threshold, LargeReplies.LengthMax) = (settings.LargeReplyBytes, settings.LargeRepliesLength);
         Latency.MillisecondsMin = settings.LatencyMilliseconds;
+        Reads.IsTracked = Writes.IsTracked = settings.TracksLatency;
         var countsFrequency = settings.EvictionOrder == EvictionOrder.LeastFrequent;
         KeyUses = !countsFrequency && settings.EvictionOrder != EvictionOrder.LeastRecent ? null
             : KeyUses is { } uses && uses.CountsFrequency == countsFrequency ? uses
@@ -163,6 +178,8 @@ internal sealed class ServerStats
         _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
         HeapPeakBytes = 0;
         Errors.Clear();
+        Reads.Clear();
+        Writes.Clear();
         Array.ForEach(_commands, static command => command.Clear());
     }
 

@@ -15,6 +15,9 @@ internal sealed class Poller
     [ThreadStatic]
     private static Queue<Action>? t_afterPass;
 
+    [ThreadStatic]
+    private static long t_passBegan;
+
     private readonly Epoll _epoll;
     private readonly ConcurrentDictionary<long, PolledSocket> _sockets;
     private readonly byte[] _events = Epoll.NewBuffer();
@@ -32,6 +35,9 @@ internal sealed class Poller
 
     /// <summary>The caller is on a poller's thread.</summary>
     public static bool IsCurrent => t_afterPass is not null;
+
+    /// <inheritdoc cref="SocketLoop.PassBegan"/>
+    public static long PassBegan => t_passBegan;
 
     /// <inheritdoc cref="SocketLoop.TryRunAfterPass"/>
     public static bool TryRunAfterPass(Action work)
@@ -60,7 +66,7 @@ internal sealed class Poller
         while (Volatile.Read(ref _isEnded) == 0)
         {
             var count = _epoll.Wait(_events);
-            Volatile.Write(ref _passBegan, Stopwatch.GetTimestamp());
+            Volatile.Write(ref _passBegan, t_passBegan = Stopwatch.GetTimestamp());
             RunPass(count);
             while (afterPass.TryDequeue(out var work))
             {

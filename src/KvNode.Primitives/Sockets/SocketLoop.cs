@@ -25,6 +25,9 @@ public sealed class SocketLoop
     internal static SocketLoop? Shared { get; } =
         OperatingSystem.IsLinux() && Environment.GetEnvironmentVariable(Switch) != "dotnet" ? new SocketLoop() : null;
 
+    /// <summary>Stopwatch's time when the loop learned of the bytes that it deals with now. 0: the caller is not on the loop's thread.</summary>
+    public static long PassBegan => Poller.PassBegan;
+
     /// <summary>Runs work once, as soon as all that has arrived by now is dealt with.</summary>
     /// <returns>False: the caller is not on the loop's thread.</returns>
     public static bool TryRunAfterPass(Action work) => Poller.TryRunAfterPass(work);

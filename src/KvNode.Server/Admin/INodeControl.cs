@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
+using KvNode.Raft.Transport;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
@@ -32,6 +33,9 @@ internal interface INodeControl : IFeatureHost
     StoreReadView OpenPresentView();
 
     StoreStatus StoreStatus { get; }
+
+    /// <summary>Below 0 once the node's certificate has expired; null without TLS.</summary>
+    double? CertificateDaysLeft => (Part<TlsMaterial>()?.ExpiresAt - DateTime.UtcNow)?.TotalDays;
 
     IReadOnlyCollection<ClientInfo> Clients { get; }
 

@@ -34,6 +34,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     private bool _isLong;
     private long _size;
     private bool _mayBeOvertaken;
+    private BatchTimes _times;
 
     // The databases that the writes and the reads speak of at their ends. Both begin in database 0.
     private int _writesDatabase;
@@ -65,6 +66,8 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
     public RespWriter Replies { get; } = new();
 
+    public ref readonly BatchTimes Times => ref _times;
+
     public ReadOnlySpan<Run> Runs => _runs.AsSpan(0, _runCount);
 
     /// <summary>The SELECT before a command whose database differs from the one before.</summary>
@@ -81,7 +84,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         _users.Note(Writes, sink.User);
         Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytes);
         Writes++;
-        AddOperation(sink, read: false);
+        AddOperation(sink, sink.ArrivedAt, read: false);
     }
 
     /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
@@ -103,7 +106,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
 
         Select(sink.Database, ref _readsDatabase, ref _reads, ref _readsLength);
         Append(ref _reads, ref _readsLength, raw);
-        AddOperation(sink, read: true);
+        AddOperation(sink, sink.ArrivedAt, read: true);
     }
 
     /// <summary>Adds reads that have run before, and becomes an entry. Under the proposer's lock.</summary>
@@ -117,10 +120,10 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
 
         Append(ref _reads, ref _readsLength, reads.Raw);
         _readsDatabase = reads.LastDatabase;
-        AddOperation(sink, read: true);
+        AddOperation(sink, reads.ArrivedAt, read: true);
         for (var i = 1; i < reads.Count; i++)
         {
-            AddOperation(sink, read: true, isOfRun: true);
+            AddOperation(sink, reads.ArrivedAt, read: true, isOfRun: true);
         }
     }
 
@@ -139,10 +142,12 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             _old[sink] = runs = [];
         }
 
-        runs.Add(reads);
+        runs.Add(reads with { ArrivedAt = _runs[reads.Run].ArrivedAt });
     }
 
     public override ReadOnlyMemory<byte> Seal() => owner.Seal(this);
+
+    public override void OnStep(ProposalStep reached) => _times.Note(reached);
 
     /// <summary>It holds one large write, whose client waits for the answer.</summary>
     public override bool MayBeOvertaken => _mayBeOvertaken;
@@ -154,6 +159,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public ReadOnlyMemory<byte> Close(int level = ClusterLevel.First)
     {
         Sealed = true;
+        _times.Seal();
         var hasUsers = Writes > 0 && level >= ClusterLevel.Second;
         if (_payloadLength > 0)
         {
@@ -240,6 +246,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public override void Complete(ProposalOutcome outcome)
     {
         owner.End(this, outcome);
+        owner.Latency?.NoteIfSlow(this);
         if (outcome.Status != ProposalStatus.Committed)
         {
             Replies.Reset();
@@ -252,6 +259,8 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             ref var run = ref _runs[i];
             if (_old.Count > 0 && TryRepeat(i))
             {
+                // The next batch counts its time.
+                run.ArrivedAt = 0;
                 start = run.ReplyEnd;
                 continue;
             }
@@ -269,6 +278,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         }
 
         _held.Clear();
+        owner.Latency?.Count(this);
         owner.Return(this);
     }
 
@@ -285,6 +295,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         _isLong = false;
         _size = 0;
         _mayBeOvertaken = false;
+        _times = default;
         _writesDatabase = 0;
         _readsDatabase = 0;
         Cost = 0;
@@ -387,7 +398,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     }
 
     /// <param name="isOfRun">No other reply has its place between the last operation and this one.</param>
-    private void AddOperation(IReplySink sink, bool read, bool isOfRun = false)
+    private void AddOperation(IReplySink sink, long arrivedAt, bool read, bool isOfRun = false)
     {
         if (_operations == _isRead.Length)
         {
@@ -395,10 +406,16 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         }
 
         _isRead[_operations++] = read;
-        if (isOfRun || (_runCount > 0 && ReferenceEquals(_runs[_runCount - 1].Sink, sink) && !sink.HasKept))
+        var writes = read ? 0 : 1;
+        if (_runCount > 0)
         {
-            _runs[_runCount - 1].Operations++;
-            return;
+            ref var last = ref _runs[_runCount - 1];
+            if (isOfRun || (ReferenceEquals(last.Sink, sink) && last.ArrivedAt == arrivedAt && !sink.HasKept))
+            {
+                last.Operations++;
+                last.Writes += writes;
+                return;
+            }
         }
 
         if (_runCount == _runs.Length)
@@ -406,14 +423,20 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             Array.Resize(ref _runs, _runCount * 2);
         }
 
-        _runs[_runCount++] = new Run { Sink = sink, Operations = 1 };
+        _runs[_runCount++] = new Run { Sink = sink, Operations = 1, Writes = writes, ArrivedAt = arrivedAt };
     }
 
-    /// <summary>Consecutive operations of one connection.</summary>
+    /// <summary>Consecutive operations of one connection that arrived together.</summary>
     internal struct Run
     {
         public IReplySink Sink;
         public int Operations;
+
+        /// <summary>The operations that are no reads.</summary>
+        public int Writes;
+
+        /// <inheritdoc cref="IReplySink.ArrivedAt"/>
+        public long ArrivedAt;
 
         /// <summary>End of the run's replies in <see cref="Replies"/>.</summary>
         public int ReplyEnd;
@@ -431,4 +454,8 @@ internal readonly record struct ReplyMark(int Pieces, int Length, int RunStart);
 /// <param name="Raw">As in <see cref="CommandBatch.Reads"/>, with the SELECT before each read of another database.</param>
 /// <param name="FirstDatabase">The database that was selected before them.</param>
 /// <param name="LastDatabase">The database that is selected after them.</param>
-internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabase, int LastDatabase);
+internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabase, int LastDatabase)
+{
+    /// <inheritdoc cref="IReplySink.ArrivedAt"/>
+    public long ArrivedAt { get; init; }
+}

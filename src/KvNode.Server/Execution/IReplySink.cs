@@ -18,6 +18,12 @@ internal interface IReplySink
     /// <summary>The name of the user whose operations are added next; empty for the node's own.</summary>
     string User => "";
 
+    /// <summary>The client that waits for the replies, also if its session takes them first.</summary>
+    ClientInfo? Waiter => Info;
+
+    /// <summary>Stopwatch's time when the operations arrived that are added next. 0: they are no client's, and their time does not count.</summary>
+    long ArrivedAt => 0;
+
     /// <summary>Counts the errors among the replies; null: nobody does.</summary>
     IErrorCounter? Counter => Info;
 

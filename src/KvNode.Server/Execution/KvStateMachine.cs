@@ -34,6 +34,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>Followers ask for it; null: the node does not archive.</summary>
     public IArchiveReport? Archive { get; init; }
 
+    /// <summary>This node's disk, for the members that ask. Any thread.</summary>
+    public Func<MemberDisk?> Disk { get; set; } = static () => null;
+
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
 
@@ -167,6 +170,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
         question.SequenceEqual(Archiver.Question) ? Archive?.Status.Encode() ?? []
+        : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
         : executor.Cursors.Answer(question);
 

@@ -1,4 +1,5 @@
 using System.Buffers;
+using KvNode.Commands.Clients;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
@@ -33,6 +34,10 @@ internal abstract class OwnReplies : IReplySink
     public virtual string User => "";
 
     public IErrorCounter? Counter { get; init; }
+
+    public virtual ClientInfo? Waiter => null;
+
+    public virtual long ArrivedAt { get; init; }
 
     public bool HasKept => false;
 

@@ -26,6 +26,9 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <summary>Answers what does not get executed.</summary>
     public FailureReplies Failures { get; } = failures;
 
+    /// <summary>Null: nobody measures.</summary>
+    public BatchLatency? Latency { get; init; }
+
     /// <summary>True when so much waits for the log that a connection must wait before it adds more.</summary>
     /// <param name="receivedBytes">Bytes of the connection's next command that have arrived.</param>
     public bool IsOverloaded(int receivedBytes) => receivedBytes < CommandLimits.LargeCommandBytes

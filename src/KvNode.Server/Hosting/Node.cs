@@ -48,6 +48,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemoryWatch _memory;
     private readonly OutageWatch _outages;
     private readonly TroubleWatch _troubles;
+    private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
@@ -100,6 +101,8 @@ internal sealed class Node : IAsyncDisposable
         _sentinel = new SentinelNews(Announce);
         _engine.LeaderChanged += OnLeaderChanged;
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
+        _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
+        _machine.Disk = () => _probes.OwnDisk;
         _listeners = new Listeners(options, _clients, log);
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients);
@@ -270,6 +273,7 @@ internal sealed class Node : IAsyncDisposable
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved))
         {
             Pending = _machine.Pending,
+            Latency = new BatchLatency(CommandTable.Default, _stats),
         };
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
         _alarm = new ExpiryAlarm(_store, _engine, proposer, _executor.Channels);
@@ -281,7 +285,7 @@ internal sealed class Node : IAsyncDisposable
             IsDebugAllowed = _options.IsDebugAllowed,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _archiver, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
+            Parts = [_log, _archiver, _probes, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
         };
         var services = new SessionServices(
             CommandTable.Default,
@@ -305,6 +309,7 @@ internal sealed class Node : IAsyncDisposable
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _archiver?.Start(_engine, _machine, _options.DataDirectory);
+        _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
     }
 
@@ -341,6 +346,7 @@ internal sealed class Node : IAsyncDisposable
         _sentinel.Poll(status);
         _executor.Channels.Others?.Notify();
         _troubles.Poll(status);
+        _probes.Poll(status, _store.Status.FileBytes);
         _outages.Poll(status);
         _archiver?.Poll(status);
     }

@@ -6,6 +6,7 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Http;
@@ -27,10 +28,22 @@ internal static class Metrics
         text.Begin("kvnode_info", "gauge", "The version of the program.");
         text.Add($"version=\"{ProductVersion.KvNode}\",redis_version=\"{ProductVersion.Redis}\"", 1);
         text.Gauge("kvnode_uptime_seconds", "Time since the node started.", node.UptimeMs / 1000.0);
+        if (node.CertificateDaysLeft is { } days)
+        {
+            text.Gauge("kvnode_tls_certificate_days_left", "Days until this node's certificate expires.", days);
+        }
+
         WriteClients(text, node);
+        LatencyMetrics.WriteRequests(text, node.Stats);
         WriteProcess(text);
         WriteRaft(text, node.Status);
         WriteMembers(text, node.Status);
+        if (node.Part<MemberProbes>() is { } probes)
+        {
+            LatencyMetrics.WriteProbes(text, node.Status, probes);
+            WriteDisk(text, probes.OwnDisk);
+        }
+
         WriteLog(text, node);
         WriteStore(text, node);
         foreach (var feature in node.State.Features)
@@ -97,6 +110,15 @@ internal static class Metrics
     }
 
     private static string LabelsOf(RaftMember member) => $"{MetricsText.Label("member", member.Address)},voter=\"{(member.Voter ? 1 : 0)}\"";
+
+    private static void WriteDisk(MetricsText text, MemberDisk? disk)
+    {
+        if (disk is not null)
+        {
+            text.Gauge("kvnode_disk_free_bytes", "Free space on the disk of the store, or on that of the log if it is fuller.", disk.FreeBytes);
+            text.Gauge("kvnode_disk_size_bytes", "Size of that disk.", disk.SizeBytes);
+        }
+    }
 
     private static void WriteLog(MetricsText text, INodeControl node)
     {

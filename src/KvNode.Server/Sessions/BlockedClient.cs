@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
@@ -54,13 +55,16 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             waiter.IsFresh = level != ReadLevel.Local;
             hasRun = reply is null;
             reply ??= await ReadFirstAsync(command, waiter);
+            connection.Timer.EndReads(reply is null ? 0 : 1);
         }
 
         connection.Replies.Expect(1);
         if (reply is null || !hasRun)
         {
+            var began = Stopwatch.GetTimestamp();
             reply ??= await WaitAsync(command, waiter, milliseconds);
             Count(command.Spec, reply, hasRun);
+            connection.Timer.LeaveOut(Stopwatch.GetElapsedTime(began));
         }
 
         // A worker looks for another node when its connection ends. Many workers would end by the error.
@@ -216,6 +220,9 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         : InnerReply(services, connection, reader)
     {
         private readonly WaitingClients _waiting = services.Waiting;
+
+        /// <summary>The wait for its keys is no latency. The command counts from the moment at which it can run.</summary>
+        public override long ArrivedAt => Stopwatch.GetTimestamp();
 
         protected override void Take(ReadOnlySpan<byte> replies, int operations) => _waiting.Take(waiter, replies.ToArray());
     }

@@ -54,6 +54,7 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
 
             // The time that the client took does not count.
             began += (long)(chunked.Waited.TotalSeconds * Stopwatch.Frequency);
+            connection.Timer.LeaveOut(chunked.Waited);
             services.Executor.Account(command.Spec, command.Args, began, reply, errors);
             services.Stats.NoteSizes(command.Spec, command.Args, reply, _sentBytes + reply.Length);
         }

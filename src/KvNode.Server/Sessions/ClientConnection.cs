@@ -39,6 +39,7 @@ internal sealed class ClientConnection : IDisposable
             Leave();
         });
         Replies = new ReplyQueue(Output);
+        Timer = new RequestTimer(services.Stats);
         Info = info;
         Info.End = Stop;
         Info.Ended = _ended.Token;
@@ -53,6 +54,8 @@ internal sealed class ClientConnection : IDisposable
     public SessionOutput Output { get; }
 
     public ReplyQueue Replies { get; }
+
+    public RequestTimer Timer { get; }
 
     /// <summary>Null where .NET polls the sockets.</summary>
     public PolledSocket? Socket { get; init; }
@@ -80,7 +83,8 @@ internal sealed class ClientConnection : IDisposable
         _gone.Dispose();
     }
 
-    public void BeginTurn() => _turnBegan = Stopwatch.GetTimestamp();
+    /// <returns>Stopwatch's time.</returns>
+    public long BeginTurn() => _turnBegan = Stopwatch.GetTimestamp();
 
     public void EndTurn() => _turnBegan = 0;
 

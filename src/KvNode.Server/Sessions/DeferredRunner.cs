@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol;
@@ -15,6 +16,8 @@ internal sealed class DeferredRunner(
     public async ValueTask RunAsync(PendingCommand command)
     {
         var spec = command.Spec;
+        var began = Stopwatch.GetTimestamp();
+        connection.Timer.Begin(began);
         if (spec is TransactionCommand { Step: TransactionStep.Execute })
         {
             await transaction.ExecuteAsync();
@@ -34,6 +37,11 @@ internal sealed class DeferredRunner(
             TransactionCommand => transaction.WatchAsync(command),
             _ => AnswerAsync(command),
         });
+        if (spec is AsyncCommand)
+        {
+            // The client has asked for this wait, as by WAIT or SAVE.
+            connection.Timer.LeaveOut(Stopwatch.GetElapsedTime(began));
+        }
     }
 
     private ValueTask<bool> TryAnswerAsideAsync(PendingCommand command) => connection.RunAsync(isSlow: true, () => TryAnswer(command));
@@ -113,6 +121,7 @@ internal sealed class DeferredRunner(
                 _ => ReadAsync(command, reply),
             });
             connection.Replies.Deliver(reply.Written, 1);
+            connection.Timer.EndReads(spec is AsyncCommand or LocalCommand ? 0 : 1);
         }
         catch (OperationCanceledException)
         {

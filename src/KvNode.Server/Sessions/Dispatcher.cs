@@ -74,6 +74,9 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     private long _beganMs;
     private int _commands;
 
+    // The commands that were answered from the pass's view.
+    private int _reads;
+
     // The keys of the commands up to this number have been fetched.
     private int _fetchedUntil;
 
@@ -157,6 +160,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         _client.EndPass();
+        _connection.Timer.EndReads(_reads);
         if (_commands > 0)
         {
             Interlocked.Add(ref _services.Stats.CommandsProcessed, _commands);
@@ -512,6 +516,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             _services.Executor.Read(command, args, view, _reply);
             if (!_session.Reader.IsOld(view))
             {
+                _reads++;
                 return Turn.Next;
             }
 
@@ -651,6 +656,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             _services.Executor.ReadTransaction(transaction.Bytes, view, _reply);
             if (!_session.Reader.IsOld(view))
             {
+                _reads++;
                 return true;
             }
         }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
@@ -52,11 +53,20 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
         return DueReads.MayFind(command.Spec, command.Args, view, services.Engine.TimeMs);
     }
 
+    /// <summary>The read barrier, whose time counts for the command.</summary>
+    public async ValueTask<ReadBarrier> BarrierAsync(ReadLevel level)
+    {
+        var began = Stopwatch.GetTimestamp();
+        var barrier = await services.Engine.ReadBarrierAsync(level);
+        connection.Timer.EndBarrier(began);
+        return barrier;
+    }
+
     /// <summary>Waits until this node has the writes that a read of this level must see.</summary>
     /// <returns>False after the reply says why it cannot get them.</returns>
     public async ValueTask<bool> TryPassBarrierAsync(ReadLevel level, PendingCommand command, RespWriter reply)
     {
-        var barrier = await services.Engine.ReadBarrierAsync(level);
+        var barrier = await BarrierAsync(level);
         if (!barrier.Ok)
         {
             services.Proposer.Failures.Answer(reply, barrier.Outcome, command.Spec, command.Args);
@@ -101,9 +111,11 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
             return true;
         }
 
+        var began = Stopwatch.GetTimestamp();
         var inner = new InnerReply(services, connection, this);
         services.Proposer.MoveClock(inner);
         var moved = await inner.WaitAsync();
+        connection.Timer.EndBarrier(began);
 
         // If this node's own disk is full, another node may have renewed the key, and this one does not know it.
         _isClockRefused = moved.AsSpan().StartsWith("-MISCONF"u8) && services.Engine.CanMoveClock;

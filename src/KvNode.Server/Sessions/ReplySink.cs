@@ -7,6 +7,7 @@ namespace KvNode.Server.Sessions;
 internal sealed class ReplySink(ClientConnection connection, Reader reader) : IReplySink
 {
     private readonly ReplyQueue _replies = connection.Replies;
+    private readonly RequestTimer _timer = connection.Timer;
 
     public ClientInfo Info { get; } = connection.Info;
 
@@ -15,6 +16,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
     public int Database => Info.Database;
 
     public string User => Info.User;
+
+    public long ArrivedAt => _timer.ArrivedAt;
 
     public bool HasKept => _replies.KeptBytes > 0;
 
@@ -61,6 +64,8 @@ internal class InnerReply(SessionServices services, ClientConnection connection,
     public override int Database => connection.Info.Database;
 
     public override string User => connection.Info.User;
+
+    public override ClientInfo Waiter => connection.Info;
 
     /// <exception cref="OperationCanceledException">The client is gone.</exception>
     public Task<byte[]> WaitAsync() => _reply.Task.WaitAsync(connection.Gone);

@@ -1,5 +1,7 @@
 using System.Buffers;
+using System.Diagnostics;
 using KvNode.Commands.Clients;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
 
@@ -142,21 +144,20 @@ internal sealed class Session : IDisposable
             }
 
             var result = await reading;
-            if (hasWaited)
-            {
-                Connection.BeginTurn();
-            }
+            var now = hasWaited ? Connection.BeginTurn() : Stopwatch.GetTimestamp();
 
+            // The loop may have served other clients since it found these bytes.
+            Connection.Timer.NoteInput(hasWaited && SocketLoop.PassBegan is not 0 and var found ? found : now);
             _received = result.Buffer;
             Gate.NoteInput();
             Interlocked.Add(ref Services.Stats.NetInputBytes, _received.Length - carried);
-            var turn = IsTooLate ? Turn.Close : RunPass();
+            var turn = IsTooLate ? Turn.Close : RunPass(now);
             while (turn is not (Turn.NeedMore or Turn.Close))
             {
                 if (turn == Turn.Cold)
                 {
                     await ColdGate.FetchAsync();
-                    Connection.BeginTurn();
+                    _ = Connection.BeginTurn();
                 }
 
                 turn = turn == Turn.Cold && !output.Behind && !output.Closed ? RunPass() : await ResumeAsync(turn);
@@ -182,12 +183,15 @@ internal sealed class Session : IDisposable
     private async ValueTask PauseAsync()
     {
         await Task.Yield();
-        Connection.BeginTurn();
+        _ = Connection.BeginTurn();
     }
 
+    private Turn RunPass() => RunPass(Stopwatch.GetTimestamp());
+
     // One pass over what has been received; never waits.
-    private Turn RunPass()
+    private Turn RunPass(long now)
     {
+        Connection.Timer.Begin(now);
         var dispatcher = new Dispatcher(this, ref _received);
         try
         {
@@ -209,7 +213,7 @@ internal sealed class Session : IDisposable
             return output.Closed ? Turn.Close : RunPass();
         }
 
-        await Connection.WhenDrainedAsync();
+        await WhenDrainedAsync();
         if (Held.Reason == HoldReason.CatchUp)
         {
             await Gate.CatchUpAsync();
@@ -238,9 +242,21 @@ internal sealed class Session : IDisposable
             await _deferred.RunAsync(_pending!);
             _pending = null;
             Reader.EndCommand();
-            await Connection.WhenDrainedAsync();
+            await WhenDrainedAsync();
         }
 
         return Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass();
+    }
+
+    // A client that is slow to take its replies holds up its next commands itself.
+    private async ValueTask WhenDrainedAsync()
+    {
+        await Connection.Replies.WhenDrainedAsync();
+        if (Connection.Output.Behind)
+        {
+            var began = Stopwatch.GetTimestamp();
+            await Connection.Output.WhenFlushedAsync();
+            Connection.Timer.LeaveOut(Stopwatch.GetElapsedTime(began));
+        }
     }
 }

@@ -211,14 +211,17 @@ internal sealed class Transaction(
     /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
     private async ValueTask ReadAsync(RespWriter reply, bool isPart)
     {
-        if (await services.Engine.ReadBarrierAsync(reader.Level) is { Ok: false } barrier)
+        if (await reader.BarrierAsync(reader.Level) is { Ok: false } barrier)
         {
             OutcomeError.NotExecuted(reply, barrier.Outcome);
             connection.SendAwayAfter(barrier.Outcome);
-            return;
+        }
+        else
+        {
+            await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
         }
 
-        await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
+        connection.Timer.EndReads(1);
 
         void Read(StoreReadView view) => services.Executor.ReadTransaction(_queued.Bytes, view, reply);
     }
@@ -235,7 +238,8 @@ internal sealed class Transaction(
         {
             await ReadAsync(others, isPart: true);
         }
-        else if (new InnerReply(services, connection, reader) { Counter = new ClientStandIn(client.Info) } is var inner && await TryWriteAsync(inner, cost))
+        else if (new InnerReply(services, connection, reader) { Counter = new ClientStandIn(client.Info), ArrivedAt = connection.Timer.ArrivedAt } is var inner
+            && await TryWriteAsync(inner, cost))
         {
             others.Raw(await inner.WaitAsync());
         }

@@ -56,7 +56,7 @@ public class CommandRedisTests
         "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",
         "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "httl", "hpttl", "hexpiretime", "hpexpiretime", "hgetdel", "hgetex", "hsetex",
         "msetex", "digest", "increx", "delifeq", "script|show", "client|capa", "commandlog", "commandlog|get", "commandlog|len", "commandlog|reset", "commandlog|help",
-        "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack",
+        "xackdel", "xcfgset", "xdelex", "xidmprecord", "xnack", "latency|timeline",
     ];
 
     [Fact]

@@ -25,6 +25,7 @@ internal sealed partial class RaftDriver
     private readonly IPeerTransport _links;
     private readonly PersistStage _persist;
     private readonly ApplyStage _apply;
+    private readonly ProposalSteps _steps;
     private readonly EntryArena _arena = new();
     private readonly LeaderClock _clock = new();
     private long _nextClockEntry;
@@ -60,6 +61,7 @@ internal sealed partial class RaftDriver
         _links = parts.Links;
         _persist = parts.Persist;
         _apply = parts.Apply;
+        _steps = new ProposalSteps(parts.Pending, parts.Start);
         _tickNs = (long)options.Tick.TotalNanoseconds;
         _now = now;
         _nextTick = now + _tickNs;
@@ -347,6 +349,7 @@ internal sealed partial class RaftDriver
         while (true)
         {
             var ready = _core.TakeReady();
+            _steps.Advance(_core.Durable, _core.Commit);
             if (ready.IsEmpty)
             {
                 return;
@@ -418,6 +421,8 @@ internal sealed partial class RaftDriver
         {
             return 0;
         }
+
+        _steps.OnLogged(request.Entries.Span);
 
         // A cluster of one waits for nobody but its disk, and what the disk refuses was never seen by anybody.
         if (_alone && _writer == LogWriter.Turn && _core.Role == CoreRole.Leader && request.HardState is null && !request.Entries.IsEmpty

@@ -13,6 +13,9 @@ internal struct PendingWrite
     /// <summary>Monotonic nanoseconds when it was taken.</summary>
     public required long Since { get; init; }
 
+    /// <summary>Of the entry in which it went to this node's log last; 0 before. Only for <see cref="ProposalSteps"/>.</summary>
+    public ulong Index { get; set; }
+
     /// <summary>A leader has it now.</summary>
     public bool IsGiven { get; private set; }
 

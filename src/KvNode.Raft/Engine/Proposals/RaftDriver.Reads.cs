@@ -80,6 +80,7 @@ internal sealed partial class RaftDriver
                 if (answer.Ok)
                 {
                     read.Confirm(answer.Index);
+                    read.Proposal.OnStep(ProposalStep.Confirmed);
                 }
                 else
                 {

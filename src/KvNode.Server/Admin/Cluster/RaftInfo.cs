@@ -47,11 +47,32 @@ internal static class RaftInfo
                 $"id={MemberCommands.IdOf(member.Id)},addr={InfoFields.InList(member.Address)},voter={voter},role={role}{match},level={member.Level}");
         }
 
+        if (node.Part<MemberProbes>() is { } probes)
+        {
+            Probes(to, status, probes);
+        }
+
         Transfers(to, status.Transfers);
     }
 
     /// <summary>Entries of the log that a member has not got yet.</summary>
     public static ulong LagOf(NodeStatus status, ulong match) => status.LastLog.Index - Math.Min(match, status.LastLog.Index);
+
+    /// <summary>One line for each member, with the number of its line above. A field that is not known is left out.</summary>
+    private static void Probes(InfoFields to, NodeStatus status, MemberProbes probes)
+    {
+        foreach (var (number, member) in status.Members.Index())
+        {
+            var probe = probes.Of(member.Id);
+            var answer = probe is null ? ""
+                : probe.RoundTrip is { } time ? string.Create(CultureInfo.InvariantCulture, $",answers=1,round_trip_usec={time.TotalMicroseconds:F0}")
+                : ",answers=0";
+            var disk = (member.Id == status.NodeId ? probes.OwnDisk : probe?.Disk) is { } known
+                ? string.Create(CultureInfo.InvariantCulture, $",disk_used={known.UsedBytes},disk_free={known.FreeBytes},disk_size={known.SizeBytes}")
+                : "";
+            to.Add($"raft_probe{number}", $"id={MemberCommands.IdOf(member.Id)}{answer}{disk}");
+        }
+    }
 
     /// <summary>One line for each snapshot that this node sends or receives.</summary>
     private static void Transfers(InfoFields to, IReadOnlyList<TransferProgress> transfers)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -38,6 +39,13 @@ internal static class LatencyCommands
                 {
                     Syntax = "[event [event ...]]",
                     Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
+                },
+                new LocalCommand("LATENCY|TIMELINE", -2, Anytime, "server", "Returns load and latency of each of the last 600 seconds, or of so many.", Timeline)
+                {
+                    Syntax = "[seconds]",
+                    Complexity = "O(N) where N is the number of seconds.",
+                    Level = ClusterLevel.Second,
+                    Tips = ReportTips,
                 },
                 CommandHelp.Row("LATENCY", "server", "2.8.13"),
             ],
@@ -94,7 +102,8 @@ internal static class LatencyCommands
 
     private static void Explain(ref LocalContext cx)
     {
-        var latency = cx.Node.Stats.Latency;
+        var stats = cx.Node.Stats;
+        var latency = stats.Latency;
         var text = new StringBuilder();
         foreach (var (name, latest, greatest) in latency.Latest())
         {
@@ -102,15 +111,66 @@ internal static class LatencyCommands
             _ = text.Append(CultureInfo.InvariantCulture, $"{name}: {samples.Length} slow seconds, ")
                 .Append(CultureInfo.InvariantCulture, $"{samples.Average(static each => each.Milliseconds):F0} ms on average, {greatest} ms at most, ")
                 .Append(CultureInfo.InvariantCulture, $"{latest.Milliseconds} ms the last time.\n");
-            _ = text.Append(name == LatencyEventNames.LogSync
-                ? "  The log's disk is slow, or others use it too. `--log-dir` can name a disk of its own.\n"
-                : "  SLOWLOG GET shows the commands that took longest.\n");
+            _ = text.Append(AdviceFor(name == LatencyEventNames.LogSync ? RequestStage.LogSync : stats.Writes.StageOf(name) ?? stats.Reads.StageOf(name)));
         }
 
-        var report = text.Length > 0 ? text.ToString()
-            : latency.MillisecondsMin == 0 ? Disabled
-            : "No event took long.\n";
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(report));
+        _ = text.Append(text.Length > 0 ? "" : latency.MillisecondsMin == 0 ? Disabled : "No event took long.\n");
+        if (latency.LastSlowBatch is { } slow)
+        {
+            _ = text.Append(CultureInfo.InvariantCulture, $"At {slow.Time:u}, {slow.Split.Total.TotalMilliseconds:F0} ms: {slow.Split.Describe(slow.IsWrite)}.\n")
+                .Append(AdviceFor(slow.Split.Cause));
+        }
+
+        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(text.ToString()));
+    }
+
+    private static string AdviceFor(RequestStage? cause) => cause switch
+    {
+        RequestStage.Queue => "  Commands waited before they began: for a leader, a pause, cold pages, or costly commands before them.\n",
+        RequestStage.LogSync => "  The log's disk is slow, or others use it too. `--log-dir` can name a disk of its own.\n",
+        RequestStage.Majority => "  A majority of the members answered late: their disks, their processes or the network. INFO raft shows the round trips.\n",
+        _ => "  SLOWLOG GET shows the commands that took longest.\n",
+    };
+
+    // Each second: its end in milliseconds since 1970, commands, reads, writes.
+    private static void Timeline(ref LocalContext cx)
+    {
+        long count = CommandLimits.TimelineSeconds;
+        if (cx.Args.Count > 3)
+        {
+            RespError.WrongSubcommandArity(cx.Reply, "LATENCY"u8, cx.Args[1]);
+            return;
+        }
+
+        if (cx.Args.Count == 3 && (!CommandNumbers.TryParse(cx.Args[2], out count) || count < 0))
+        {
+            cx.Reply.Error("ERR seconds should be greater than or equal to 0"u8);
+            return;
+        }
+
+        var seconds = cx.Node.Stats.Timeline.Last(count);
+        cx.Reply.ArrayHeader(seconds.Length);
+        foreach (var second in seconds)
+        {
+            cx.Reply.ArrayHeader(4);
+            cx.Reply.Integer(second.UnixMs);
+            cx.Reply.Integer(second.Commands);
+            WriteFigures(cx.Reply, second.Reads);
+            WriteFigures(cx.Reply, second.Writes);
+        }
+    }
+
+    // Their number, then in microseconds: p50, p99, and the mean time in each stage.
+    private static void WriteFigures(RespWriter reply, in RequestTimeline.Figures figures)
+    {
+        reply.ArrayHeader(3 + RequestSplit.StageNames.Count);
+        reply.Integer(figures.Count);
+        reply.Integer(figures.P50Microseconds);
+        reply.Integer(figures.P99Microseconds);
+        for (var stage = RequestStage.Queue; stage <= RequestStage.Apply; stage++)
+        {
+            reply.Integer((long)Math.Round(figures.Sums[stage].TotalMicroseconds / Math.Max(1, figures.Count)));
+        }
     }
 
     /// <summary>A column for each sample, newest on the right: as many rows as its part of the greatest one.</summary>

@@ -33,6 +33,11 @@ internal static class NodeInfo
         to.Add("server_time_usec", (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
         to.Add("uptime_in_seconds", node.UptimeMs / 1000);
         to.Add("uptime_in_days", node.UptimeMs / 86_400_000);
+        if (node.CertificateDaysLeft is { } days)
+        {
+            to.Add("tls_certificate_days_left", days);
+        }
+
         to.Add("executable", Environment.ProcessPath ?? "");
         to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll io_threads_active:0");
     }

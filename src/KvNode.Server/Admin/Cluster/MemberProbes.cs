@@ -1,0 +1,89 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using KvNode.Commands.Stats;
+using KvNode.Raft;
+using KvNode.Server.Execution;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>Asks each other member for its disk once a second, and times the answer.</summary>
+/// <remarks>The connection to a frozen member stays open, so only a question shows that it does not answer. Any thread.</remarks>
+/// <param name="directories">The directories of the store and of the log.</param>
+internal sealed class MemberProbes(IConsensusEngine engine, string[] directories)
+{
+    private readonly ConcurrentDictionary<ulong, Probe> _probes = new();
+
+    /// <summary>Null before the first <see cref="Poll"/>, and while the system does not tell.</summary>
+    public MemberDisk? OwnDisk { get; private set; }
+
+    /// <summary>Null for this node, and for a member whose first question is still open.</summary>
+    public Probe? Of(ulong member) => _probes.TryGetValue(member, out var probe) && probe.HasResult ? probe : null;
+
+    /// <summary>Once a second; it does not wait for the answers.</summary>
+    public void Poll(NodeStatus status, long storeBytes)
+    {
+        OwnDisk = Measure(storeBytes + status.LogBytes);
+        var others = status.Members.Select(static member => member.Id).Where(id => id != status.NodeId).ToList();
+        foreach (var gone in _probes.Keys.Except(others))
+        {
+            _ = _probes.TryRemove(gone, out _);
+        }
+
+        foreach (var member in others)
+        {
+            _ = _probes.GetOrAdd(member, static _ => new Probe()).AskAsync(engine, member);
+        }
+    }
+
+    private MemberDisk? Measure(long usedBytes)
+    {
+        try
+        {
+            return directories.Select(static directory => new DriveInfo(directory))
+                .Select(drive => new MemberDisk(usedBytes, drive.AvailableFreeSpace, drive.TotalSize))
+                .MinBy(static disk => (double)disk.FreeBytes / Math.Max(1, disk.SizeBytes));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The answers of one member.</summary>
+    internal sealed class Probe
+    {
+        private int _isAsking;
+        private long _roundTripTicks = -1;
+
+        public bool HasResult { get; private set; }
+
+        /// <summary>Of the last question. Null: it got no answer in time, or there is no connection.</summary>
+        public TimeSpan? RoundTrip => Volatile.Read(ref _roundTripTicks) is >= 0 and var ticks ? new TimeSpan(ticks) : null;
+
+        public Durations RoundTrips { get; } = new();
+
+        /// <summary>From its last answer. Release 1.0.0 tells none.</summary>
+        public MemberDisk? Disk { get; private set; }
+
+        public async Task AskAsync(IConsensusEngine engine, ulong member)
+        {
+            if (Interlocked.Exchange(ref _isAsking, 1) == 1)
+            {
+                return;
+            }
+
+            var began = Stopwatch.GetTimestamp();
+            var answer = await engine.AskHostAsync(member, MemberDisk.Question);
+            var time = Stopwatch.GetElapsedTime(began);
+            if (answer is not null)
+            {
+                RoundTrips.Add(time);
+                Disk = MemberDisk.Decode(answer);
+            }
+
+            Volatile.Write(ref _roundTripTicks, answer is null ? -1 : time.Ticks);
+            HasResult = true;
+            Volatile.Write(ref _isAsking, 0);
+        }
+    }
+}

@@ -1,0 +1,44 @@
+using System.Diagnostics;
+using KvNode.Commands.Stats;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Knows when a client's commands arrived, and counts the time of the reads that the session answers itself. A batch counts
+/// the others.</summary>
+/// <remarks>The session's. All times are Stopwatch's.</remarks>
+internal sealed class RequestTimer(ServerStats stats)
+{
+    private long _beganAt;
+    private TimeSpan _barrier;
+
+    /// <summary>Of the commands that the session has received and not dealt with. 0: none have come.</summary>
+    public long ArrivedAt { get; private set; }
+
+    public void NoteInput(long arrivedAt) => ArrivedAt = arrivedAt;
+
+    /// <summary>The client itself has caused this wait, as by BLPOP. It counts for none of the commands that have arrived.</summary>
+    public void LeaveOut(TimeSpan wait)
+    {
+        var ticks = (long)(wait.TotalSeconds * Stopwatch.Frequency);
+        ArrivedAt += ArrivedAt == 0 ? 0 : ticks;
+        _beganAt += ticks;
+    }
+
+    /// <summary>A pass or a deferred command begins. The time until now was in the queue.</summary>
+    public void Begin(long now) => (_beganAt, _barrier) = (now, TimeSpan.Zero);
+
+    public void EndBarrier(long beganAt) => _barrier += Stopwatch.GetElapsedTime(beganAt);
+
+    /// <summary>So many reads have got their replies since <see cref="Begin"/>.</summary>
+    public void EndReads(int count)
+    {
+        if (count == 0 || ArrivedAt == 0)
+        {
+            return;
+        }
+
+        var split = new RequestSplit(Stopwatch.GetElapsedTime(ArrivedAt, _beganAt), TimeSpan.Zero, _barrier, Stopwatch.GetElapsedTime(_beganAt) - _barrier);
+        stats.Reads.Add(split, count);
+        stats.Reads.Offer(split);
+    }
+}

@@ -1,0 +1,117 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
+
+namespace KvNode.Cluster.Tests;
+
+/// <summary>The metrics, LATENCY and SLOWLOG name the stage in which a command has waited.</summary>
+public sealed partial class LatencyTests
+{
+    private const int WaitMs = 600;
+
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
+
+    [Fact]
+    public void ASlowCommandShowsUnderItsCause() => BusyMachine.Retry(() =>
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions
+        {
+            WithFaults = true,
+            Arguments = [.. ClusterOptions.Small, "--http", "127.0.0.1:0", "--election-timeout", "10000"],
+        });
+        var leader = cluster.WaitForLeader();
+        ClusterNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "CONFIG", "SET", "latency-monitor-threshold", "100").ToString());
+
+        Expect(cluster, leader, "write", "majority", WaitMs, () => RunWhileFrozen(leader, followers, "SET", "a", "1"));
+        Expect(cluster, leader, "read", "majority", WaitMs, () => RunWhileFrozen(leader, followers, "GET", "a"));
+        Expect(cluster, followers[0], "write", "majority", WaitMs, () => RunWhileFrozen(followers[0], [leader], "SET", "a", "2"));
+        Expect(cluster, followers[0], "read", "majority", WaitMs, () => RunWhileFrozen(followers[0], [leader], "GET", "a"));
+
+        foreach (var node in (ClusterNode[])[leader, followers[0]])
+        {
+            _ = cluster.WaitUntilLevel();
+            node.Faults.Set($"fsync=delay:{WaitMs}");
+            Thread.Sleep(50);
+            Expect(cluster, node, "write", "log-sync", WaitMs, () => Harness.Cluster.Ask(node, "SET", "a", "3"));
+            node.Faults.Set("");
+        }
+
+        _ = cluster.WaitUntilLevel();
+        Expect(cluster, leader, "write", "apply", 100, () => Harness.Cluster.Ask(leader, "EVAL", "for i = 1, 4e7 do end return redis.call('set', 'a', 4)", "0"));
+    });
+
+    [Fact]
+    public void EachNodeKnowsTheRoundTripsAndDisksOfTheOthersAndWhoDoesNotAnswer()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--http", "127.0.0.1:0"] });
+        var frozen = cluster.SomeFollower(cluster.WaitForLeader());
+        var id = frozen.TryInfo()!.NodeId;
+        ClusterNode[] others = [.. cluster.Nodes.Where(node => node != frozen)];
+        WaitForProbe(@"answers=1,round_trip_usec=\d+,disk_used=[1-9]\d*,disk_free=[1-9]\d*,disk_size=[1-9]\d*");
+        Assert.True(Metric(others[0], $"kvnode_raft_member_round_trip_seconds_count{{member=\"{frozen.Advertised}\"}}") > 0);
+        frozen.Pause();
+        WaitForProbe("answers=0,");
+        Assert.Equal(0, Metric(others[0], $"kvnode_raft_member_answers{{member=\"{frozen.Advertised}\"}}"));
+        frozen.Resume();
+        WaitForProbe("answers=1,");
+
+        void WaitForProbe(string fields) => cluster.WaitUntil(
+            () => Array.TrueForAll(others, node => Regex.IsMatch(Harness.Cluster.Ask(node, "INFO", "raft").Text, $@"raft_probe\d:id={id},{fields}", default, TimeSpan.FromMinutes(1))),
+            $"no probe has {fields}");
+    }
+
+    private static void Expect(Harness.Cluster cluster, ClusterNode node, string kind, string cause, int milliseconds, Action run)
+    {
+        using var admin = Harness.Cluster.Connect(node);
+        string[] names =
+        [
+            $"kvnode_request_duration_seconds_count{{kind=\"{kind}\"}}",
+            $"kvnode_request_duration_seconds_bucket{{kind=\"{kind}\",le=\"{(milliseconds > 500 ? "0.5" : "0.05")}\"}}",
+            $"kvnode_request_stage_seconds_sum{{kind=\"{kind}\",stage=\"{cause}\"}}",
+        ];
+        _ = admin.Call("LATENCY", "RESET");
+        _ = admin.Call("SLOWLOG", "RESET");
+        var before = Array.ConvertAll(names, name => Metric(node, name));
+        run();
+        cluster.WaitUntil(() => Metric(node, names[0]) > before[0], $"the {kind} does not count");
+        Assert.Equal(before[0] + 1, Metric(node, names[0]));
+        cluster.RequireUnlessBusy(Metric(node, names[1]) == before[1], $"the {kind} counts as a quick one");
+        cluster.RequireUnlessBusy(Metric(node, names[2]) - before[2] >= 0.9 * milliseconds / 1000, $"the {kind} does not count under {cause}");
+
+        var noun = kind == "write" ? "commit" : "read";
+        var slow = admin.Call("SLOWLOG", "GET", "1");
+        cluster.RequireUnlessBusy(slow.ToString().Contains($"(slow {noun}, cause {cause}: ", StringComparison.Ordinal), $"SLOWLOG has {slow}");
+        Assert.Equal(6, slow[0].Count);
+        Assert.Contains(admin.Call("LATENCY", "LATEST").Items!, each => each[0].Text == $"{noun}-{cause}" && each[2].Integer >= 0.9 * milliseconds && each.Count == 4);
+        Assert.Equal(1, admin.Call("LATENCY", "HISTORY", $"{noun}-{cause}").Count);
+        Assert.Contains($"{noun}-{cause}: 1 slow seconds", admin.Call("LATENCY", "DOCTOR").Text, StringComparison.Ordinal);
+        Assert.Contains($"slow {noun}, cause {cause}: ", admin.Call("LATENCY", "DOCTOR").Text, StringComparison.Ordinal);
+    }
+
+    private static void RunWhileFrozen(ClusterNode node, ClusterNode[] frozen, params RespArgument[] command)
+    {
+        using var client = Harness.Cluster.Connect(node);
+        _ = client.Call("PING");
+        Array.ForEach(frozen, static each => each.Pause());
+        client.Send(command);
+        client.Flush();
+        Thread.Sleep(WaitMs);
+        Array.ForEach(frozen, static each => each.Resume());
+        Assert.False(client.Read().IsError);
+    }
+
+    private static double Metric(ClusterNode node, string name)
+    {
+        var address = AddressLine().Match(node.Process.LogWith("Listening for HTTP on ")).Groups["address"].Value;
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{address}/metrics");
+        using var response = Http.Send(request);
+        using var reader = new StreamReader(response.Content.ReadAsStream());
+        var line = Assert.Single(reader.ReadToEnd().Split('\n'), each => each.StartsWith(name + ' ', StringComparison.Ordinal));
+        return double.Parse(line[name.Length..], CultureInfo.InvariantCulture);
+    }
+
+    [GeneratedRegex(@"Listening for HTTP on (?<address>\S+)\n", RegexOptions.ExplicitCapture)]
+    private static partial Regex AddressLine();
+}
