@@ -38,6 +38,15 @@ internal static class Application
                 return RecoverTool.Run(recover.DataDirectory, recover.LogDirectory, recover.Advertise, Console.Out);
             case Invocation.Restore restore:
                 return new RestoreTool(restore.Options, Console.Out).Run();
+            case Invocation.ListLog list:
+                using (var output = Console.OpenStandardOutput())
+                using (var tool = new LogTool(list.Query, output, Console.Error))
+                {
+                    return tool.Run();
+                }
+
+            case Invocation.Backup backup:
+                return BackupTool.Run(backup.Server, backup.File, Console.Out);
             case Invocation.Tool other:
                 return other.Run();
             case Invocation.MoveSlots move:

@@ -27,10 +27,14 @@ internal abstract record Invocation
 
     public sealed record Restore(RestoreOptions Options) : Invocation;
 
+    public sealed record ListLog(LogQuery Query) : Invocation;
+
+    public sealed record Backup(ServerAddress Server, string File) : Invocation;
+
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
-    /// <summary>A tool that has all its arguments.</summary>
+    /// <summary>A tool of a feature.</summary>
     /// <param name="Run">Returns the exit code.</param>
     public sealed record Tool(Func<int> Run) : Invocation;
 
@@ -374,7 +378,7 @@ internal sealed class CommandLine
         }
 
         server = server.Password.Length > 0 ? server : server with { Password = _environment("REDISCLI_AUTH") ?? "" };
-        return new Invocation.Tool(() => BackupTool.Run(server, result.GetRequiredValue<string>("FILE"), Console.Out));
+        return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"));
     }
 
     private Invocation MoveSlots(ParseResult result)

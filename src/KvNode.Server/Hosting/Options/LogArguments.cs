@@ -46,12 +46,7 @@ internal sealed class LogArguments
             Key = result.GetValue(_key),
             ShowsValues = result.GetValue(_values),
         };
-        return new Invocation.Tool(() =>
-        {
-            using var output = Console.OpenStandardOutput();
-            using var tool = new LogTool(query, output, Console.Error);
-            return tool.Run();
-        });
+        return new Invocation.ListLog(query);
     }
 
     private static bool IsCommand(string name) => CommandTable.Default.TryFindRow(CommandReader.Parse(CommandArgs.Encode(Encoding.UTF8.GetBytes(name))), out _);

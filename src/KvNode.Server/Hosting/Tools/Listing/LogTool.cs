@@ -8,7 +8,7 @@ using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary><c>kvnode log FROM</c>: lists the commands of an archive or of a node's log. What it has read, and what is missing, goes to standard error.</summary>
+/// <summary><c>kvnode log FROM</c>: lists the commands of an archive or of a node's log. Notes on the entries that it has or lacks go to standard error.</summary>
 internal sealed class LogTool : IDisposable
 {
     private const int HeldBytesMax = 64 * 1024;
