@@ -200,6 +200,12 @@ internal static class CommandLimits
     /// <summary>The work of one write, script or transaction, in about the time that Redis takes for it: a setting of the cluster.</summary>
     public static Bounds WorkBudgetMs { get; } = new(1, 5_000, 600_000);
 
+    /// <summary>Memory for the tombstones of a PDEL that must spare hidden keys. It is a part of the log's meaning.</summary>
+    public const long SingleDeletionBytesMax = 128 * MiB;
+
+    /// <summary>RANDOMKEY draws so often before it takes all keys for hidden.</summary>
+    public const int HiddenDrawsMax = 256;
+
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 

@@ -123,7 +123,15 @@ public interface IReplicatedStateMachine
 /// <param name="EngineState">The engine's own bytes as of <paramref name="Position"/>.</param>
 /// <param name="Level">The cluster level in these bytes. The engine fills it in for a snapshot that it receives.</param>
 public sealed record SnapshotMeta(
-    EntryId Position, long Count, IReadOnlyList<string> Members, ReadOnlyMemory<byte> EngineState, int Level = 1);
+    EntryId Position, long Count, IReadOnlyList<string> Members, ReadOnlyMemory<byte> EngineState, int Level = 1)
+{
+    /// <summary>For the <c>meta.json</c> of a backup; null: the cluster is no shard.</summary>
+    public ShardClaim? Shard { get; init; }
+}
+
+/// <summary>The part of all keys that a shard serves, for people.</summary>
+/// <param name="Slots">Ranges with blanks between them.</param>
+public sealed record ShardClaim(string Slots, ulong Epoch);
 
 /// <summary>The bytes of a snapshot's <c>state.bin</c>, front to back. One thread at a time.</summary>
 public interface ISnapshotReader : IDisposable

@@ -28,8 +28,10 @@ internal sealed class LoneNode : IDisposable
 
     /// <param name="readsLocally">False: reads wait for the engine, as in a cluster.</param>
     /// <param name="fill">Fills the store before it has clients.</param>
-    public LoneNode(bool readsLocally = true, Action<Store>? fill = null)
+    /// <param name="table">Null: the program's.</param>
+    public LoneNode(bool readsLocally = true, Action<Store>? fill = null, CommandTable? table = null)
     {
+        table ??= CommandTable.Default;
         Store = Store.Open(_directory.Sub("data"), new StoreOptions
         {
             Layouts = DataTypes.Layouts,
@@ -37,14 +39,14 @@ internal sealed class LoneNode : IDisposable
         });
         fill?.Invoke(Store);
         var stats = new ServerStats();
-        var executor = new Executor(CommandTable.Default, stats);
+        var executor = new Executor(table, stats);
         _machine = new KvStateMachine(Store, executor);
         _engine = new Engine(_machine, readsLocally, () => Store.Status.BufferBytes, Store.AppliedIndex);
         _services = new SessionServices(
-            CommandTable.Default, Store, _engine,
-            new Proposer(_engine, new FailureReplies(CommandTable.Default, moved: false)) { Latency = new BatchLatency(CommandTable.Default, stats) },
+            table, Store, _engine,
+            new Proposer(_engine, new FailureReplies(table, moved: false)) { Latency = new BatchLatency(table, stats) },
             executor, new FakeNode { Channels = executor.Channels, State = executor.State, Store = Store, Stats = stats }, stats, new RespLimits(),
-            new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero),
+            new SessionSettings(Limits.OutputBufferBytes.Default, ReadLevel.Linearizable, ClientsMax: 1, TimeSpan.Zero) { HandOverWait = TimeSpan.FromMinutes(5) },
             new ChunkedReplies(Store, 64 << 20, stats, NullLogger.Instance, TimeProvider.System));
     }
 
@@ -148,7 +150,9 @@ internal sealed class LoneNode : IDisposable
         _engine.LongestRead = default;
     }
 
-    public LoneClient Connect() => new(this);
+    public LoneClient Connect() => new(this, _services);
+
+    public LoneClient Connect(SessionSettings options) => new(this, _services with { Options = options });
 
     public void Dispose()
     {
@@ -172,14 +176,17 @@ internal sealed class LoneNode : IDisposable
         private readonly Task _running;
         private int _asked;
 
-        public LoneClient(LoneNode node)
+        public LoneClient(LoneNode node, SessionServices services)
         {
             var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0 };
             _session = new Session(
-                node._services, new ClientConnection(node._services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None));
+                services, new ClientConnection(services, new Ends(_commands.Reader, _replies.Writer), info, CutOff, CancellationToken.None));
             _running = node.Turns.Run(_session.RunAsync);
             node._services.Executor.State.Users.Changed += _session.Client.NoteChange;
         }
+
+        /// <summary>A command waits at the gate.</summary>
+        public bool IsHeld => _session.Held.Reason != HoldReason.None;
 
         /// <summary>False: the node has closed the connection.</summary>
         public bool IsOpen => !_running.IsCompleted;

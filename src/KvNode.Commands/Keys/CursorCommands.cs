@@ -17,6 +17,7 @@ internal static class CursorCommands
             Since = "2.8.0",
             Tips = ["nondeterministic_output", "request_policy:special"],
             CursorAt = 1,
+            ReachesUnnamedKeys = true,
         },
         .. DataTypes.All.Select(static type => type.ScanCommand).OfType<CommandSpec>(),
     ];
@@ -33,7 +34,7 @@ internal static class CursorCommands
         using var keys = cx.Db.Scan(walk.Range);
         while (keys.Step() && walk.TryVisit(keys.Key))
         {
-            if (keys.IsLive && walk.Matches(keys.Key) && walk.IsWanted(keys.Info.Kind))
+            if (keys.IsLive && !cx.Db.Hides(keys.Key) && walk.Matches(keys.Key) && walk.IsWanted(keys.Info.Kind))
             {
                 walk.Add(keys.Key);
             }

@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
@@ -46,7 +47,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         if (settings.EvictionOrder == EvictionOrder.SoonestExpiry)
         {
             using var index = store.OpenView();
-            return index.FindExpiring(count);
+            return HiddenKeys.MayBeIn(index)
+                ? [.. index.FindExpiring(Math.Max(SamplesMin, count * SamplesOfKey)).Where(key => !index.Hides(key.Key)).Take(count)]
+                : index.FindExpiring(count);
         }
 
         var wanted = Math.Max(SamplesMin, count * SamplesOfKey);
@@ -151,14 +154,14 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     /// <returns>False when the record is no key that the policy may evict.</returns>
     private bool TryRead(StoreReadView view, KeyCursor keys, out ExpiringKey key)
     {
-        var mayGo = keys.IsLive && (settings.EvictsAnyKey || keys.Info.ExpireAtMs != 0);
+        var mayGo = keys.IsLive && (settings.EvictsAnyKey || keys.Info.ExpireAtMs != 0) && !view.Hides(keys.Key);
         key = mayGo ? new ExpiringKey(view.Database, keys.Key.ToArray(), keys.Info.Revision) : default;
         return mayGo;
     }
 
     private void Add(StoreReadView view, ExpiringKey key)
     {
-        if (IsNew(key))
+        if (!view.Hides(key.Key) && IsNew(key))
         {
             _sample.Add((key, WorthOf(view, key)));
         }

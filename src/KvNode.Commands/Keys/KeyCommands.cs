@@ -29,6 +29,7 @@ internal static class KeyCommands
         new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, drawn at random.", Random)
         {
             HiddenFlags = CommandFlags.NoScript,
+            ReachesUnnamedKeys = true,
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
@@ -77,6 +78,7 @@ internal static class KeyCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
+            ReachesUnnamedKeys = true,
             Event = KeyEvent.None,
         };
 
@@ -149,8 +151,19 @@ internal static class KeyCommands
         cx.Reply.SimpleString(exists ? DataType.Of(info.Kind).Name : "none"u8);
     }
 
-    private static void Random(ref ReadContext cx) =>
-        cx.Reply.BulkOrNull(cx.Db.TryDrawKey(System.Random.Shared, out var key), key);
+    private static void Random(ref ReadContext cx)
+    {
+        for (var draws = 0; draws < CommandLimits.HiddenDrawsMax && cx.Db.TryDrawKey(System.Random.Shared, out var key); draws++)
+        {
+            if (!cx.Db.Hides(key))
+            {
+                cx.Reply.Bulk(key);
+                return;
+            }
+        }
+
+        cx.Reply.Null();
+    }
 
     private static void Count(ref ReadContext cx) => cx.Reply.Integer(cx.Db.Count);
 

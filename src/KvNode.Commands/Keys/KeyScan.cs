@@ -48,7 +48,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
     /// <summary>Knows the number of keys without looking at them: every key is wanted, up to the limit.</summary>
     public bool TryCountAtOnce()
     {
-        if (request.Pivot is not null || _matcher is not null)
+        if (request.Pivot is not null || _matcher is not null || HiddenKeys.MayBeIn(view))
         {
             return false;
         }
@@ -181,7 +181,7 @@ internal sealed class KeyScan(KeyspaceView view, KeysRequest request, int protoc
         var key = _cursor!.Key;
         _visitedBytes += ScanWalk.VisitBytes + key.Length;
         view.Meter.Compute(_matcher?.StepsFor(key.Length) ?? 0);
-        return _cursor.IsLive && (_matcher is null || _matcher.Matches(key));
+        return _cursor.IsLive && (_matcher is null || _matcher.Matches(key)) && !view.Hides(key);
     }
 
     private void Keep()

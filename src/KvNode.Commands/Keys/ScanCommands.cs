@@ -18,6 +18,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards"],
             Check = KeysOptionsFit,
+            ReachesUnnamedKeys = true,
             NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8),
         },
         new WriteCommand("PDEL", 2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
@@ -28,6 +29,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
             NeedsAllKeys = static _ => true,
+            ReachesUnnamedKeys = true,
             Event = KeyEvent.Deleted,
         },
     ];
@@ -75,7 +77,7 @@ internal static class ScanCommands
         var key = buffer.AsSpan(0, KeyPattern.LiteralPrefix(pattern, buffer));
         var fromPivot = pivot is null ? 0 : key.SequenceCompareTo(pivot);
         var beyond = pivot is null || (request.Descending ? fromPivot < 0 : fromPivot > 0);
-        if (request.Limit == 0 || !beyond || !cx.Db.TryGet(key, out var value, out var kind))
+        if (request.Limit == 0 || !beyond || cx.Db.Hides(key) || !cx.Db.TryGet(key, out var value, out var kind))
         {
             cx.Reply.ArrayHeader(0);
             return;
@@ -93,6 +95,11 @@ internal static class ScanCommands
     private static void DeletePattern(ref WriteContext cx)
     {
         var pattern = cx.Args[1];
+        if (ShardDeletion.TryRun(cx.Db, pattern, cx.Reply))
+        {
+            return;
+        }
+
         var deleted = KeyPattern.MatchesAll(pattern) ? cx.Db.RemoveAll()
             : cx.Level < ClusterLevel.Second ? PatternDeletion.Run(cx.Db, pattern)
             : cx.Db.RemoveMatching(pattern);

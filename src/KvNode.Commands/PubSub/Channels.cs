@@ -119,6 +119,27 @@ internal sealed class Channels
         }
     }
 
+    /// <summary>Ends this node's subscriptions of the shard channels whose slots have left, behind the messages that are on their way.</summary>
+    public void EndShardChannels(Func<ReadOnlySpan<byte>, bool> isServed)
+    {
+        PublishedMessage? end = null;
+        lock (_lock)
+        {
+            foreach (var (name, topic) in _topics[(int)TopicKind.ShardChannel])
+            {
+                if (topic.Subscriptions.Count > 0 && !isServed(name))
+                {
+                    (end ??= new PublishedMessage(++_published) { EndsTopics = true }).Add(topic);
+                }
+            }
+        }
+
+        if (end is not null)
+        {
+            _dispatcher.Take([end]);
+        }
+    }
+
     /// <summary>The position of the next message, for <see cref="UndoTo"/>. Apply thread.</summary>
     public int Mark() => _applied.Count;
 

@@ -70,6 +70,13 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
             return;
         }
 
+        if (delivery.PublishedMessage.EndsTopics)
+        {
+            Deliver();
+            client.Subscriber.NoteEnd(delivery.Subscription);
+            return;
+        }
+
         if (client.Inbox.Count == 0)
         {
             _clients.Add(client);

@@ -26,6 +26,9 @@ internal sealed class PublishedMessage(long number) : IDisposable
     /// <summary>Too much waits: its subscribers are cut off, so that they know that they have missed something.</summary>
     public bool IsLost { get; private set; }
 
+    /// <summary>It is no message, but the end of all subscriptions of its topics.</summary>
+    public bool EndsTopics { get; init; }
+
     public void Add(Topic topic) => _topics.Add(topic);
 
     public void Write(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)

@@ -13,6 +13,11 @@ internal interface ISubscriber
     {
     }
 
+    /// <summary>The slot of a shard channel has left. The client's session ends the subscription. The dispatcher's thread; must not block.</summary>
+    void NoteEnd(Subscription subscription)
+    {
+    }
+
     /// <summary>Ends the connection at once. Any thread.</summary>
     void CutOff(string reason);
 }

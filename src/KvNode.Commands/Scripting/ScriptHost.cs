@@ -184,6 +184,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return blocking;
         }
 
+        if (SlotTable.In(_view) is { } slots && ShardCheck.Of(spec, args, _view.Database).RefusalInScript(slots) is { IsEmpty: false } elsewhere)
+        {
+            return elsewhere;
+        }
+
         if (state.Refuses(spec))
         {
             return RespError.ReadOnlyReplica;

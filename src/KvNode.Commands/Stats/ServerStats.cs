@@ -24,6 +24,9 @@ internal sealed class ServerStats
 
     public long EvictedKeys;
 
+    /// <summary>Commands and transactions with keys of several slots, in cluster mode. A shard refuses them.</summary>
+    public long CrossSlotCommands;
+
     /// <summary>Copies for plain replicas.</summary>
     public long FullSyncs;
 
@@ -163,6 +166,7 @@ internal sealed class ServerStats
     {
         ExpiredBefore = expiredKeys;
         _ = Interlocked.Exchange(ref EvictedKeys, 0);
+        _ = Interlocked.Exchange(ref CrossSlotCommands, 0);
         _ = Interlocked.Exchange(ref FullSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncs, 0);
         _ = Interlocked.Exchange(ref PartialSyncsRefused, 0);

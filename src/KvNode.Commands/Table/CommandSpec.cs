@@ -328,10 +328,23 @@ internal abstract class CommandSpec(
     /// <summary>Whether it reaches another database, of which clients of Redis Cluster have none; null for most.</summary>
     public Func<CommandArgs, bool>? LeavesDatabase { get; init; }
 
+    /// <summary>It may find or delete keys of any slot, as KEYS and FLUSHALL do.</summary>
+    public bool ReachesUnnamedKeys { get; init; }
+
+    /// <summary>The error if no shard runs it with these arguments, else null. Null for most.</summary>
+    public Func<CommandArgs, string?>? ShardRefusal { get; set; }
+
+    /// <summary>The slot of its first key is all that a shard has to check. The row's table finds it out.</summary>
+    public bool NamesOneKey { get; private set; }
+
     /// <summary>Looks once at all that the row says, so that no call has to.</summary>
-    public void FindWay() => IsPlain = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
-        && Work is null && OptionWork is null && LeavesDatabase is null && !CopiesValue && KeyCountAt == 0 && !IsForSubscribers
-        && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
+    public void FindWay()
+    {
+        IsPlain = (Flags & (CommandFlags.Slow | CommandFlags.PubSub)) == CommandFlags.None
+            && Work is null && OptionWork is null && LeavesDatabase is null && !CopiesValue && KeyCountAt == 0 && !IsForSubscribers
+            && (this is ReadCommand { CursorAt: 0 } || (this is WriteCommand && Keys.First > 0 && Keys.First == Keys.Last));
+        NamesOneKey = Keys.First > 0 && Keys.First == Keys.Last && KeyCountAt == 0 && TargetWordFrom == 0 && LeavesDatabase is null && ShardRefusal is null;
+    }
 
     public bool ArityFits(int count) => Arity >= 0 ? count == Arity : count >= -Arity;
 }

@@ -58,13 +58,13 @@ internal static class TransactionHeader
             : throw new InvalidDataException("a log entry holds a malformed transaction");
     }
 
-    /// <summary>Whether the watched keys are as their client saw them. Leaves another database selected.</summary>
+    /// <summary>Whether the watched keys are as their client saw them, and their slots have not left. Leaves another database selected.</summary>
     public static bool IsUnchanged(CommandArgs header, KeyspaceView view)
     {
         for (var i = 2; i < header.Count; i += 2)
         {
             view.Database = header[i][0];
-            if (view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
+            if ((view.Database == 0 && view.Hides(header[i + 1])) || view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
             {
                 return false;
             }

@@ -186,6 +186,7 @@ public sealed class SnapshotDirectory
             Crc = crc,
             Count = reader.Meta.Count,
             Members = reader.Meta.Members,
+            Shard = reader.Meta.Shard,
             Format = SnapshotMetaFile.FormatVersion,
         };
 

@@ -12,7 +12,7 @@ namespace KvNode.Raft.Snapshots;
 /// The first six fields are the original's, in its order and meaning: <c>ID</c>, <c>Index</c>, <c>Term</c>,
 /// <c>Peers</c> (base64 of a MessagePack array of raw strings), <c>Size</c>, <c>CRC</c> (base64 of the big-endian
 /// CRC-64/XZ of <c>state.bin</c> as stored). Then ours: <c>Format</c> (1), <c>Count</c>, <c>Members</c> (the peers
-/// again, readable) and last <c>MetaCRC</c>: the same kind of CRC, over all bytes of this file before the comma in
+/// again, readable), of a shard <c>Slots</c> and <c>Epoch</c>, and last <c>MetaCRC</c>: the same kind of CRC, over all bytes of this file before the comma in
 /// front of its own name. A file without <c>Format</c> is read as the original's, which had no checksum of its own:
 /// exactly those six fields, in any order. Everything else is refused.
 /// </remarks>
@@ -46,6 +46,8 @@ internal static class SnapshotMetaFile
         Members = 256,
         MetaCrc = 512,
         Ours = Original | Format | Count | Members | MetaCrc,
+        Slots = 1024,
+        Epoch = 2048,
     }
 
     public static byte[] Encode(SnapshotInfo info)
@@ -69,6 +71,12 @@ internal static class SnapshotMetaFile
             }
 
             json.WriteEndArray();
+            if (info.Shard is { } shard)
+            {
+                json.WriteString("Slots"u8, shard.Slots);
+                json.WriteNumber("Epoch"u8, shard.Epoch);
+            }
+
             json.Flush();
             WriteCrc(json, "MetaCRC"u8, Crc64Xz.Of(buffer.WrittenSpan));
             json.WriteEndObject();
@@ -92,7 +100,7 @@ internal static class SnapshotMetaFile
         }
 
         var ours = draft.Seen.HasFlag(Fields.Format);
-        if (draft.Seen != (ours ? Fields.Ours : Fields.Original))
+        if (ours ? draft.Seen is not (Fields.Ours or (Fields.Ours | Fields.Slots | Fields.Epoch)) : draft.Seen != Fields.Original)
         {
             throw new SnapshotInvalidException($"{FileName} is incomplete or has fields of both formats");
         }
@@ -140,6 +148,7 @@ internal static class SnapshotMetaFile
             Crc = draft.Crc,
             Count = ours ? draft.Count : null,
             Members = peers,
+            Shard = draft.Slots is null ? null : new ShardClaim(draft.Slots, draft.Epoch),
             Format = ours ? draft.Format : 0,
         };
     }
@@ -207,6 +216,14 @@ internal static class SnapshotMetaFile
                 field = Fields.Members;
                 json.Skip();
                 break;
+            case "Slots":
+                field = Fields.Slots;
+                draft.Slots = json.GetString();
+                break;
+            case "Epoch":
+                field = Fields.Epoch;
+                draft.Epoch = json.GetUInt64();
+                break;
             case "MetaCRC":
                 field = Fields.MetaCrc;
                 _ = ReadCrc(ref json);
@@ -250,5 +267,7 @@ internal static class SnapshotMetaFile
         public ulong Crc;
         public int Format;
         public long Count;
+        public string? Slots;
+        public ulong Epoch;
     }
 }

@@ -28,7 +28,7 @@ internal static class InfoReport
         new("Commandstats", static (to, _) => CallsInfo.Calls(to), IsDefault: false),
         new("Errorstats", CallsInfo.Errors),
         new("Latencystats", CallsInfo.Latencies, IsDefault: false),
-        new("Cluster", static (to, node) => to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0)),
+        Section("Cluster", NodeInfo.Cluster),
         Section("Keyspace", NodeInfo.Keyspace),
     ];
 

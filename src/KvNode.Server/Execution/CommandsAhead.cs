@@ -32,6 +32,9 @@ internal sealed class CommandsAhead(CommandTable table)
     /// <summary>For the reads of that transaction. Only one node runs them, so they must not use the budget of its writes.</summary>
     public WorkMeter ReadMeter { get; } = new();
 
+    /// <summary>Checks that transaction before its first command.</summary>
+    public LoggedSlots Slots => field ??= new LoggedSlots(table);
+
     /// <summary>Another batch: forgets what was parsed of the one before.</summary>
     public void Begin()
     {
@@ -72,7 +75,8 @@ internal sealed class CommandsAhead(CommandTable table)
         return ParseOne(ref rest, ref ranges, out args);
     }
 
-    private static int DatabaseOf(CommandArgs args) =>
+    /// <summary>The database that a SELECT names.</summary>
+    public static int DatabaseOf(CommandArgs args) =>
         args.Count == 2 && DatabaseNumber.TryParse(args[1], isClusterMode: false, out var database)
             ? database
             : throw new InvalidDataException("a log entry selects a database that there is not");

@@ -26,7 +26,7 @@ internal sealed partial class Executor
         _spare = commands;
     }
 
-    /// <summary>Runs all commands, or none: when a watched key has changed, or the writes are beyond the budget.</summary>
+    /// <summary>Runs all commands, or none: when a watched key has changed, a slot is not served, or the writes are beyond the budget.</summary>
     private void RunTransaction(
         CommandsAhead commands, scoped CommandArgs header, ref ReadOnlySpan<byte> rest, KeyspaceView view, in Replies replies, int level)
     {
@@ -39,6 +39,12 @@ internal sealed partial class Executor
         }
 
         var database = commands.Database;
+        if (SlotTable.In(view) is { } slots && !commands.Slots.AdmitsTransaction(slots, rest, count, database, replies.Writer))
+        {
+            SkipCommands(commands, count, ref rest, view);
+            return;
+        }
+
         var hasRefused = level >= ClusterLevel.Second
             ? RunWithinBudget(commands, count, ref rest, (WriteView)view, replies, level)
             : RunCommands(commands, ref count, ref rest, view, replies, level, budget: default, out _);

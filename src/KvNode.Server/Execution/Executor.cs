@@ -35,7 +35,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public ScanCursors Cursors { get; } = new();
 
     /// <summary>Takes all that is published. The state machine releases it when clients can see the effect of the entry.</summary>
-    public Channels Channels { get; } = new();
+    public Channels Channels { get; } = new() { Events = { IsHidden = HiddenKeys.Hides } };
+
+    public SlotWatch Slots { get; } = new();
 
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
@@ -46,6 +48,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
     public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null)
     {
+        if (view.Pinned is not null && !LoggedSlots.Admits(command, args, view, reply))
+        {
+            return;
+        }
+
         var began = (Volatile.Read(ref command.Stats.Calls) & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var replyAt = reply.Length;
@@ -315,7 +322,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
-        else if (WriteOf(spec, args) is var command && level >= ClusterLevel.Second && command.NeedsBudget(args))
+        else if (WriteOf(spec, args) is var command && view.Pinned is not null && !LoggedSlots.Admits(command, args, view, replies.Writer))
+        {
+            // Nothing is executed, and no revision is taken.
+        }
+        else if (level >= ClusterLevel.Second && command.NeedsBudget(args))
         {
             WriteWithinBudget(command, args, view, replies, level);
         }

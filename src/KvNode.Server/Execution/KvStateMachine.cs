@@ -139,7 +139,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Sink?.Release();
         tracking.Release(hasWritten);
         WatchExpiry();
-        ReleaseKeys(hasHeard: waiting is not null);
+        var haveSlotsLeft = executor.Slots.Release(store, executor.Channels);
+        ReleaseKeys(hasHeard: waiting is not null && !haveSlotsLeft);
     }
 
     /// <exception cref="EntryFailedException">The program is wrong. Every node ends here, and again at each start.</exception>
@@ -221,6 +222,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         using var view = store.OpenView();
         _term = store.DurablePosition.Term;
         executor.State.Load(view);
+        _ = executor.Slots.Release(store, executor.Channels);
         HoldClock();
         executor.Channels.Events.Kinds = ClusterSettings.In(view).KeyEvents;
         WatchExpiry();
@@ -235,7 +237,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     private void HoldClock() => store.HoldClock(executor.State.IsClockHeld ? executor.ClusterMs : null);
 
-    /// <param name="hasHeard">The waiting clients have heard of all keys of the batch. Otherwise its first client came meanwhile.</param>
+    /// <param name="hasHeard">The waiting clients have heard of all keys of the batch. Otherwise its first client came meanwhile, or slots have left.</param>
     private void ReleaseKeys(bool hasHeard)
     {
         if (executor.AppliedKeys is not { IsIdle: false } keys)

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
@@ -17,7 +18,10 @@ internal sealed class StoreSnapshot : ISnapshotReader
     public StoreSnapshot(StoreReadView view, IReadOnlyList<string> members, ReadOnlyMemory<byte> engineState, bool isForPeer)
     {
         _isForPeer = isForPeer;
-        _meta = new SnapshotMeta(new EntryId(view.Term, view.Index), Count: 0, members, engineState);
+        _meta = new SnapshotMeta(new EntryId(view.Term, view.Index), Count: 0, members, engineState)
+        {
+            Shard = SlotTable.In(view) is { } table ? new ShardClaim(table.SlotsIn(SlotState.Served).ToString(), table.Epoch) : null,
+        };
         _view = view;
         _header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, members) { EngineState = engineState };
         _stream = Open();

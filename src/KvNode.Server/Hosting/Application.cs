@@ -29,7 +29,7 @@ internal static class Application
                 using (var input = Console.OpenStandardInput())
                 using (var output = Console.OpenStandardOutput())
                 {
-                    return ParseSnapshot.RunFile(parse.File, input, output, Console.Error, parse.Dialect);
+                    return ParseSnapshot.RunFile(parse.File, input, output, Console.Error, parse.Dialect, parse.Slots);
                 }
 
             case Invocation.Check check:

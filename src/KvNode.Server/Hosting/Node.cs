@@ -298,7 +298,10 @@ internal sealed class Node : IAsyncDisposable
             new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
             new SessionSettings(
                 _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
-                _options.Security.IsProtected, _options.HangsUp),
+                _options.Security.IsProtected, _options.HangsUp)
+            {
+                HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),
+            },
             _answers);
         await _users.BeginAsync(_engine, proposer);
         if (_options.Join is null && _engine.Status.Members.Count <= 1)

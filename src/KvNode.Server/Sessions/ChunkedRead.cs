@@ -34,6 +34,11 @@ internal sealed class ChunkedRead(SessionServices services, ClientConnection con
         try
         {
             using var view = reader.OpenView();
+            if (!LoggedSlots.Admits(command.Spec, command.Args, view, reply))
+            {
+                return;
+            }
+
             if (showsTime)
             {
                 view.HideExpired(services.Engine.TimeMs);

@@ -14,6 +14,8 @@ namespace KvNode.Server.Sessions;
 /// everything costs one comparison a command.</remarks>
 internal sealed class Gate(SessionServices services, ClientState client, Reader reader, HeldCommand held)
 {
+    private readonly SlotGate _slots = new(services, client);
+
     // The node has caught up since it received the last bytes.
     private bool _hasCaughtUp;
 
@@ -55,7 +57,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return refusal.IsEmpty;
     }
 
-    /// <summary>Every command passes here: name and arity, login, rights, limits and options, a subscriber's few commands, the cluster level.</summary>
+    /// <summary>Every command passes here: name and arity, login, rights, limits and options, a subscriber's few commands, the cluster level, slots.</summary>
     /// <returns>The row that runs; null: it is refused.</returns>
     public CommandSpec? Admit(CommandArgs args, RespWriter reply)
     {
@@ -67,7 +69,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return null;
         }
 
-        return spec is not null && IsKnownToAll(spec, args, reply) ? spec : null;
+        return spec is not null && IsKnownToAll(spec, args, reply) && (!_slots.IsOn || AdmitsSlots(spec, args, reply)) ? spec : null;
     }
 
     /// <summary>Clients of Redis Cluster have one database.</summary>
@@ -125,11 +127,16 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     {
         await services.Engine.CatchUpAsync(reader.Level);
         await services.Node.SettleSizeAsync();
+        await _slots.WaitAsync();
         _hasCaughtUp = true;
     }
 
     /// <summary>The client may have sent these bytes after further writes were acknowledged.</summary>
-    public void NoteInput() => _hasCaughtUp = false;
+    public void NoteInput()
+    {
+        _hasCaughtUp = false;
+        _slots.NoteInput();
+    }
 
     private static void Reject(CommandSpec spec) => Interlocked.Increment(ref spec.Stats.Rejected);
 
@@ -208,6 +215,26 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
         held.Hold(args, HoldReason.CatchUp);
         return true;
+    }
+
+    private bool AdmitsSlots(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        if (_slots.Passes(spec, args, out var table))
+        {
+            return true;
+        }
+
+        if (_slots.MustWait(table))
+        {
+            held.Hold(args, HoldReason.CatchUp);
+        }
+        else if (!_slots.MayPassLater(table) || !TryHoldRefused(args))
+        {
+            Reject(spec);
+            _slots.Refuse(table, reply);
+        }
+
+        return false;
     }
 
     /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>

@@ -14,7 +14,7 @@ internal enum HoldReason
     /// <summary>The replies before it, and the end of CLIENT PAUSE if there is one.</summary>
     Pause,
 
-    /// <summary>This node's state refuses it, and may be behind.</summary>
+    /// <summary>This node's state refuses it, and may be behind. Or its slot is being handed over.</summary>
     CatchUp,
 
     /// <summary>The replies before it, and the moves of waiting clients that earlier writes have set off: see <see cref="WaitingMoves"/>.</summary>

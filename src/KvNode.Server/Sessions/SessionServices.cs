@@ -38,4 +38,8 @@ internal sealed record SessionServices(
 /// <param name="IsProtected">While the user <c>default</c> has no password, only clients of this machine are served.</param>
 /// <param name="HangsUp">A client that is sent to another node gets no error before its connection ends.</param>
 internal sealed record SessionSettings(
-    long OutputBufferBytesMax, ReadLevel ReadLevel, int ClientsMax, TimeSpan KeepAlive, bool IsProtected = false, bool HangsUp = false);
+    long OutputBufferBytesMax, ReadLevel ReadLevel, int ClientsMax, TimeSpan KeepAlive, bool IsProtected = false, bool HangsUp = false)
+{
+    /// <summary>So long a command waits for the hand-over of slots.</summary>
+    public TimeSpan HandOverWait { get; init; } = TimeSpan.FromMilliseconds(Limits.LeaderWaitMilliseconds.Default);
+}

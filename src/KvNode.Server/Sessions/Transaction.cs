@@ -103,6 +103,11 @@ internal sealed class Transaction(
     /// <summary>Notes the revisions of the keys, and answers.</summary>
     public void Watch(CommandArgs args, StoreReadView view, RespWriter reply)
     {
+        if (view.Pinned is not null && services.Table.TryFindRow(args, out var row) && !ShardCheck.Admits(view, row, args, reply))
+        {
+            return;
+        }
+
         for (var i = 1; i < args.Count; i++)
         {
             if (!_queued.TryWatch(view.Database, args[i], view.VersionOf(args[i])))

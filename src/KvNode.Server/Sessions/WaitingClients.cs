@@ -438,6 +438,12 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         foreach (var (key, _) in waiter.Places)
         {
             view.Database = key.Database;
+            if (view.Hides(key.Key))
+            {
+                SendAway(waiter, view);
+                return;
+            }
+
             var exists = view.TryGetInfo(key.Key, out var info);
             if (!waiter.IsBlocked && (waiter.Rule.TriesFirst || (exists && info.Kind != waiter.Rule.Kind)))
             {
@@ -466,6 +472,17 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     private void Choose(WaitedKey key, StoreReadView view)
     {
         view.Database = key.Database;
+        if (view.Hides(key.Key))
+        {
+            // A command that runs has its place in the log, which decides.
+            foreach (var waiter in new List<Waiter>(key.Waiters).FindAll(static waiter => waiter.RunsFor is null))
+            {
+                SendAway(waiter, view);
+            }
+
+            return;
+        }
+
         var exists = view.TryGetInfo(key.Key, out var info);
         if (key.Dependents > 0)
         {
@@ -513,6 +530,14 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             left--;
             Run(waiter, key, waiter.IsBlocked ? waiter.ArgsFor(key) : waiter.Args, view);
         }
+    }
+
+    /// <summary>Ends a wait whose slot has left.</summary>
+    private void SendAway(Waiter waiter, StoreReadView view)
+    {
+        using var reply = new RespWriter();
+        _ = ShardCheck.Admits(view, waiter.Spec, CommandReader.Parse(CommandArgs.Encode(waiter.Args)), reply);
+        Finish(waiter, reply.Written.ToArray());
     }
 
     /// <summary>Runs the commands that have lost their key, and sets the key's alarm.</summary>

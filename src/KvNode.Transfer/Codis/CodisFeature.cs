@@ -7,11 +7,11 @@ namespace KvNode.Transfer.Codis;
 /// <summary>Keys move to other servers: by MIGRATE, and by the commands for Codis's slots.</summary>
 internal sealed class CodisFeature : IFeature
 {
-    public static CommandSpec[] Commands =>
+    public static CommandSpec[] Commands => NotInShards(
     [
         .. SlotCommands.Table, .. SlotRestoreCommands.Table, .. SlotPieceCommands.Table, .. SyncMoveCommands.Table, MigrateCommand.Row,
         .. AsyncMoveCommands.Table, .. WrapperCommands.Table,
-    ];
+    ]);
 
     public static CommandSpec[] NodeCommands => SlotLogCommands.Table;
 
@@ -42,6 +42,13 @@ internal sealed class CodisFeature : IFeature
         }
 
         Indexer.LookForBatches(view);
+    }
+
+    /// <summary>These commands take several entries for one key, or reach keys by other slots. Neither fits a move between shards.</summary>
+    private static CommandSpec[] NotInShards(CommandSpec[] rows)
+    {
+        Array.ForEach(rows, static row => row.ShardRefusal = _ => $"ERR {row.Name} is not allowed in a shard; CLUSTER MIGRATESLOTS moves keys");
+        return rows;
     }
 }
 

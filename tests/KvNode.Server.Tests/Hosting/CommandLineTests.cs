@@ -204,15 +204,15 @@ public sealed class CommandLineTests
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
             "--backup-to there --backup-every 7 --backup-keep-days 0 " +
-            "--parse-snapshot - --snapshot-format bitraft --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
+            "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--cluster-mode true --hang-up true --config f --unix-socket s --enable-debug-command true "
             + "--requirepass x --acl-file f --protected-mode false --http :1 --sync-http :2 --tls-require-client-cert true --http-config " + settings;
         var values = others.Split(' ').Chunk(2).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
         foreach (var setting in new CommandLine(static _ => null).Settings)
         {
-            // --snapshot-format says something only beside --parse-snapshot.
-            var other = setting.Flag == "--snapshot-format" ? "--parse-snapshot x" : "";
+            // These say something only beside --parse-snapshot.
+            var other = setting.Flag is "--snapshot-format" or "--slots" ? "--parse-snapshot x" : "";
             Assert.NotEqual(Parse(other), Parse(other, (setting.Variable, values[setting.Flag])));
             Assert.Equal(
                 Parse($"{other} {setting.Flag} {values[setting.Flag]}"), Parse(other, (setting.Variable, values[setting.Flag])));

@@ -30,6 +30,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         set => _kinds = (value & (KeyEventKinds.ByKey | KeyEventKinds.ByEvent)) == KeyEventKinds.None ? KeyEventKinds.None : value;
     }
 
+    /// <summary>Finds the keys that raise no events, because another shard serves them.</summary>
+    public Func<KeyspaceView, ReadOnlySpan<byte>, bool> IsHidden { get; set; } = static (_, _) => false;
+
     /// <summary>The store's writer asks this first: without events nothing here runs.</summary>
     public bool IsOn => _kinds != KeyEventKinds.None;
 
@@ -78,6 +81,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public IReadOnlyList<ExpiredKey> TakeExpired(WriteView view)
     {
         _expired.Clear();
+        _view = view;
         view.TakeExpired(_expired, CommandLimits.ExpiredKeysMax);
         foreach (var (database, key) in _expired)
         {
@@ -125,7 +129,7 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
     {
         var kinds = _kinds;
-        if ((kinds & kind) == KeyEventKinds.None || !channels.HasSubscribers)
+        if ((kinds & kind) == KeyEventKinds.None || !channels.HasSubscribers || (_view is { } view && IsHidden(view, key)))
         {
             return;
         }

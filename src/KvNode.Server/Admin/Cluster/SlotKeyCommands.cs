@@ -91,6 +91,11 @@ internal static class SlotKeyCommands
     private static byte[]? FindWithin(INodeControl node, byte[] first, int slot, long most, RespWriter? found, ref long keys)
     {
         using var view = node.OpenPresentView();
+        if (SlotTable.In(view)?.Serves(slot) == false)
+        {
+            return null;
+        }
+
         using var cursor = view.Scan(new KeyRange { Start = first });
         for (var visited = 0; keys < most && cursor.Step(); visited += ScanWalk.VisitBytes + cursor.Key.Length)
         {

@@ -147,7 +147,7 @@ internal static class ConnectionCommands
     /// <summary>For the rest of the script.</summary>
     private static void SelectInScript(CommandArgs args, KeyspaceView view, RespWriter reply)
     {
-        if (DatabaseNumber.TryRead(args[1], isClusterMode: false, reply, out var database))
+        if (DatabaseNumber.TryRead(args[1], isClusterMode: SlotTable.In(view) is not null, reply, out var database))
         {
             view.Database = database;
             reply.Ok();

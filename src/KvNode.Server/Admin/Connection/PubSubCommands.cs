@@ -134,6 +134,12 @@ internal static class PubSubCommands
             cx.Reply.Bulk(cx.Args[i]);
             cx.Reply.Integer(Shown(cx.Client.Subscriptions, kind));
         }
+
+        // The slot may have left since the gate has looked.
+        if (kind == TopicKind.ShardChannel && SlotTable.Of(cx.Node.Store) is { } slots && !slots.ServesKey(cx.Args[1]))
+        {
+            cx.Node.Channels.EndShardChannels(slots.ServesKey);
+        }
     }
 
     private static void Unsubscribe(ref LocalContext cx, TopicKind kind)

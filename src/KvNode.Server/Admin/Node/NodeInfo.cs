@@ -218,6 +218,15 @@ internal static class NodeInfo
         to.AddConstants("used_cpu_sys_children:0.000000 used_cpu_user_children:0.000000");
     }
 
+    public static void Cluster(InfoFields to, INodeControl node)
+    {
+        to.Add("cluster_enabled", node.IsClusterMode ? 1 : 0);
+        if (node.IsClusterMode)
+        {
+            to.Add("cluster_crossslot_commands", Interlocked.Read(ref node.Stats.CrossSlotCommands));
+        }
+    }
+
     public static void Keyspace(InfoFields to, INodeControl node)
     {
         using var view = node.OpenPresentView();

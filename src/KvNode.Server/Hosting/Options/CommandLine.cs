@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Protocol;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
@@ -16,7 +17,8 @@ internal abstract record Invocation
     public sealed record RunNode(NodeOptions Options) : Invocation;
 
     /// <param name="File">A path, or <c>-</c> for standard input.</param>
-    public sealed record ParseSnapshot(string File, SnapshotDialect Dialect) : Invocation;
+    /// <param name="Slots">Null: all.</param>
+    public sealed record ParseSnapshot(string File, SnapshotDialect Dialect, SlotSet? Slots = null) : Invocation;
 
     /// <param name="LogDirectory">Equal to the data directory unless set.</param>
     public sealed record Check(string DataDirectory, string LogDirectory) : Invocation;
@@ -72,6 +74,7 @@ internal sealed class CommandLine
     private readonly Setting<int> _writeBuffer;
     private readonly Setting<string> _parseSnapshot;
     private readonly Setting<SnapshotDialect> _snapshotFormat;
+    private readonly Setting<SlotSet?> _slots;
 
     private readonly Option<bool> _help = new("--help", "-h", "-?");
     private readonly Option<bool> _version = new("--version");
@@ -136,6 +139,7 @@ internal sealed class CommandLine
             "Write a snapshot's `state.bin` (`-`: standard input) as commands to standard output.", ValueParsers.Text);
         _snapshotFormat = AddChoice("--snapshot-format", [("auto", SnapshotDialect.Auto), ("kvnode", SnapshotDialect.KvNode), ("bitraft", SnapshotDialect.Bitraft)], "auto",
             "Program that wrote the snapshot, for files whose content does not tell.");
+        _slots = Add<SlotSet?>("--slots", "RANGES", "", "With `--parse-snapshot`: only the keys of these slots, such as `0-5460,7000`.", ValueParsers.Slots);
 
         AddSubcommands();
     }
@@ -201,7 +205,8 @@ internal sealed class CommandLine
         }
 
         return result.GetValue(_parseSnapshot) is { Length: > 0 } file
-            ? new Invocation.ParseSnapshot(file, result.GetValue(_snapshotFormat))
+            ? new Invocation.ParseSnapshot(file, result.GetValue(_snapshotFormat), result.GetValue(_slots))
+            : result.GetValue(_slots) is not null ? new Invocation.Refuse("--slots belongs to --parse-snapshot; CLUSTER MIGRATESLOTS gives slots to a shard")
             : Run(result);
     }
 

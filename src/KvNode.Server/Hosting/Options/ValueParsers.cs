@@ -2,6 +2,7 @@ using System.Globalization;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Raft;
 
 namespace KvNode.Server.Hosting;
@@ -19,6 +20,13 @@ internal static class ValueParsers
     {
         value = text;
         return text.Length == 0 ? "the path is empty" : null;
+    }
+
+    /// <param name="value">Null for an empty text.</param>
+    public static string? Slots(string text, out SlotSet? value)
+    {
+        value = null;
+        return text.Length == 0 || (SlotSet.TryParse(text, out value) && !value.IsEmpty) ? null : "it must be ranges of slots from 0 to 16383, such as 0-5460,7000";
     }
 
     /// <summary>For a secret or its file. A script's variable that is not set must not leave a node open.</summary>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
@@ -33,11 +34,12 @@ internal static class ParseSnapshot
         Stream standardInput,
         Stream output,
         TextWriter error,
-        SnapshotDialect dialect = SnapshotDialect.Auto)
+        SnapshotDialect dialect = SnapshotDialect.Auto,
+        SlotSet? slots = null)
     {
         if (path == "-")
         {
-            return Run(standardInput, output, error, dialect);
+            return Run(standardInput, output, error, dialect, slots);
         }
 
         FileStream file;
@@ -53,7 +55,7 @@ internal static class ParseSnapshot
 
         using (file)
         {
-            return Run(file, output, error, dialect);
+            return Run(file, output, error, dialect, slots);
         }
     }
 
@@ -62,13 +64,14 @@ internal static class ParseSnapshot
     /// <param name="output">Gets commands only, and none unless the input is whole. Flushed, stays the
     /// caller's.</param>
     /// <param name="error">Gets one line when something is wrong or worth saying.</param>
+    /// <param name="slots">Only the keys of these slots are wanted; null: all.</param>
     public static int Run(
-        Stream input, Stream output, TextWriter error, SnapshotDialect dialect = SnapshotDialect.Auto)
+        Stream input, Stream output, TextWriter error, SnapshotDialect dialect = SnapshotDialect.Auto, SlotSet? slots = null)
     {
         try
         {
             using var spool = input.CanSeek ? null : Spool(input);
-            Convert(spool ?? input, output, error, dialect);
+            Convert(spool ?? input, output, error, dialect, slots);
             return ExitCodes.Ok;
         }
         catch (SnapshotFormatException e)
@@ -85,21 +88,30 @@ internal static class ParseSnapshot
     /// <exception cref="SnapshotFormatException">It is no snapshot.</exception>
     public static bool IsOfOtherProgram(Stream input) => Recognise(input) != Kind.Own;
 
-    private static void Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect)
+    private static void Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect, SlotSet? slots)
     {
         var start = input.Position;
         var kind = Recognise(input);
         input.Position = start;
         bool stripPrefix;
+        SlotTable? table;
         using (var records = Open(kind, input))
         {
-            stripPrefix = Survey(records, kind, dialect, error);
+            stripPrefix = Survey(records, kind, dialect, error, out table);
+        }
+
+        if (table is not null)
+        {
+            var served = table.SlotsIn(SlotState.Served);
+            slots = slots?.Intersect(served) ?? served;
+            error.WriteLine($"kvnode: the snapshot is of a shard with the epoch {table.Epoch}; the output has the slots: {(slots.IsEmpty ? "none" : slots)}"
+                + (table.HasSealed ? $". These were being handed over, and are left out: {table.SlotsIn(SlotState.Sealed)}" : ""));
         }
 
         input.Position = start;
         using (var records = Open(kind, input))
         {
-            Emit(records, stripPrefix, output);
+            Emit(records, stripPrefix, slots, output);
         }
 
         output.Flush();
@@ -128,9 +140,11 @@ internal static class ParseSnapshot
         kind == Kind.Own ? new SnapshotReader(input, DataTypes.Layouts) : new LegacySnapshotReader(input);
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
+    /// <param name="table">Null: the snapshot is of no shard.</param>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>
-    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error)
+    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, out SlotTable? table)
     {
+        table = null;
         var previous = new byte[StoreLimits.KeyBytesMax + 1];
         var previousLength = 0;
         var count = 0L;
@@ -146,6 +160,7 @@ internal static class ParseSnapshot
             key.CopyTo(previous);
             previousLength = key.Length;
             count++;
+            table = records.Database == KeyspaceView.SystemDatabase && key.SequenceEqual(PinnedRecord.Key) ? ReadTable(records) : table;
         }
 
         var strip = kind == Kind.Gzip && (dialect == SnapshotDialect.KvNode
@@ -171,14 +186,37 @@ internal static class ParseSnapshot
         return strip;
     }
 
-    private static void Emit(ISnapshotRecords records, bool stripPrefix, Stream output)
+    private static SlotTable ReadTable(ISnapshotRecords records)
+    {
+        using var record = new MemoryStream();
+        var piece = new byte[CopyBytes];
+        for (int count; (count = records.ReadValue(piece)) > 0;)
+        {
+            record.Write(piece, 0, count);
+        }
+
+        try
+        {
+            return SlotTable.Parse(record.ToArray());
+        }
+        catch (InvalidDataException e)
+        {
+            throw new SnapshotFormatException($"corrupt: {e.Message}", e);
+        }
+    }
+
+    private static void Emit(ISnapshotRecords records, bool stripPrefix, SlotSet? slots, Stream output)
     {
         using var writer = new CommandWriter(records, output);
         try
         {
             while (records.MoveNext())
             {
-                writer.Write(stripPrefix ? records.Key[1..] : records.Key);
+                var key = stripPrefix ? records.Key[1..] : records.Key;
+                if (slots is null || records.Database == KeyspaceView.SystemDatabase || slots.ContainsKey(key))
+                {
+                    writer.Write(key);
+                }
             }
         }
         catch (SnapshotFormatException e)

@@ -27,6 +27,7 @@ internal static class SortCommands
             Work = Estimate,
             TargetWordFrom = 2,
             NeedsAllKeys = ReadsOtherKeys,
+            ShardRefusal = RefuseOtherSlots,
             Event = KeyEvent.Plain("sortstore", KeyEventKinds.List),
         },
         new ReadCommand("SORT_RO", -2, KeySpec.At(1), CommandFlags.MovableKeys, "generic",
@@ -39,6 +40,7 @@ internal static class SortCommands
             LeavesItems = true,
             Work = Estimate,
             NeedsAllKeys = ReadsOtherKeys,
+            ShardRefusal = RefuseOtherSlots,
         },
     ];
 
@@ -48,6 +50,32 @@ internal static class SortCommands
         using var nobody = new RespWriter();
         return SortOptions.TryRead(args, nobody, mayStore: true, out var options)
             && (options.Gets.Count > 0 || (options.ByAt > 0 && !options.KeepsOrder));
+    }
+
+    private static string? RefuseOtherSlots(CommandArgs args)
+    {
+        const string Reason = " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.";
+        using var nobody = new RespWriter();
+        if (!SortOptions.TryRead(args, nobody, mayStore: true, out var options))
+        {
+            return null;
+        }
+
+        var slot = ClusterSlots.Of(args[1]);
+        if (options.ByAt > 0 && !SortPattern.StaysIn(slot, args[options.ByAt]))
+        {
+            return "ERR BY" + Reason;
+        }
+
+        foreach (var at in options.Gets)
+        {
+            if (!SortPattern.StaysIn(slot, args[at]))
+            {
+                return "ERR GET" + Reason;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Each element is copied and compared, and each pattern finds a key for it.</summary>

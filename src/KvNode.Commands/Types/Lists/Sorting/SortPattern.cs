@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
@@ -8,6 +9,14 @@ namespace KvNode.Commands.Types.Lists.Sorting;
 /// itself.</summary>
 internal static class SortPattern
 {
+    /// <summary>The pattern names no key, or a hash tag of this slot stands before its <c>*</c>.</summary>
+    public static bool StaysIn(int slot, ReadOnlySpan<byte> pattern)
+    {
+        var star = pattern.IndexOf((byte)'*');
+        var start = pattern[..Math.Max(star, 0)];
+        return star < 0 || (start.IndexOf((byte)'{') is >= 0 and var open && start[open..].IndexOf((byte)'}') > 1 && ClusterSlots.Of(start) == slot);
+    }
+
     /// <returns>False when there is no such key or field.</returns>
     public static bool TryFind(KeyspaceView db, ReadOnlySpan<byte> pattern, ReadOnlySpan<byte> element, int level, out ReadOnlySpan<byte> value)
     {

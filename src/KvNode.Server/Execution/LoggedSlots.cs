@@ -1,0 +1,57 @@
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>The <see cref="ShardCheck"/> where commands run, as they stand in the log or among reads. The nodes' own commands pass, and so does a
+/// transaction that begins with one: they bring and remove the keys that are not served.</summary>
+/// <remarks>One thread at a time for each instance.</remarks>
+internal sealed class LoggedSlots(CommandTable table)
+{
+    private ArgRange[] _ranges = new ArgRange[16];
+
+    /// <returns>False after the error has been written.</returns>
+    public static bool Admits(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
+        if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply))
+        {
+            return true;
+        }
+
+        _ = Interlocked.Add(ref sent.Stats.Rejected, reply.Client is null ? 0 : 1);
+        return false;
+    }
+
+    /// <param name="commands">Begins with the transaction's commands. The executor finds out whether they are malformed.</param>
+    /// <inheritdoc cref="Admits"/>
+    public bool AdmitsTransaction(SlotTable slots, ReadOnlySpan<byte> commands, uint count, int database, RespWriter reply)
+    {
+        var check = default(ShardCheck);
+        for (var done = 0; done < count && CommandReader.TryParse(commands, ref _ranges, out var args, out var consumed); commands = commands[consumed..])
+        {
+            if (!table.TryFindRow(args, out var command) || !command.ArityFits(args.Count))
+            {
+                break;
+            }
+
+            if (command is LocalCommand)
+            {
+                database = CommandsAhead.DatabaseOf(args);
+                continue;
+            }
+
+            var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
+            if (done++ == 0 && sent.IsOfNodes)
+            {
+                return true;
+            }
+
+            check.Add(sent, args, database);
+        }
+
+        return check.Admits(slots, reply);
+    }
+}

@@ -1,0 +1,98 @@
+using System.Diagnostics;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The part of the <see cref="Gate"/> that knows slots. It spares the log, and lets commands wait for a hand-over. The check that counts
+/// is the executor's.</summary>
+internal sealed class SlotGate(SessionServices services, ClientState client)
+{
+    private readonly bool _isClusterMode = services.Node.IsClusterMode;
+
+    // The commands since MULTI.
+    private ShardCheck _queued;
+
+    // The command that was not admitted; null: none since the last wait.
+    private ShardCheck? _stopped;
+
+    // A wait has ended without success since the client's last bytes came. The rest of a pipeline does not wait as long again.
+    private bool _hasGivenUp;
+
+    /// <summary>False: <see cref="Passes"/> need not be asked.</summary>
+    public bool IsOn => _isClusterMode || services.Store.Pinned is not null;
+
+    /// <param name="stoppedBy">The table that <see cref="Refuse"/> needs, if the command does not pass.</param>
+    public bool Passes(CommandSpec spec, CommandArgs args, out SlotTable stoppedBy)
+    {
+        var (table, database) = (SlotTable.Of(services.Store), client.Info.Database);
+        stoppedBy = table!;
+        if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey : ShardCheck.PassesAtOnce(table, spec, args, database)))
+        {
+            return true;
+        }
+
+        // SUNSUBSCRIBE may name the channels of any slot.
+        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database);
+        var isCrossSlot = check.IsCrossSlot;
+        if (spec is TransactionCommand { Step: TransactionStep.Begin } && !client.Queued.IsOpen)
+        {
+            _queued = default;
+        }
+        else if (spec is TransactionCommand { Step: TransactionStep.Execute })
+        {
+            isCrossSlot = client.Queued.IsOpen && _queued.IsCrossSlot;
+        }
+        else if (client.Queued.IsOpen && !isCrossSlot)
+        {
+            _queued.Add(spec, args, database);
+        }
+
+        if (isCrossSlot)
+        {
+            _ = Interlocked.Increment(ref services.Stats.CrossSlotCommands);
+        }
+
+        _stopped = table is null || check.RefusalBy(table) == SlotRefusal.None ? null : check;
+        return _stopped is null;
+    }
+
+    /// <summary>The command that has not passed waits in <see cref="WaitAsync"/>.</summary>
+    public bool MustWait(SlotTable? table) => !_hasGivenUp && client.WantsReplies && table is not null && _stopped?.WaitsIn(table) == true;
+
+    /// <summary>A newer table may let the command pass.</summary>
+    public bool MayPassLater(SlotTable stoppedBy) => _stopped?.RefusalBy(stoppedBy) is SlotRefusal.NotServed or SlotRefusal.Sealed;
+
+    /// <summary>Writes the error for the command that has not passed.</summary>
+    public void Refuse(SlotTable stoppedBy, RespWriter reply)
+    {
+        var stopped = _stopped.GetValueOrDefault();
+        _stopped = null;
+        if (stopped.WaitsIn(stoppedBy))
+        {
+            // After MOVED the source would send the client back.
+            RespError.Say(reply, ShardCheck.HandingOver);
+        }
+        else
+        {
+            _ = stopped.Admits(stoppedBy, reply);
+        }
+    }
+
+    /// <summary>Waits for the end of the hand-over that holds up the command, if there is one.</summary>
+    public async ValueTask WaitAsync()
+    {
+        var began = Stopwatch.GetTimestamp();
+        for (var changed = services.Executor.Slots.Changed; MustWait(SlotTable.Of(services.Store)); changed = services.Executor.Slots.Changed)
+        {
+            var left = services.Options.HandOverWait - Stopwatch.GetElapsedTime(began);
+            await changed.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, client.Info.Ended).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            _hasGivenUp = !changed.IsCompleted;
+        }
+
+        _stopped = null;
+    }
+
+    public void NoteInput() => _hasGivenUp = false;
+}

@@ -1,0 +1,254 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Testing;
+using Xunit;
+using static KvNode.Server.Tests.SlotNode;
+
+namespace KvNode.Server.Tests;
+
+public sealed class ShardCheckTests : IDisposable
+{
+    private const string CrossSlot = "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
+    private const string TryAgain = $"-{ShardCheck.HandingOver}\r\n";
+
+    private readonly SlotNode _shard = new();
+    private readonly LoneNode.LoneClient _client;
+
+    public ShardCheckTests() => _client = _shard.Node.Connect();
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _shard.Dispose();
+    }
+
+    [Fact]
+    public void TheGateSparesTheLog()
+    {
+        _shard.Set(SlotState.Foreign);
+        var index = _shard.Node.Store.AppliedIndex;
+        Assert.Equal(Moved + Moved + CrossSlot + Moved + Moved, Ask("SET {h} 1", "GET {h}", "MSET a 1 b 2", "WATCH {h}", "SSUBSCRIBE {h}"));
+        Assert.StartsWith($"+OK\r\n{Moved}-EXECABORT", Ask("MULTI", "SET {h} 1", "EXEC"), StringComparison.Ordinal);
+        Assert.Equal(index, _shard.Node.Store.AppliedIndex);
+        Assert.Equal("+OK\r\n$1\r\n1\r\n", Ask("MSET {s}a 1 {s}b 2", "GET {s}a"));
+    }
+
+    [Fact]
+    public void ACommandThatHasPassedTheGateIsCheckedWhereItRuns()
+    {
+        _ = Ask("SET {h} 1");
+        _shard.Set(SlotState.Sealed);
+        Assert.All([_shard.Write("SET {h} 2"), _shard.Read("GET {h}"), _shard.Write("AS default EVAL return 1 {h}")], reply => Assert.Equal(Moved, reply));
+        Assert.Equal(TryAgain, _shard.Write("FLUSHALL"));
+        _shard.Set(SlotState.Served);
+        Assert.Equal("$1\r\n1\r\n", Ask("GET {h}"));
+    }
+
+    [Fact]
+    public async Task AReplyInPiecesChecksItsOwnView()
+    {
+        _ = Ask("SET {h} 1");
+        _shard.Node.HoldBatches();
+        var sealing = _shard.BeginSet(TableWith(SlotState.Sealed));
+        var asked = _client.Begin(Lines("SET a 1", "KEYS *"));
+        _shard.Node.ReleaseBatches();
+        _ = await sealing;
+
+        // On a slow machine the gate may have seen the seal.
+        WaitUntil(() => asked.IsCompleted || _client.IsHeld);
+        Assert.True(!asked.IsCompleted || await asked == "+OK\r\n" + TryAgain);
+        _shard.Set(SlotState.Served);
+        _ = await asked;
+    }
+
+    [Fact]
+    public void ATransactionRunsNothingUnlessAllItsKeysHaveOneServedSlot()
+    {
+        _shard.Set(SlotState.Served);
+        Assert.EndsWith(CrossSlot + "$-1\r\n", Ask("MULTI", "SET a 1", "GET b", "EXEC", "GET a"), StringComparison.Ordinal);
+        _ = _client.AskUntil("+QUEUED\r\n+QUEUED\r\n", Lines("MULTI", "PUBLISH c m", "SET {h} 1"));
+        _shard.Set(SlotState.Sealed);
+        Assert.Equal(Moved, Ask("EXEC"));
+    }
+
+    [Fact]
+    public void AWatchedSlotThatHasLeftEndsTheTransaction()
+    {
+        _ = _client.AskUntil("+QUEUED\r\n", Lines("WATCH {h}", "MULTI", "SET a 1"));
+        _shard.Set(SlotState.Sealed);
+        Assert.Equal("*-1\r\n$-1\r\n", Ask("EXEC", "GET a"));
+    }
+
+    [Fact]
+    public void ATransactionOfTheNodeReachesAnySlot()
+    {
+        _shard.Set(SlotState.Imported);
+        Assert.Equal("*3\r\n:0\r\n+OK\r\n+OK\r\n", _shard.Run(OwnTransaction.Encode([Words("EVICT x 1"), Words("SET {h} 1"), Words("SET a 1")])));
+    }
+
+    [Theory]
+    [InlineData("SORT {s}l BY w*", "-ERR BY option of SORT denied")]
+    [InlineData("SORT_RO {s}l GET {h}*", "-ERR GET option of SORT denied")]
+    [InlineData("SORT {s}l GET {*}{s}", "-ERR GET option of SORT denied")]
+    [InlineData("SORT {s}l BY nosort GET # GET {s}*->f", "*0")]
+    [InlineData("SORT {s}l STORE other", "-CROSSSLOT")]
+    [InlineData("MOVE a 1", "-ERR A shard has database 0 only")]
+    [InlineData("EVAL return(redis.call('SELECT',1)) 0", "-ERR SELECT is not allowed in cluster mode")]
+    [InlineData("EVAL return(redis.call('GET','{h}')) 0", "-ERR Script attempted to access a non local key")]
+    [InlineData("EVAL return(redis.call('MGET','a','b')) 0", "-ERR Script attempted to access keys that do not hash")]
+    [InlineData("MIGRATE host 1 a 0 1", "-ERR MIGRATE is not allowed in a shard")]
+    public void AShardRefusesWhatCouldReachAnotherSlot(string line, string reply)
+    {
+        _shard.Set(SlotState.Foreign);
+        Assert.StartsWith(reply, Ask(line), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void ASlotWithoutAnOwnerIsDownAndSoIsASuspendedShard()
+    {
+        _shard.Set(SlotTable.NoneServed);
+        Assert.Equal("-CLUSTERDOWN Hash slot not served\r\n", Ask("GET a"));
+        _shard.Set(SlotTable.AllServed.WithSuspended(true));
+        Assert.All(["GET a", "SET a 1", "KEYS *", "FLUSHALL"], line => Assert.StartsWith("-CLUSTERDOWN ", Ask(line), StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void ClusterModeCountsWhatWouldGetCrossSlot()
+    {
+        ((FakeNode)_shard.Node.Services.Node).IsClusterMode = true;
+        using var client = _shard.Node.Connect();
+        Assert.DoesNotContain("CROSSSLOT", client.Ask(Lines("MSET a 1 b 2", "MGET {s}a {s}b", "MULTI", "GET a", "GET b", "EXEC", "MULTI", "GET a", "EXEC")), StringComparison.Ordinal);
+        Assert.Equal(2, _shard.Node.Services.Stats.CrossSlotCommands);
+    }
+
+    [Fact]
+    public void WalksSkipHiddenKeys()
+    {
+        ((FakeNode)_shard.Node.Services.Node).IsClusterMode = true;
+        _ = Ask("MSET {h}1 1 {h}2 1 {s} 1");
+        _shard.Set(SlotState.Foreign);
+        Assert.All(["KEYS *", "KEYS {*", "SCAN 0", "RANDOMKEY"], line => Assert.EndsWith(line == "RANDOMKEY" ? "$3\r\n{s}\r\n" : "*1\r\n$3\r\n{s}\r\n", Ask(line), StringComparison.Ordinal));
+        Assert.Equal("*0\r\n:0\r\n*0\r\n:3\r\n", Ask("KEYS {h}1", $"CLUSTER COUNTKEYSINSLOT {Slot}", $"CLUSTER GETKEYSINSLOT {Slot} 9", "DBSIZE"));
+        Assert.Equal(":1\r\n$-1\r\n:2\r\n+OK\r\n:0\r\n", Ask("PDEL *", "RANDOMKEY", "DBSIZE", "FLUSHALL", "DBSIZE"));
+    }
+
+    [Fact]
+    public void NoRangeTombstoneTakesAHiddenKey()
+    {
+        _ = Ask($"MSET {string.Join(' ', Enumerable.Range(0, 3000).Select(static i => $"k{{s}}{i} 1 j{{s}}{i} 1"))} k{{s}}z 1 kz{{h}} 1 k~{{h}} 1");
+        _shard.Set(SlotState.Imported);
+        Assert.Equal(":3001\r\n:3000\r\n:2\r\n", Ask("PDEL k*", "PDEL j*", "DBSIZE"));
+    }
+
+    [Fact]
+    public void ADeletionOfTooManySingleKeysIsRefused()
+    {
+        using var keys = new TestKeyspace();
+        using var reply = new RespWriter();
+        keys.PutMany([("{h}", "1"), ("a", "1"), ("b", "1")]);
+        keys.Write(view =>
+        {
+            TableWith(SlotState.Foreign).Save(view);
+            Assert.True(ShardDeletion.TryRun(view, "*"u8, reply, bytesMax: 100));
+        });
+        Assert.Equal((1, 3), (reply.Errors, keys.Count));
+    }
+
+    [Theory]
+    [InlineData("allkeys-lru")]
+    [InlineData("volatile-random")]
+    [InlineData("volatile-ttl")]
+    public void EvictionSparesHiddenKeys(string policy)
+    {
+        _ = Ask("SET {h} 1 EX 100", "SET a 1 EX 200", $"CONFIG SET maxmemory-policy {policy}");
+        _shard.Set(SlotState.Imported);
+        var store = _shard.Node.Store;
+        store.Checkpoint();
+        Assert.Equal(["a"], new EvictionChoice(store, ClusterSettings.Of(store), uses: null, new Random(1)).Choose(2, 100).Select(static key => Wire.Text(key.Key)));
+        using var view = store.OpenView();
+        Assert.Equal(":0\r\n", _shard.Write($"EVICT {{h}} {view.VersionOf("{h}"u8)}"));
+    }
+
+    [Fact]
+    public void HiddenKeysRaiseNoEvents()
+    {
+        _shard.Set(SlotState.Imported);
+        _ = Ask("HELLO 3", "CONFIG SET notify-keyspace-events KA", "PSUBSCRIBE *");
+        _ = _shard.Run(OwnTransaction.Encode([Words("EVICT x 1"), Words("SET {h} 1"), Words("SET last 1")]));
+        Assert.DoesNotContain("{h}", _client.AskUntil("last\r\n$3\r\nset\r\n"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData((int)SlotState.Closing, "INCR {h}", (int)SlotState.Served, ":1\r\n")]
+    [InlineData((int)SlotState.Closing, "GET {h}", (int)SlotState.Foreign, null)]
+    [InlineData((int)SlotState.Sealed, "KEYS *", (int)SlotState.Foreign, "*0\r\n")]
+    public async Task ACommandWaitsForTheEndOfAHandOver(int during, string line, int after, string? reply)
+    {
+        _shard.Set((SlotState)during);
+        var asked = _client.Begin(Lines(line));
+        WaitUntil(() => _client.IsHeld);
+        _shard.Set(TableWith((SlotState)during).WithEpoch(9));
+        Assert.False(asked.IsCompleted);
+        _shard.Set((SlotState)after);
+        Assert.Equal(reply ?? Moved, await asked);
+    }
+
+    [Fact]
+    public void TheWaitForAHandOverEnds()
+    {
+        _shard.Set(SlotState.Closing);
+        using var client = _shard.Node.Connect(_shard.Node.Services.Options with { HandOverWait = TimeSpan.FromMilliseconds(20) });
+        Assert.Equal(TryAgain + TryAgain + "$-1\r\n", client.Ask(Lines("SET {h} 1", "GET {h}", "GET a")));
+    }
+
+    [Theory]
+    [InlineData("BLPOP {h} 0")]
+    [InlineData("BLMOVE {h}a {h}b LEFT LEFT 0")]
+    [InlineData("XREAD BLOCK 0 STREAMS {h} $")]
+    public async Task ASealWakesBlockedClients(string line)
+    {
+        var asked = _client.Begin(Lines(line));
+        WaitUntil(() => !_shard.Node.Services.Waiting.IsIdle);
+        _shard.Set(SlotState.Sealed);
+        Assert.Equal(Moved, await asked);
+    }
+
+    [Fact]
+    public void ASealUnsubscribesBehindTheLastMessage()
+    {
+        _ = Ask("HELLO 3", "SSUBSCRIBE {h}", "SSUBSCRIBE {s}");
+        _ = _shard.Write("SPUBLISH {h} last");
+        _shard.Set(SlotState.Sealed);
+        Assert.EndsWith("last\r\n", _client.AskUntil(">3\r\n$12\r\nsunsubscribe\r\n$3\r\n{h}\r\n:1\r\n"), StringComparison.Ordinal);
+        Assert.Equal(":0\r\n", Ask("PUBSUB SHARDNUMSUB {h}")[^4..]);
+    }
+
+    [Fact]
+    public void ASealInvalidatesAllCachedKeys()
+    {
+        _ = Ask("HELLO 3", "CLIENT TRACKING ON", "GET {h}");
+        _shard.Set(SlotState.Sealed);
+        Assert.Equal("", _client.AskUntil(">2\r\n$10\r\ninvalidate\r\n_\r\n"));
+    }
+
+    [Fact]
+    public void ASnapshotBringsTheTableAndTakesItAway()
+    {
+        using var directory = new TempDirectory("slots");
+        using MachineNode shard = new(directory.Sub("a")), plain = new(directory.Sub("b")), node = new(directory.Sub("c"));
+        TableWith(SlotState.Sealed).WithSuspended(true).Save(shard.Store.BeginBatch());
+        shard.Store.Publish(1, 1, 0, "e"u8);
+        _ = plain.Store.BeginBatch();
+        plain.Store.Publish(2, 1, 0, "e"u8);
+        var changed = node.Executor.Slots.Changed;
+        node.Install(shard);
+        Assert.True(changed.IsCompleted && SlotTable.Of(node.Store) is { HasSealed: true, IsSuspended: true });
+        node.Install(plain);
+        Assert.Null(SlotTable.Of(node.Store));
+    }
+
+    private string Ask(params string[] lines) => _client.Ask(Lines(lines));
+}
