@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using Xunit;
 
@@ -30,6 +31,21 @@ public sealed class KeyTrackingTests : IDisposable
         Write(tracking, "k");
         client.RememberReads(_keyspace.Store.OpenView);
         _output.Expect((TrackingModes)modes == TrackingModes.None ? ["k"] : ["k", "k"]);
+    }
+
+    [Fact]
+    public void ASlotThatLeavesBetweenAReadAndItsReplyIsToldAfterTheReply()
+    {
+        var client = Begin(new KeyTracking(), TrackingModes.None);
+        using (var view = _keyspace.Store.OpenView())
+        {
+            client.Note(view, "same"u8);
+            client.Note(view, "h"u8);
+        }
+
+        _keyspace.Write(SlotNode.TableWith(SlotState.Sealed).Save);
+        client.RememberReads(_keyspace.Store.OpenView, HiddenKeys.Hides);
+        _output.Expect("h");
     }
 
     [Fact]

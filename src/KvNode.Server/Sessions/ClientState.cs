@@ -240,7 +240,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         if (Info.Tracking is { HasReads: true } tracking && _connection.Replies.Outstanding == 0)
         {
-            tracking.RememberReads(_reader.OpenView);
+            tracking.RememberReads(_reader.OpenView, HiddenKeys.Hides);
         }
     }
 

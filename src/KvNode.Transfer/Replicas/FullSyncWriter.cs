@@ -40,6 +40,9 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     private readonly Crc64 _checksum = new(RdbPayload.Jones);
     private long _bytes;
 
+    /// <summary>The file has only the keys of these slots; null: all.</summary>
+    public SlotSet? Slots { get; init; }
+
     /// <summary>The parts of which the file has got something.</summary>
     public CopyParts Found { get; private set; }
 
@@ -123,7 +126,7 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             var info = keys.Info;
             info = parts.HasFlag(CopyParts.FieldTimes) ? info : info with { Kind = view.Layouts[info.Kind].PlainTag };
             var part = PartOf(info.Kind);
-            if ((parts & part) == CopyParts.None)
+            if ((parts & part) == CopyParts.None || Slots?.ContainsKey(keys.Key) == false)
             {
                 continue;
             }

@@ -110,8 +110,11 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         // redis-cli --rdb before 6.2 does not say so.
         var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
 
+        // A server needs hidden keys too, because the stream does not tell it when they come to be served.
+        var slots = isServer ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
+
         // Redis wants to know the length before.
-        using var counted = new FullSyncWriter(view, Beat, isReal: false);
+        using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots };
         var length = counted.WriteFile(isServer ? CopyParts.Keys : replica.Filter ?? CopyParts.All);
         if (counted.Refusal is { } refusal)
         {
@@ -128,7 +131,7 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         }
 
         Send(Encoding.ASCII.GetBytes($"${length}\r\n"));
-        using var copy = new FullSyncWriter(view, Send, isReal: true);
+        using var copy = new FullSyncWriter(view, Send, isReal: true) { Slots = slots };
         var sent = copy.WriteFile(counted.Found);
         Invariant.Check(sent == length, "a copy has the length that was announced", (ulong)sent, (ulong)length);
         _ = commandBytes == 0 ? 0 : copy.WriteCommands();

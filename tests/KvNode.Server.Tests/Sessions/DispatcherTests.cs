@@ -1,8 +1,10 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
+using KvNode.Storage;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -21,9 +23,11 @@ public sealed class DispatcherTests
     [InlineData("GET k", false)]
     [InlineData("SET k v", true)]
     [InlineData("HSET h f v", true)]
-    public async Task APlainCommandAllocatesNothing(string command, bool readsLocally)
+    [InlineData("GET k", true, true)]
+    [InlineData("SET k v", true, true)]
+    public async Task APlainCommandAllocatesNothing(string command, bool readsLocally, bool isShard = false)
     {
-        using var node = new LoneNode(readsLocally);
+        using var node = new LoneNode(readsLocally, isShard ? MakeShard : null);
         var info = new ClientInfo { Id = 1, RemoteAddress = "c", LocalAddress = "s", FileDescriptor = -1, ConnectedAtMs = 0, Stats = node.Services.Stats };
         using var session = new Session(node.Services, new ClientConnection(node.Services, new Nowhere(), info, Assert.Fail, CancellationToken.None));
         var raw = CommandArgs.Encode([.. command.Split(' ').Select(Wire.Bytes)]);
@@ -37,6 +41,12 @@ public sealed class DispatcherTests
 
         await session.Connection.WhenDrainedAsync();
         Assert.Equal(0, node.Services.Stats.Errors.Total);
+    }
+
+    private static void MakeShard(Store store)
+    {
+        SlotNode.TableWith(SlotState.Foreign).Save(store.BeginBatch());
+        store.Publish(1, 1, 0);
     }
 
     private static long BytesAllocatedBy(Session session, ReadOnlySequence<byte> received)

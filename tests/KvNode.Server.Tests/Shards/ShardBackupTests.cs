@@ -1,8 +1,10 @@
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
+using KvNode.Transfer.Replicas;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -47,6 +49,18 @@ public sealed class ShardBackupTests : IDisposable
     {
         var invocation = new CommandLine(static _ => null).Parse(line.Split(' '));
         Assert.True(isRight ? invocation is Invocation.ParseSnapshot { Slots.Count: 11 } : invocation is Invocation.Refuse);
+    }
+
+    [Fact]
+    public void AnRdbFileLeavesOutOtherSlots()
+    {
+        using var keys = new TestKeyspace();
+        keys.PutMany([("{h}hidden", "1"), ("served", "1")]);
+        using var view = keys.Store.OpenView();
+        var file = "";
+        using var writer = new FullSyncWriter(view, bytes => file += Wire.Text(bytes), isReal: true) { Slots = SlotNode.TableWith(SlotState.Foreign).Served };
+        _ = writer.WriteFile(CopyParts.Keys);
+        Assert.Equal((true, false), (file.Contains("served", StringComparison.Ordinal), file.Contains("hidden", StringComparison.Ordinal)));
     }
 
     private string Save(SlotTable? table)

@@ -131,7 +131,8 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
 
     /// <summary>The replies to all noted reads have been sent.</summary>
     /// <param name="open">Opens the present state.</param>
-    public void RememberReads(Func<StoreReadView> open)
+    /// <param name="hasLeft">Finds a key whose slot another shard serves by now.</param>
+    public void RememberReads(Func<StoreReadView> open, Func<KeyspaceView, ReadOnlySpan<byte>, bool>? hasLeft = null)
     {
         if (_options is { } options)
         {
@@ -144,7 +145,7 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
             foreach (var read in _reads)
             {
                 view.Database = read.Database;
-                if (RevisionOf(view, read.Key) != read.Revision)
+                if (RevisionOf(view, read.Key) != read.Revision || hasLeft?.Invoke(view, read.Key) == true)
                 {
                     tracking.Invalidate(this, options, read.Key);
                 }
