@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Raft.Transport;
 using Microsoft.Extensions.Logging;
 
@@ -17,6 +18,9 @@ internal static class HostParts
         public NodeStatus RaftStatus => host.Part<IConsensusEngine>()!.Status;
 
         public IShardTransport? ShardTransport => host.Part<IShardTransport>();
+
+        /// <inheritdoc cref="RaftEngine.ShardRefusal"/>
+        public string? ShardRefusal => host.Part<RaftEngine>()?.ShardRefusal;
 
         /// <summary>Ends the process at once, with the message and the exit code of the cause.</summary>
         public void Fail(Exception cause) => host.Part<Action<Exception>>()!(cause);

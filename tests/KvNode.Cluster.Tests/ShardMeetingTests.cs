@@ -54,6 +54,12 @@ public sealed class ShardMeetingTests
         Assert.Equal($"-MOVED 12182 {a.Advertised}", Text(b, "GET", "foo"));
         Refused(Ask(a, "REPLICAOF", "127.0.0.1", $"{Ports.Free()}"), "shard");
         Refused(Ask(a, "RAFT", "MIRROR", "ADD", $"http://127.0.0.1:{Ports.Free()}", "p:"), "shard");
+        var joiner = sharded[0].Add();
+        joiner.Arguments = ClusterOptions.Small;
+        joiner.Spawn(a.Advertised);
+        Assert.Equal(JoinRefused, joiner.WaitForExit());
+        Assert.Contains("the cluster is a shard, and this node runs without --cluster-mode", joiner.AllLog(), StringComparison.Ordinal);
+        Assert.Equal(1, a.TryInfo()!.Members);
         Assert.Equal(0, b.Terminate());
         b.Arguments = [.. b.Arguments, "--durability", "medium"];
         b.Spawn();

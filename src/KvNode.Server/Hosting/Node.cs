@@ -95,6 +95,7 @@ internal sealed class Node : IAsyncDisposable
         _settings = new SettingsWatch(options.Wanted, _store, _executor.State, options.DataDirectory, log);
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(RaftOptionsOf(options, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
+        (_engine.IsShard, _engine.ShardRefusal) = (() => SlotTable.Of(_store) is not null, NodeSettings.ShardRefusal(options));
         var others = new OtherNodes(_executor.Channels, _engine);
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);

@@ -34,6 +34,9 @@ internal enum AskOptions : byte
 
     /// <summary>The node is to become a voter.</summary>
     ToVote = 2,
+
+    /// <summary>In an invitation: the cluster is a shard.</summary>
+    OfShard = 4,
 }
 
 /// <summary>How it was answered. ON THE WIRE.</summary>

@@ -31,6 +31,12 @@ public sealed partial class RaftEngine
     /// <summary>News of this node's membership, for the log; true: somebody should do something. Any thread.</summary>
     public event Action<bool, string>? Noted;
 
+    /// <summary>Whether the cluster is a shard now. Any thread.</summary>
+    public Func<bool>? IsShard { get; set; }
+
+    /// <summary>The reason why this node cannot be a member of a shard; null: it can. It refuses such an invitation, so no quorum ever counts on it.</summary>
+    public string? ShardRefusal { get; set; }
+
     private bool IsRemoved => _removed;
 
     private static void CheckNotRemoved(NodeIdentity? identity)
@@ -324,6 +330,16 @@ public sealed partial class RaftEngine
             if (identity.ClusterId != 0 && identity.ClusterId != ask.Node)
             {
                 return Answer.Refused("the node is in another cluster");
+            }
+
+            if (((AskOptions)ask.Option).HasFlag(AskOptions.OfShard) && ShardRefusal is { } flags)
+            {
+                if (identity.IsJoining)
+                {
+                    Fail(new JoinRefusedException($"the cluster is a shard, and this node {flags}"));
+                }
+
+                return Answer.Refused($"the cluster is a shard, and the node {flags}");
             }
 
             var toVote = ((AskOptions)ask.Option).HasFlag(AskOptions.ToVote);

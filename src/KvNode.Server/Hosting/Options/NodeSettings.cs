@@ -55,6 +55,12 @@ internal static class NodeSettings
         Setting("protected-mode", options.Security.IsProtected ? "yes" : "no"),
     ];
 
+    /// <summary>The flag that keeps a node out of a shard; null: none. A write that a power loss takes back could be the one that has given slots away.</summary>
+    public static string? ShardRefusal(NodeOptions options) =>
+        !options.IsClusterMode ? "runs without --cluster-mode"
+        : options.Durability != Durability.High ? $"runs with --durability {Name(options.Durability)}, but a shard needs high"
+        : null;
+
     /// <summary>The level as the flag spells it.</summary>
     public static string Name(Durability durability) => durability.ToString().ToLowerInvariant();
 

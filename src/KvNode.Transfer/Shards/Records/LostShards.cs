@@ -36,7 +36,7 @@ internal static class LostShards
         {
             await DismissAsync(host, record, request.Gone);
         }
-        catch (ShardErrorException e) when (e.Code == ShardServer.CalledForgotten)
+        catch (ShardErrorException e) when (e.Code == ShardServer.CalledGone)
         {
             // It has left already.
         }

@@ -10,12 +10,6 @@ namespace KvNode.Transfer.Shards.Records;
 /// <summary>The reasons why a cluster cannot be a shard. Each is a sentence about "it", or null.</summary>
 internal static class Obstacles
 {
-    /// <summary>The flags of this node. A write that a power loss takes back could be the one that has given slots away.</summary>
-    public static string? OfFlags(IFeatureHost host) =>
-        !host.IsClusterMode ? "runs without --cluster-mode"
-        : host.Setting("durability") is not "high" and var durability ? $"runs with --durability {durability}, and a shard needs high"
-        : null;
-
     /// <summary>The level and the flags of all members that answer. Another member stops when it finds itself in a shard.</summary>
     public static async Task<string?> OfMembersAsync(IFeatureHost host, CancellationToken cancellation)
     {
@@ -26,7 +20,7 @@ internal static class Obstacles
 
         var status = host.RaftStatus;
         var found = await Task.WhenAll(status.Members.Select(async member =>
-            (member.Id == status.NodeId ? OfFlags(host) : await AskAsync(host, member.Address, cancellation)) is { Length: > 0 } flags
+            (member.Id == status.NodeId ? host.ShardRefusal : await AskAsync(host, member.Address, cancellation)) is { Length: > 0 } flags
                 ? $"its member {member.Address} {flags}" : null));
         return Array.Find(found, static problem => problem is not null);
     }

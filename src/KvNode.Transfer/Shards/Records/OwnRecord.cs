@@ -2,7 +2,7 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Shards.Records;
 
-/// <summary>The leader's job for its own shard. It keeps the record true, aborts the intent of an earlier leader, and ends a suspension.</summary>
+/// <summary>The leader's job for its own shard. It keeps the record true, and aborts the intent of an earlier leader.</summary>
 internal sealed class OwnRecord(IFeatureHost host)
 {
     private const int PollMilliseconds = 50;
@@ -25,9 +25,7 @@ internal sealed class OwnRecord(IFeatureHost host)
         return host.State.Shards.Own ?? throw new IOException("this cluster is no shard");
     }
 
-    public Task KeepAsync(CancellationToken stop) => Task.WhenAll(KeepRecordAsync(stop), new Resumption(host).KeepAsync(stop));
-
-    private async Task KeepRecordAsync(CancellationToken stop)
+    public async Task KeepAsync(CancellationToken stop)
     {
         for (var poll = 0L; ; poll++)
         {

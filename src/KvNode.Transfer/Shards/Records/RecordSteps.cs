@@ -70,7 +70,7 @@ internal static class RecordSteps
 
         if (Decode(cx.Args[1]).Contains(own.Id))
         {
-            cx.State.Records.Change(cx.Db, Alone(map).Without(own.Id), SlotTable.NoneServed);
+            cx.State.Records.Change(cx.Db, map.Alone(), SlotTable.NoneServed);
             return null;
         }
 
@@ -99,12 +99,12 @@ internal static class RecordSteps
         return refusal;
     }
 
-    /// <summary>The other shard may have admitted the id of a MEET. It forgets that id when it hears that this cluster has.</summary>
+    /// <summary>The other shard may have admitted the id of a MEET. It forgets that id when this cluster denies it.</summary>
     private static string? Abort(ref WriteContext cx, ShardMap map)
     {
-        if (map.Intent is { } intent && intent.Token == ShardWords.NumberOf(cx.Args[1]))
+        if (map.Intent?.Token == ShardWords.NumberOf(cx.Args[1]))
         {
-            cx.State.Records.Change(cx.Db, (intent.IsMeeting ? map.Without(intent.Token) : map) with { Intent = null }, SlotTable.In(cx.Db));
+            cx.State.Records.Change(cx.Db, map with { Intent = null }, SlotTable.In(cx.Db));
         }
 
         return null;
@@ -133,8 +133,7 @@ internal static class RecordSteps
         if (refusal is null)
         {
             SharedState.Apply(ref cx, cx.Args[2]);
-            map = map.Own is { } earlier ? map.Without(earlier.Id) : map;
-            cx.State.Records.Change(cx.Db, Merge(map with { Own = own, Intent = null }, cx.Args, at: 3), SlotTable.NoneServed);
+            cx.State.Records.Change(cx.Db, Merge(map.Alone() with { Own = own }, cx.Args, at: 3), SlotTable.NoneServed);
         }
 
         return refusal;
@@ -168,7 +167,7 @@ internal static class RecordSteps
             : null;
         if (refusal is null)
         {
-            cx.State.Records.Change(cx.Db, reason == LeaveReason.Replaced ? Alone(map) : Alone(map).Without(own.Id), SlotTable.NoneServed);
+            cx.State.Records.Change(cx.Db, map.Alone() with { Replaced = reason == LeaveReason.Replaced ? map.Replaced.Add(own.Id) : map.Replaced }, SlotTable.NoneServed);
         }
 
         return refusal;
@@ -232,8 +231,6 @@ internal static class RecordSteps
 
         return map;
     }
-
-    private static ShardMap Alone(ShardMap map) => ShardMap.Empty with { Forgotten = map.Forgotten };
 
     private static SlotTable WithNextEpoch(SlotTable table, ShardMap map) =>
         table.WithEpoch(map.All.Select(static record => record.Epoch).Append(table.Epoch).Max() + 1);

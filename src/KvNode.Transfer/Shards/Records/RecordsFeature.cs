@@ -10,6 +10,10 @@ namespace KvNode.Transfer.Shards.Records;
 /// <summary>The shards know each other by their records. The leader keeps the own record true, and has a link to each other shard.</summary>
 internal sealed class RecordsFeature : IFeature, IOtherShards
 {
+    // The other jobs are links, and have the id of their shard. No shard has these.
+    private const ulong OwnRecordJob = 0;
+    private const ulong ResumptionJob = 1;
+
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();
@@ -38,7 +42,8 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
     /// <summary>It exists once the node has started.</summary>
     public ShardServer Server { get; private set; } = null!;
 
-    public MessageRelay Relay { get; } = new();
+    /// <inheritdoc cref="Server"/>
+    public MessageRelay Relay { get; private set; } = null!;
 
     /// <summary>Names this process in the log. An entry that is replayed after a restart names another one.</summary>
     public ulong Token { get; } = NewId();
@@ -50,7 +55,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
 
     public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
 
-    public static ulong NewId() => Math.Max(1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+    public static ulong NewId() => Math.Max(ResumptionJob + 1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
     public void Attach(ClusterState state) => Moves = state.Features.OfType<IMoves>().SingleOrDefault();
 
@@ -65,7 +70,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
     {
         if (Map.HasOthers)
         {
-            Change(view, Map, SlotTable.In(view)!.WithSuspended(isSuspended: true));
+            Change(view, Map with { Intent = null }, SlotTable.In(view)!.WithSuspended(isSuspended: true));
             cluster.SwitchedOff?.Invoke("all slots of this shard, until the other shards have answered");
         }
     }
@@ -73,6 +78,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
     public void Start(IFeatureHost host, TimeProvider time)
     {
         Server = new ShardServer(host, [.. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, MessageRelay.Row, .. Moves?.ShardCommands ?? []]);
+        Relay = new MessageRelay(host);
         if (host.ShardTransport is not { } transport)
         {
             return;
@@ -82,17 +88,21 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
         transport.ServeShard = Server.ServeAsync;
         lock (_lock)
         {
-            _startJobs = () => new(host, time, PollPeriod, () => Wanted(host), shard => new ShardJob(
-                stop => shard == 0 ? new OwnRecord(host).KeepAsync(stop) : new ShardLink(host, shard).KeepAsync(stop), host.Fail));
+            _startJobs = () => new(host, time, PollPeriod, () => Wanted(host), job => new ShardJob(job switch
+            {
+                OwnRecordJob => new OwnRecord(host).KeepAsync,
+                ResumptionJob => new Resumption(host).KeepAsync,
+                _ => new ShardLink(host, job).KeepAsync,
+            }, host.Fail));
         }
 
         StartJobs();
     }
 
-    /// <summary>A node that joins a shard learns only from the log that it is one.</summary>
+    /// <summary>A member that was down at the first MEET learns only from the log that it is in a shard.</summary>
     public void Poll(IFeatureHost host)
     {
-        if (Map.HasOthers && Obstacles.OfFlags(host) is { } problem)
+        if (Map.HasOthers && host.ShardRefusal is { } problem)
         {
             host.Fail(new JoinRefusedException($"this node is a member of a shard, and {problem}"));
         }
@@ -155,7 +165,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
         catch (IOException) when (Map.Intent?.Token == token)
         {
             // The client may try again at once. If this entry is lost, the leader of that time aborts.
-            await host.LogAsync([ShardWords.Of("SHARD.ABORT"), ShardWords.Of(token)], cancellation).ContinueWith(static _ => { }, TaskScheduler.Default);
+            _ = await Task.WhenAny(host.LogAsync([ShardWords.Of("SHARD.ABORT"), ShardWords.Of(token)], cancellation));
             throw;
         }
         finally
@@ -171,7 +181,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
     {
         if (_isRelay)
         {
-            Relay.Add(Map, message);
+            Relay.Add(message);
         }
     }
 
@@ -190,12 +200,12 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
         }
     }
 
-    /// <summary>The job of shard 0 keeps the own record. The links wait until that record names this cluster.</summary>
+    /// <summary>The links wait until the own record names this cluster.</summary>
     private Dictionary<string, ulong> Wanted(IFeatureHost host)
     {
         var map = Map;
         var links = map.Own?.Cluster == host.ClusterId ? map.Others.Keys : [];
-        return links.Prepend(0UL).ToDictionary(ShardRecord.NameOf, StringComparer.Ordinal);
+        return links.Concat(map.Own is { IsSuspended: true } ? [OwnRecordJob, ResumptionJob] : [OwnRecordJob]).ToDictionary(ShardRecord.NameOf, StringComparer.Ordinal);
     }
 }
 

@@ -18,25 +18,17 @@ internal sealed class Resumption(IFeatureHost host)
     {
         while (true)
         {
-            var changed = host.State.Records.Changed;
-            if (host.State.Shards.Own is not { IsSuspended: true })
-            {
-                await changed.WaitAsync(stop);
-                continue;
-            }
-
             try
             {
-                await TryResumeAsync(stop);
+                await (host.State.Shards.Own is { IsSuspended: true } ? TryResumeAsync(stop) : Task.CompletedTask);
             }
-            catch (IOException e) when (e.Message != _problem)
+            catch (IOException e)
             {
-                _problem = e.Message;
-                TransferLog.ShardSuspended(host.Logger, e.Message);
-            }
-            catch (IOException)
-            {
-                // The log has it.
+                if (e.Message != _problem)
+                {
+                    _problem = e.Message;
+                    TransferLog.ShardSuspended(host.Logger, e.Message);
+                }
             }
 
             await Task.Delay(RetryMilliseconds, stop);

@@ -37,7 +37,7 @@ internal sealed class ShardConnection : IDisposable
     }
 
     /// <summary>The same for any cluster that is this shard, also a restored one.</summary>
-    /// <exception cref="ShardErrorException">A member says that one of the two shards is forgotten.</exception>
+    /// <exception cref="ShardErrorException">That shard is gone, or has forgotten this one.</exception>
     /// <exception cref="IOException">No leader answers.</exception>
     public static async Task<ShardConnection> OpenAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
     {
@@ -48,7 +48,7 @@ internal sealed class ShardConnection : IDisposable
             {
                 return await OpenAsync(host, member.Address, record.Id, cancellation);
             }
-            catch (IOException e) when (e is not ShardErrorException { Code: ShardServer.CallerForgotten or ShardServer.CalledForgotten })
+            catch (IOException e) when (e is not ShardErrorException { Code: ShardServer.CallerForgotten or ShardServer.CalledGone })
             {
                 problem = e is ShardErrorException error ? $"{member.Address}: {error.Detail}" : problem ?? $"{member.Address}: {e.Message}";
             }
@@ -167,6 +167,11 @@ internal sealed class ShardConnection : IDisposable
             var own = shard == 0 ? 0 : host.State.Shards.Own?.Id ?? 0;
             _ = await connection.RequireAsync([ShardWords.Of(ShardServer.Hello), ShardWords.Of(own), ShardWords.Of(shard)], cancellation, TransferLimits.ShardAnswerMilliseconds);
             return connection;
+        }
+        catch (ShardErrorException e) when (e.Code == ShardServer.CalledGone && connection.Peer.ClusterId != host.State.Shards.Find(shard)?.Cluster)
+        {
+            connection.Dispose();
+            throw new IOException("another cluster answers there", e);
         }
         catch
         {

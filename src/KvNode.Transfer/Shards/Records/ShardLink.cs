@@ -3,7 +3,7 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Shards.Records;
 
-/// <summary>The leader's link to one other shard. It exchanges records, marks a silent shard, and carries the messages of PUBLISH.</summary>
+/// <summary>The leader's link to one other shard. It exchanges records, and marks the shard while it is silent.</summary>
 internal sealed class ShardLink(IFeatureHost host, ulong shard)
 {
     private const int RetryMillisecondsMin = 20;
@@ -18,43 +18,29 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
 
     public async Task KeepAsync(CancellationToken stop)
     {
-        try
+        while (true)
         {
-            while (true)
+            try
             {
-                try
-                {
-                    await ExchangeAsync(stop);
-                }
-                catch (IOException e)
-                {
-                    await Task.WhenAny(TakeFailureAsync(e, stop));
-                }
-
-                await Task.Delay(_retries.Next(), stop);
+                await RunAsync(stop);
             }
-        }
-        finally
-        {
-            host.State.Records.Relay.Drop(shard);
+            catch (IOException)
+            {
+                // The own log has refused. The next failure of the link tries again.
+            }
+
+            await Task.Delay(_retries.Next(), stop);
         }
     }
 
-    private async Task ExchangeAsync(CancellationToken stop)
+    private async Task RunAsync(CancellationToken stop)
     {
-        if (host.State.Shards.Find(shard) is not { } record)
-        {
-            return;
-        }
-
-        using var other = await ShardConnection.OpenAsync(host, record, stop);
-        var digest = await RecordExchange.ExchangeAsync(host, other, seen: "", stop);
-        TransferLog.ShardLinked(host.Logger, _name, other.Address);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var messages = host.State.Records.Relay.SendAsync(host, shard, end.Token);
         try
         {
-            while (!messages.IsCompleted)
+            using var other = await ShardConnection.OpenAsync(host, host.State.Shards.Find(shard) ?? throw new IOException("it is forgotten"), stop);
+            var digest = await RecordExchange.ExchangeAsync(host, other, seen: "", stop);
+            TransferLog.ShardLinked(host.Logger, _name, other.Address);
+            while (true)
             {
                 (_heardAt, _problem) = (Stopwatch.GetTimestamp(), null);
                 _retries.Reset();
@@ -62,20 +48,18 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
                 digest = await RecordExchange.ExchangeAsync(host, other, digest, stop);
             }
         }
-        finally
+        catch (IOException e)
         {
-            await end.CancelAsync();
-            await messages;
+            await TakeFailureAsync(e, stop);
         }
     }
 
-    /// <remarks>The own log may refuse too. The next failure then tries again.</remarks>
     private async Task TakeFailureAsync(IOException failure, CancellationToken stop)
     {
         var (own, error) = (host.State.Shards.Own, failure as ShardErrorException);
         switch (error?.Code)
         {
-            case ShardServer.CalledForgotten:
+            case ShardServer.CalledGone:
                 await RecordExchange.LearnAsync(host, [shard], [], stop);
                 break;
             case ShardServer.CallerForgotten when own is not null:
@@ -107,7 +91,6 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
             TransferLog.ShardSilent(host.Logger, _name, problem);
         }
 
-        host.State.Records.Relay.Drop(shard);
         await MarkAsync(isSilent: true, stop);
     }
 

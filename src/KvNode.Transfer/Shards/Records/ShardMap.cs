@@ -23,6 +23,7 @@ internal sealed record Intent(ulong Token, SlotSet Slots)
 /// 'h' 'r' shard 8   -> the record of another shard
 /// 'h' 's' shard 8   -> nothing: that shard is silent
 /// 'h' 'f' shard 8   -> nothing: that shard is forgotten, for good
+/// 'h' 'p' shard 8   -> nothing: this cluster was that shard, and a restored one is now
 /// 'h' 'i' token 8   -> the slots of the intent, as text
 /// </code></remarks>
 internal sealed record ShardMap
@@ -36,10 +37,13 @@ internal sealed record ShardMap
 
     public ImmutableSortedDictionary<ulong, ShardRecord> Others { get; init; } = ImmutableSortedDictionary<ulong, ShardRecord>.Empty;
 
-    /// <summary>Those of the others of which no leader answers.</summary>
+    /// <summary>The other shards of which no leader answers.</summary>
     public ImmutableSortedSet<ulong> Silent { get; init; } = [];
 
     public ImmutableSortedSet<ulong> Forgotten { get; init; } = [];
+
+    /// <summary>The ids that this cluster had when a restored one took its place. It must not say that these shards are gone.</summary>
+    public ImmutableSortedSet<ulong> Replaced { get; init; } = [];
 
     public Intent? Intent { get; init; }
 
@@ -62,6 +66,7 @@ internal sealed record ShardMap
                 'r' => map with { Others = map.Others.Add(id, ShardRecord.Parse(value)) },
                 's' => map with { Silent = map.Silent.Add(id) },
                 'f' => map with { Forgotten = map.Forgotten.Add(id) },
+                'p' => map with { Replaced = map.Replaced.Add(id) },
                 'i' => map with { Intent = new Intent(id, SlotSet.Parse(Encoding.ASCII.GetString(value))) },
                 _ => throw new InvalidDataException("the records of shards are malformed"),
             };
@@ -95,6 +100,9 @@ internal sealed record ShardMap
         Own is not null && record.Id != Own.Id && !IsForgotten(record.Id) && (Find(record.Id) is not { } known || record.IsNewerThan(known));
 
     public ShardMap With(ShardRecord other) => IsNews(other) ? this with { Others = Others.SetItem(other.Id, other) } : this;
+
+    /// <summary>It keeps no forgotten shards: they would do harm in the Redis Cluster that it meets next, if it was a trial restore of one of them.</summary>
+    public ShardMap Alone() => Empty with { Replaced = Replaced };
 
     public ShardMap Without(ulong other) => this with { Others = Others.Remove(other), Silent = Silent.Remove(other), Forgotten = Forgotten.Add(other) };
 
@@ -134,6 +142,7 @@ internal sealed record ShardMap
         .. All.Select(record => (ReferenceEquals(record, Own) ? 'o' : 'r', record.Id, (object?)record)),
         .. Silent.Select(static id => ('s', id, (object?)null)),
         .. Forgotten.Select(static id => ('f', id, (object?)null)),
+        .. Replaced.Select(static id => ('p', id, (object?)null)),
         .. Intent is null ? [] : ((char, ulong, object?)[])[('i', Intent.Token, Intent)],
     ];
 }

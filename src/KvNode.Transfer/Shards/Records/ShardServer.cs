@@ -21,7 +21,9 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
     public const string OtherLeader = "LEADER";
 
     public const string CallerForgotten = "FORGOTTEN";
-    public const string CalledForgotten = "GONE";
+
+    /// <summary>This cluster has left the others, or has aborted its MEET. That counts only if the caller's record names this cluster.</summary>
+    public const string CalledGone = "GONE";
 
     private const int ReadBytes = 32 * 1024;
 
@@ -46,8 +48,8 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
                 {
                     var reply = Encoding.ASCII.GetString(words[0]) switch
                     {
-                        Hello when words.Length == 3 => Task.FromResult(Greet(shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2]))),
-                        Flags => Task.FromResult(CommandArgs.Encode([ShardWords.Of(Obstacles.OfFlags(host) ?? "")])),
+                        Hello when words.Length == 3 => GreetAsync(shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2])),
+                        Flags => Task.FromResult(CommandArgs.Encode([ShardWords.Of(host.ShardRefusal ?? "")])),
                         _ => RunAsync(words, shard, peer.ClusterId, gone.Token),
                     };
                     await replies.Writer.WriteAsync(reply, CancellationToken.None);
@@ -118,14 +120,16 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
         }
     }
 
-    private byte[] Greet(ulong caller, ulong called)
+    private async Task<byte[]> GreetAsync(ulong caller, ulong called)
     {
+        // Only a leader that is certainly current can say that its cluster is not the called shard.
+        var isCurrent = host.IsLeader && called != 0 && called != host.State.Shards.Own?.Id && await host.ReadBarrierAsync();
         var map = host.State.Shards;
-        var refusal = map.IsForgotten(called) ? $"{CalledForgotten} shard {ShardRecord.NameOf(called)} has left"
-            : map.IsForgotten(caller) ? $"{CallerForgotten} the other shards have forgotten it"
+        var isCalled = called == 0 || called == map.Own?.Id;
+        var refusal = isCalled && map.IsForgotten(caller) ? $"{CallerForgotten} the other shards have forgotten it"
             : !host.IsLeader ? host.LeaderAddress is { } leader ? $"{OtherLeader} {leader}" : "TRYAGAIN its cluster has no leader"
-            : called != 0 && called != map.Own?.Id ? "TRYAGAIN the cluster there is not that shard"
-            : null;
+            : isCalled ? null
+            : $"{(isCurrent && called != map.Intent?.Token && !map.Replaced.Contains(called) ? CalledGone : "TRYAGAIN")} the cluster there is not that shard";
         return refusal is null ? ShardWords.Ok : ShardWords.ErrorOf(new ShardErrorException(refusal));
     }
 
