@@ -35,6 +35,7 @@ public sealed class ShardMeetingTests
         Assert.Equal(idBefore[24..] + idBefore[..24], IdOf(a));
         Assert.Equal(Text(a, "CLUSTER", "SLOTS"), Text(b, "CLUSTER", "SLOTS"));
         Assert.Equal(2, Ask(b, "CLUSTER", "SHARDS").Count);
+        Assert.StartsWith(Field(b, "shard_id"), Ask(b, "CLUSTER", "MYSHARDID").Text, StringComparison.Ordinal);
         Assert.Contains("cluster_known_nodes:2\r\ncluster_size:1\r\n", Ask(b, "CLUSTER", "INFO").Text, StringComparison.Ordinal);
         Assert.All(["SHARD.LEAVE", "LEAVE", "EXCHANGE", "ADMIT", "SHARD.PUBLISH"], name =>
             Assert.StartsWith("-ERR unknown command", Text(a, name, "1", "2"), StringComparison.Ordinal));

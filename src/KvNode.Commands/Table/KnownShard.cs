@@ -6,6 +6,9 @@ namespace KvNode.Commands.Table;
 internal interface IOtherShards
 {
     IEnumerable<KnownShard> OtherShards { get; }
+
+    /// <summary>The id by which they know this shard; null: there are none.</summary>
+    ulong? OwnShard { get; }
 }
 
 /// <summary>A shard as CLUSTER NODES shows it. The <see cref="SlotTable"/> says which slots it has.</summary>

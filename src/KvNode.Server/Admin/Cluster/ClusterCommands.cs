@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -51,6 +52,12 @@ internal static class ClusterCommands
         },
         new LocalCommand("CLUSTER|MYID", 2, CommandFlags.Stale, "cluster", "Returns this node's id.",
             ForClusterClients((ref LocalContext cx) => Bulk(cx.Reply, ShardMember.TextOf(cx.Control.Status.NodeId, SlotTable.Of(cx.Node.Store) is not null)))),
+        new LocalCommand("CLUSTER|MYSHARDID", 2, CommandFlags.Stale, "cluster", "Returns the id of this node's shard.", InClusterMode(ShardId))
+        {
+            Since = "7.2.0",
+            Level = ClusterLevel.Second,
+            Tips = ["nondeterministic_output"],
+        },
         .. SlotKeyCommands.Subcommands,
         .. ClusterAdminCommands.Subcommands,
         new LocalCommand("CLUSTER|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, "cluster", "Prints this help.",
@@ -99,6 +106,9 @@ internal static class ClusterCommands
     }
 
     private static bool IsFollowerMoved(INodeControl node) => node.Settings.Contains(new("follower", "moved"));
+
+    private static void ShardId(ref LocalContext cx) =>
+        Bulk(cx.Reply, ShardMember.TextOf(cx.Node.State.Features.OfType<IOtherShards>().SingleOrDefault()?.OwnShard ?? cx.Node.ClusterId, isShard: true));
 
     private static void Info(ref LocalContext cx)
     {

@@ -53,6 +53,8 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
 
     public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map);
 
+    public ulong? OwnShard => Map is { HasOthers: true, Own: { } own } ? own.Id : null;
+
     public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
 
     public static ulong NewId() => Math.Max(ResumptionJob + 1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
