@@ -69,6 +69,20 @@ internal sealed class MachineNode : IDisposable
         restore.Commit();
     }
 
+    /// <summary>The state as a <c>state.bin</c>.</summary>
+    public byte[] Backup()
+    {
+        using var file = new MemoryStream();
+        using var snapshot = Machine.OpenSnapshot();
+        var chunk = new byte[64 * 1024];
+        for (int count; (count = snapshot.Read(chunk)) > 0;)
+        {
+            file.Write(chunk, 0, count);
+        }
+
+        return file.ToArray();
+    }
+
     public string Text()
     {
         using var view = Store.OpenView();

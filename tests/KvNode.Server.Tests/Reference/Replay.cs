@@ -169,17 +169,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
 
     private byte[] ParsedSnapshot()
     {
-        using var file = new MemoryStream();
-        using (var snapshot = _node.Machine.OpenSnapshot())
-        {
-            var chunk = new byte[64 * 1024];
-            for (int count; (count = snapshot.Read(chunk)) > 0;)
-            {
-                file.Write(chunk, 0, count);
-            }
-        }
-
-        file.Position = 0;
+        using var file = new MemoryStream(_node.Backup());
         using var commands = new MemoryStream();
         Assert.Equal(0, ParseSnapshot.Run(file, commands, TextWriter.Null));
         return commands.ToArray();

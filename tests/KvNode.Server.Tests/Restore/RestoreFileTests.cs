@@ -196,16 +196,7 @@ public sealed class RestoreFileTests : IDisposable
         return failure.Message;
     }
 
-    private void Save(MachineNode node)
-    {
-        using var file = File.Create(Backup);
-        using var snapshot = node.Machine.OpenSnapshot();
-        var chunk = new byte[4096];
-        for (int count; (count = snapshot.Read(chunk)) > 0;)
-        {
-            file.Write(chunk, 0, count);
-        }
-    }
+    private void Save(MachineNode node) => File.WriteAllBytes(Backup, node.Backup());
 
     private RestoreOptions Options(string name) => new(Backup, _directory.Sub(name), _directory.Sub(name), "127.0.0.1:1");
 

@@ -81,8 +81,9 @@ public sealed class ClusterRestore
 
     /// <summary>Applies the next entry. The payload is not used after the call.</summary>
     /// <exception cref="LevelTooLowException">The entry has raised the cluster's level beyond this program's.</exception>
-    public void Apply(EntryId id, EntryKind kind, ReadOnlyMemory<byte> payload)
+    public void Apply(LoggedEntry entry)
     {
+        var (id, kind, payload) = entry;
         Invariant.Check(id.Index == _apply.AppliedIndex + 1, "a restore leaves out no entry", id.Index, _apply.AppliedIndex);
         _apply.HandOver([new LogEntry(id, kind, payload)]);
         Invariant.Check(_apply.RunOnce());

@@ -22,7 +22,7 @@ internal static class HelpText
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
               kvnode compare A B [--one-master] find keys that differ between two running servers, KvNode or Redis;
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
-              kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT]
+              kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md

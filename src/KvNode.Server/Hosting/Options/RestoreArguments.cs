@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using KvNode.Archive.Stores;
 
 namespace KvNode.Server.Hosting;
 
@@ -10,8 +11,9 @@ internal sealed class RestoreArguments
     private readonly Option<string> _toTime = new("--to-time");
     private readonly Option<string> _beforeEntry = new("--before-entry");
     private readonly Option<string> _skipEntry = new("--skip-entry");
+    private readonly Option<string> _history = new("--history");
 
-    public RestoreArguments() => Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry };
+    public RestoreArguments() => Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history };
 
     public Command Command { get; }
 
@@ -21,6 +23,7 @@ internal sealed class RestoreArguments
         var (toTime, beforeEntry) = (result.GetValue(_toTime), result.GetValue(_beforeEntry));
         var (timeMs, index) = (0L, 0UL);
         var problem = ValueParsers.Entry(result.GetValue(_skipEntry) ?? "", out var skipped) is { } noEntry ? $"--skip-entry: {noEntry}"
+            : ObjectStore.Problem(result.GetRequiredValue(_from)) is { } noSource ? $"restore: {noSource}"
             : toTime is not null && beforeEntry is not null ? "--to-time and --before-entry each name the end of the restore: give one of them"
             : toTime is not null && ValueParsers.Time(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
             : beforeEntry is not null && !(ulong.TryParse(beforeEntry, NumberStyles.None, CultureInfo.InvariantCulture, out index) && index > 0)
@@ -30,6 +33,7 @@ internal sealed class RestoreArguments
         {
             ToTimeMs = toTime is null ? null : timeMs,
             BeforeEntry = beforeEntry is null ? null : index,
+            History = result.GetValue(_history),
             SkippedEntry = skipped,
         });
     }

@@ -13,6 +13,9 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
     /// <summary><c>--before-entry</c>: the first entry that is left out.</summary>
     public ulong? BeforeEntry { get; init; }
 
+    /// <summary><c>--history</c>; null: the archive's reader chooses.</summary>
+    public string? History { get; init; }
+
     /// <summary><c>--skip-entry</c>; default: none.</summary>
     public EntryId SkippedEntry { get; init; }
 

@@ -61,11 +61,6 @@ internal static class ValueParsers
         return isTime ? null : $"'{text}' is no time with a zone, such as 2026-12-25T10:00:00.5Z or 2026-12-25T11:00:00+01:00";
     }
 
-    /// <summary>The text that <see cref="Time"/> reads.</summary>
-    public static string TimeText(long timeMs) =>
-        DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(timeMs, DateTimeOffset.MinValue.ToUnixTimeMilliseconds(), DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()))
-            .ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
-
     /// <summary>Empty, or an entry of the log as messages name it.</summary>
     public static string? Entry(string text, out EntryId value)
     {

@@ -1,3 +1,4 @@
+using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -44,6 +45,7 @@ internal static class RecoverTool
         using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
         var jump = new RevisionJump(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), store.ClockMs);
         var found = ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, jump.FirstWrite(isRestored: false));
+        Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
         output.WriteLine($"node {found.NodeId:x16} was in cluster {found.OldClusterId:x16}");
         output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");
         output.WriteLine($"its log ends with entry {found.Last}; entries that it did not know to be agreed on, and that count now: {found.Uncommitted}");

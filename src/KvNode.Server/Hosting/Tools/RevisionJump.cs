@@ -1,3 +1,4 @@
+using KvNode.Archive;
 using KvNode.Commands.Table;
 using KvNode.Server.Execution;
 
@@ -20,14 +21,14 @@ internal readonly record struct RevisionJump(long NowMs, long OldClusterMs)
 
     public void Report(TextWriter output)
     {
-        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {ValueParsers.TimeText(TimeMs)}");
+        output.WriteLine($"later revisions are above {NewCluster.RevisionBound(TimeMs)}, the bound for {Moment.Text(TimeMs)}");
         if (TimeMs > NewCluster.LastMs)
         {
-            output.WriteLine($"WARNING: the bound ends at {ValueParsers.TimeText(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");
+            output.WriteLine($"WARNING: the bound ends at {Moment.Text(NewCluster.LastMs)}. An earlier restore or recovery may have given out the same revisions.");
         }
         else if (OldClusterMs - NowMs > Limits.ClockBehindMilliseconds)
         {
-            output.WriteLine($"WARNING: this machine's clock says {ValueParsers.TimeText(NowMs)}, which is behind the old cluster's. Correct it before the node starts.");
+            output.WriteLine($"WARNING: this machine's clock says {Moment.Text(NowMs)}, which is behind the old cluster's. Correct it before the node starts.");
             output.WriteLine("If the old cluster came from a restore or a recovery itself, it may have given out greater revisions.");
         }
     }

@@ -4,20 +4,17 @@ using KvNode.Storage.Snapshots;
 namespace KvNode.Server.Hosting;
 
 /// <summary>A <c>state.bin</c> as the source of a restore. It stays open, so it may belong to another user than the node's.</summary>
-internal sealed class BackupFile : IDisposable
+internal sealed class BackupFile(FileStream file, RestoreOptions options, TextWriter output) : IRestoreSource
 {
-    private readonly FileStream _file;
-
-    private BackupFile(FileStream file) => _file = file;
-
-    /// <param name="path">The file, its directory, or <c>-</c> for standard input.</param>
+    /// <summary>Opens the file, the one in a backup's directory, or standard input.</summary>
     /// <returns>Null: there is no such file, but perhaps an archive.</returns>
-    public static BackupFile? TryOpen(string path)
+    public static BackupFile? TryOpen(RestoreOptions options, TextWriter output)
     {
+        var path = options.From;
         if (path == "-")
         {
             using var input = Console.OpenStandardInput();
-            return new BackupFile(ParseSnapshot.Spool(input));
+            return new BackupFile(ParseSnapshot.Spool(input), options, output);
         }
 
         path = Directory.Exists(path) ? Path.Combine(path, SnapshotDirectory.StateFileName) : path;
@@ -29,40 +26,38 @@ internal sealed class BackupFile : IDisposable
         var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
         if (file.CanSeek)
         {
-            return new BackupFile(file);
+            return new BackupFile(file, options, output);
         }
 
         using (file)
         {
-            return new BackupFile(ParseSnapshot.Spool(file));
+            return new BackupFile(ParseSnapshot.Spool(file), options, output);
         }
     }
 
-    /// <exception cref="MomentNotFoundException">The options ask for another moment than the file's.</exception>
-    /// <exception cref="SnapshotFormatException">The file is damaged, or not KvNode's.</exception>
-    public RestorePlan Verify(RestoreOptions options, TextWriter output)
+    public RestorePlan Verify()
     {
-        if (options.ToTimeMs is not null || options.BeforeEntry is not null)
+        if (options is not { ToTimeMs: null, BeforeEntry: null, History: null, SkippedEntry.Index: 0 })
         {
-            throw new MomentNotFoundException($"'{options.From}' is one backup, and holds one moment. --to-time and --before-entry need the archive of --backup-to");
+            throw new MomentNotFoundException($"'{options.From}' is one backup, and holds one moment. Only the archive of --backup-to gives a choice");
         }
 
-        if (ParseSnapshot.IsOfOtherProgram(_file))
+        if (ParseSnapshot.IsOfOtherProgram(file))
         {
             throw new SnapshotFormatException($"'{options.From}' is a snapshot of the original kvnode or of bitraft: load it with --parse-snapshot");
         }
 
-        var backup = new VerifiedBackup(Rewind, _file.Length, output);
+        var backup = new VerifiedBackup(Rewind, file.Length, output);
         output.WriteLine($"verified the backup of entry {backup.Position}");
         return new RestorePlan(backup);
     }
 
-    public void Dispose() => _file.Dispose();
+    public void Dispose() => file.Dispose();
 
     private Rewound Rewind()
     {
-        _file.Position = 0;
-        return new Rewound(_file);
+        file.Position = 0;
+        return new Rewound(file);
     }
 
     /// <summary>Its end leaves the file open.</summary>

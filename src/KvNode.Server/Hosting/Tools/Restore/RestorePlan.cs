@@ -2,14 +2,25 @@ using KvNode.Raft;
 
 namespace KvNode.Server.Hosting;
 
+/// <summary>The backup or the archive that a restore reads. It stays open until the plan is carried out.</summary>
+internal interface IRestoreSource : IDisposable
+{
+    /// <summary>Reads all that the restore needs, and writes nothing.</summary>
+    /// <exception cref="MomentNotFoundException">The source does not hold the wanted state.</exception>
+    RestorePlan Verify();
+}
+
 /// <summary>What a restore will apply. All of it has been verified.</summary>
 internal sealed record RestorePlan(VerifiedBackup Backup)
 {
     /// <summary>The last entry of the restored state.</summary>
     public ulong LastIndex { get; init; } = Backup.Position.Index;
 
-    /// <summary>The entries behind the backup, up to <see cref="LastIndex"/>. A payload is valid until the next one.</summary>
-    public IEnumerable<(EntryId Id, EntryKind Kind, ReadOnlyMemory<byte> Payload)> Entries { get; init; } = [];
+    /// <summary>The entries behind the backup, up to <see cref="LastIndex"/>.</summary>
+    public IEnumerable<LoggedEntry> Entries { get; init; } = [];
+
+    /// <summary>The old cluster's id; 0: not known.</summary>
+    public ulong OldCluster { get; init; }
 
     /// <summary>The latest time that is known of the old cluster, also beyond the restored moment.</summary>
     public long OldClusterMs { get; init; } = Backup.ClockMs;

@@ -1,3 +1,5 @@
+using KvNode.Archive;
+using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -23,7 +25,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
     {
         using var target = new RestoreTarget(options.DataDirectory, options.LogDirectory);
         target.RequireUnused();
-        using var file = BackupFile.TryOpen(options.From);
+        using var source = (IRestoreSource?)BackupFile.TryOpen(options, output) ?? new ArchiveSource(options, output);
 
         // Root often starts this tool, and another user the node.
         if (Directory.Exists(options.DataDirectory))
@@ -31,7 +33,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
             FileOwner.Become(options.DataDirectory);
         }
 
-        var plan = file?.Verify(options, output) ?? throw new FileNotFoundException($"there is no backup '{options.From}'");
+        var plan = source.Verify();
         target.Begin();
         try
         {
@@ -68,9 +70,14 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         var (last, lastMs) = (store.Status, store.ClockMs);
         var jump = new RevisionJump(Time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Max(plan.OldClusterMs, lastMs));
         var cluster = restore.BeginCluster(target.DataDirectory, target.LogDirectory, target.NodeId, options.Advertise, jump.FirstWrite(isRestored: true));
+        if (plan.OldCluster != 0)
+        {
+            Origin.Write(target.DataDirectory, cluster, plan.OldCluster);
+        }
+
         target.Finish();
 
-        output.WriteLine($"restored {store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, of {ValueParsers.TimeText(lastMs)}");
+        output.WriteLine($"restored {store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, of {Moment.Text(lastMs)}");
         switchedOff.ForEach(text => output.WriteLine($"switched off: {text}"));
         jump.Report(output);
         output.WriteLine($"'{target.DataDirectory}' is now cluster {cluster:x16}, alone; start a node on it, and let the others join with new directories");
@@ -80,20 +87,17 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
     {
         var first = plan.Backup.Position.Index;
         var progress = new RestoreProgress(output, "replaying the log", (long)(plan.LastIndex - first), "entries");
-        foreach (var (id, kind, payload) in plan.Entries)
+        foreach (var entry in plan.Entries)
         {
             if (store.WriteRefusal is { } refusal)
             {
                 throw new IOException(refusal);
             }
 
-            restore.Apply(id, kind, payload);
-            progress.Note((long)(id.Index - first));
+            restore.Apply(entry);
+            progress.Note((long)(entry.Id.Index - first));
         }
 
-        if (store.AppliedIndex != plan.LastIndex)
-        {
-            throw new InvalidDataException($"the archive has changed during the restore: it ends at entry {store.AppliedIndex}, and not at {plan.LastIndex}");
-        }
+        Invariant.Check(store.AppliedIndex == plan.LastIndex, "a restore applies all that it has verified", store.AppliedIndex, plan.LastIndex);
     }
 }

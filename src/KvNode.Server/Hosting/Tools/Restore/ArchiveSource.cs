@@ -1,0 +1,125 @@
+using KvNode.Archive;
+using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
+using KvNode.Archive.Stores;
+using KvNode.Storage.Snapshots;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>An archive as the source of a restore: finds the backup and the entries that lead to the wanted moment, and verifies them.</summary>
+internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) : IRestoreSource
+{
+    private readonly IObjectStore _store = ObjectStore.Open(options.From);
+
+    public RestorePlan Verify()
+    {
+        var history = Choose();
+        output.WriteLine($"history {history.Id} has {history.Coverage}");
+        var range = RangeOf(history);
+        var (backup, verified) = FirstSound(BackupsOf(range));
+        var last = VerifyEntries(history, backup, options.BeforeEntry - 1 ?? range.Last);
+        output.WriteLine($"verified the backup of entry {backup.Position} and {last - backup.Position.Index} later entries");
+        return new RestorePlan(verified)
+        {
+            LastIndex = last,
+            Entries = history.EntriesAfter(backup, last),
+            OldCluster = history.Id.Cluster,
+            OldClusterMs = history.ActiveUntilMs,
+        };
+    }
+
+    public void Dispose() => _store.Dispose();
+
+    private History Choose()
+    {
+        var chosen = Histories.Choose(_store, options.History, options.ToTimeMs);
+        var index = options.BeforeEntry ?? options.SkippedEntry.Index;
+        if (options.History is null && options.ToTimeMs is null && index > 0)
+        {
+            // A restored cluster gives the indexes behind the restored entry to other writes.
+            List<History> all = [.. Histories.In(_store).Select(id => id == chosen.Id ? chosen : History.Load(_store, id)).OrderBy(static history => history.BegunMs)];
+            if (all.Exists(other => other != chosen && other.Ranges.Exists(range => range.First < index && index <= range.Last)))
+            {
+                throw new HistoryChoiceException($"an earlier history in {_store.Location} has an entry {index}", all);
+            }
+        }
+
+        return chosen;
+    }
+
+    private CoveredRange RangeOf(History history)
+    {
+        try
+        {
+            return options.ToTimeMs is { } timeMs ? history.RangeAtTime(timeMs)
+                : options.BeforeEntry is { } index ? history.RangeAtIndex(index - 1)
+                : history.RangeAtEnd();
+        }
+        catch (InvalidDataException e)
+        {
+            var isEndLost = options is { ToTimeMs: null, BeforeEntry: null } && history.Ranges.Count > 0;
+            throw new MomentNotFoundException(e.Message + (isEndLost ? $". --before-entry {history.Ranges[^1].Last + 1} restores the newest state that is left" : ""));
+        }
+    }
+
+    /// <summary>The backups from which the wanted state can be reached, the nearest first.</summary>
+    private List<FullBackup> BackupsOf(CoveredRange range)
+    {
+        // A cluster has no clock before its first write. It did not exist at every earlier time.
+        var backups = range.Backups.FindAll(backup => backup.Position.Index < (options.BeforeEntry ?? ulong.MaxValue)
+            && (backup.ClockMs > 0 ? backup.ClockMs : backup.TakenMs) <= (options.ToTimeMs ?? long.MaxValue));
+        if (backups.Count == 0)
+        {
+            throw new MomentNotFoundException($"{_store.Location} does not have the state at {Moment.Text(options.ToTimeMs ?? 0)}. It has {range.Text}");
+        }
+
+        _ = backups.RemoveAll(backup => options.SkippedEntry != default && backup.Position.Index >= options.SkippedEntry.Index);
+        backups.Reverse();
+        return backups.Count > 0 ? backups : throw NothingToSkip();
+    }
+
+    private (FullBackup, VerifiedBackup) FirstSound(List<FullBackup> backups)
+    {
+        for (var i = 0; ; i++)
+        {
+            var backup = backups[i];
+            try
+            {
+                var verified = new VerifiedBackup(() => backup.Open(_store), backup.Bytes, output);
+                return verified.Position == backup.Position ? (backup, verified) : throw new SnapshotFormatException($"it holds entry {verified.Position}");
+            }
+            catch (Exception e) when (e is SnapshotFormatException or InvalidDataException)
+            {
+                var problem = e is InvalidDataException ? e.Message : $"{_store.Location}/{backup.Name} is damaged: {e.Message}";
+                output.WriteLine(i + 1 < backups.Count ? $"WARNING: {problem}. The backup before it is used" : throw new InvalidDataException(problem, e));
+            }
+        }
+    }
+
+    /// <param name="end">The last entry that may be wanted.</param>
+    /// <returns>The last entry that is wanted.</returns>
+    private ulong VerifyEntries(History history, FullBackup backup, ulong end)
+    {
+        var (first, last) = (backup.Position.Index, backup.Position.Index);
+        var progress = new RestoreProgress(output, "verifying the log", (long)(end - first), "entries");
+        var isSkipOpen = options.SkippedEntry != default;
+        try
+        {
+            foreach (var entry in history.EntriesAfter(backup, end).TakeWhile(entry => entry.TimeMs <= (options.ToTimeMs ?? long.MaxValue)))
+            {
+                isSkipOpen &= entry.Id != options.SkippedEntry;
+                last = entry.Id.Index;
+                progress.Note((long)(last - first));
+            }
+        }
+        catch (InvalidDataException e)
+        {
+            throw new InvalidDataException($"{e.Message}. --before-entry {last + 1} restores the state before the damage", e);
+        }
+
+        return isSkipOpen ? throw NothingToSkip() : last;
+    }
+
+    private MomentNotFoundException NothingToSkip() =>
+        new($"--skip-entry: no entry {options.SkippedEntry} lies between a full backup of {_store.Location} and the moment to restore");
+}
