@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -10,6 +11,7 @@ using KvNode.Raft.Transport;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 using KvNode.Testing;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvNode.Server.Tests;
 
@@ -24,10 +26,13 @@ internal sealed class RigNode : IAsyncDisposable
 
     /// <param name="advertise">Where it says it is; null: where it is.</param>
     /// <param name="mayFlush">Until it is set, the store cannot empty its write buffer, and so applies no more than that holds.</param>
+    /// <param name="level">The cluster level that it claims for its program.</param>
+    /// <param name="archive">As <c>--backup-to</c>, with a full backup each second.</param>
     public RigNode(
         string directory, string? join = null, int port = 0, Durability durability = Durability.Low, string? advertise = null,
-        ManualResetEventSlim? mayFlush = null)
+        ManualResetEventSlim? mayFlush = null, int level = ClusterLevel.OfThisProgram, string? archive = null)
     {
+        Archiver = archive is null ? null : new Archiver(new ArchiveOptions { Location = archive, EverySeconds = 1 }, NullLogger.Instance);
         Directory = directory;
         _ = System.IO.Directory.CreateDirectory(directory);
         _listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -53,7 +58,8 @@ internal sealed class RigNode : IAsyncDisposable
         Engine = new RaftEngine(
             new RaftOptions
             {
-                Level = ClusterLevel.OfThisProgram,
+                Level = level,
+                ArchivedIndex = Archiver is null ? null : () => Archiver.ArchivedIndex,
                 LogDirectory = directory,
                 DataDirectory = directory,
                 Address = Address,
@@ -78,6 +84,8 @@ internal sealed class RigNode : IAsyncDisposable
     public string Address { get; }
 
     public RaftEngine Engine { get; }
+
+    public Archiver? Archiver { get; }
 
     public ScanCursors Cursors { get; }
 
@@ -111,6 +119,7 @@ internal sealed class RigNode : IAsyncDisposable
             throw;
         }
 
+        Archiver?.Start(Engine, _machine, Directory);
         _ = AcceptAsync();
         return this;
     }
@@ -163,6 +172,7 @@ internal sealed class RigNode : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
         {
+            await (Archiver?.DisposeAsync() ?? ValueTask.CompletedTask);
             await Engine.DisposeAsync();
             _listener.Dispose();
             _machine.Dispose();
