@@ -131,6 +131,36 @@ internal static class TransferLimits
     /// <summary>Such messages in one entry of the other shard.</summary>
     public const int ShardMessagesEntryBytes = 256 * KiB;
 
+    /// <summary>A piece of a copy of slots ends behind the write that makes it so long.</summary>
+    public const int CopyPieceBytes = 128 * KiB;
+
+    /// <summary>It is never longer. A longer command goes in several.</summary>
+    public const int CopyPieceBytesMax = 256 * KiB;
+
+    /// <summary>Pieces that wait until the move takes them. The copy waits then.</summary>
+    public const int CopyPiecesMax = 32;
+
+    /// <summary>The copy ends a stretch, and closes its view, behind the key that makes it so long.</summary>
+    public const int CopyStretchBytes = 1 * MiB;
+
+    /// <summary>Keys of any slot that a stretch of a copy or a trim passes, deleted ones included.</summary>
+    public const int CopyStretchKeysMax = 32 * KiB;
+
+    /// <summary>Changes wait for a copy in memory up to here. The copy's thread moves further ones to a spool.</summary>
+    public const int CopyChangesMemoryBytes = 4 * MiB;
+
+    /// <summary>A copy fails when that thread falls so far behind.</summary>
+    public const int CopyChangesMemoryBytesMax = 256 * MiB;
+
+    /// <summary>It also fails when so many changes wait in all.</summary>
+    public const long CopyChangesBytesMax = 4096L * MiB;
+
+    /// <summary>The same for the names of the keys that it must send again.</summary>
+    public const int CopyOwedBytesMax = 64 * MiB;
+
+    /// <summary>The same for stretches in a row after which these keys are no fewer.</summary>
+    public const int CopyOwedStretchesMax = 1_000;
+
     /// <summary>Mirrors of one cluster. Each write compares its keys with their prefixes.</summary>
     public const int MirrorsMax = 16;
 

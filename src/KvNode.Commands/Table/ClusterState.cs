@@ -69,6 +69,9 @@ internal sealed class ClusterState
         set => _sink = value;
     }
 
+    /// <summary>Null: no feature has one. A feature sets it in <see cref="IFeature.Attach"/>.</summary>
+    public IChangeFilter? Filter { get; set; }
+
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
 
@@ -102,6 +105,9 @@ internal sealed class ClusterState
         channels.Events.Kinds = settings.KeyEvents;
         Indexes.Watch(view, channels.Events);
     }
+
+    /// <summary>Sets the view's value watcher: at the beginning of a batch, and when the <see cref="Sink"/> has come or gone.</summary>
+    public void WatchValues(WriteView view) => view.ValueWatcher = Filter is { } filter ? filter.Beside(Sink?.Watcher) : Sink?.Watcher;
 
     /// <summary>The data is the primary's, and the command would change it for a client. The apply thread's.</summary>
     public bool Refuses(CommandSpec command) => IsReadOnly && !IsReplaying && command.ShownFlags.HasFlag(CommandFlags.Write);

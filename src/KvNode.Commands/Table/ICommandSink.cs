@@ -20,6 +20,9 @@ internal interface ICommandSink
 {
     CommandDialect Dialect { get; }
 
+    /// <summary>A longer string is written in pieces.</summary>
+    long StringBytesMax => CommandLimits.ValueBytes.Default;
+
     /// <summary>Writes the name of a command. The caller writes the arguments, each with <c>Bulk</c>.</summary>
     /// <param name="bytes">The length of the arguments that can be long.</param>
     /// <returns>Null: the sink drops the command.</returns>
@@ -39,8 +42,8 @@ internal interface ICommandSink
 /// <summary>The watcher of the store's writer. A collection writes its own changes to it, as commands.</summary>
 internal interface ICommandWatcher : IValueWatcher
 {
-    /// <summary>The sink for commands in a database; valid until the next call on the watcher.</summary>
-    ICommandSink In(int database);
+    /// <summary>The sink for the commands of a key, valid until the next call on the watcher; null: nobody wants them.</summary>
+    ICommandSink? SinkOf(int database, scoped ReadOnlySpan<byte> key, ValueKind tag);
 
     /// <summary>A member has a time that the other server does not know.</summary>
     void NoteTime(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> member);
@@ -51,8 +54,8 @@ internal static class CommandSinks
 {
     extension(in Collection items)
     {
-        /// <summary>Takes the commands that repeat a change at replicas; null while there is no replica.</summary>
-        public ICommandSink? Changes => ((ICommandWatcher?)items.Watcher)?.In(items.Database);
+        /// <summary>Takes the commands that repeat a change at replicas, or at the target of a move; null while there is neither.</summary>
+        public ICommandSink? Changes => ((ICommandWatcher?)items.Watcher)?.SinkOf(items.Database, items.Key, items.Tag);
     }
 
     /// <summary>Deletes a field or a member, and tells replicas.</summary>

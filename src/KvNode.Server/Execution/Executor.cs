@@ -155,7 +155,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         if (!State.IsClockHeld)
         {
-            view.AdvanceClock(timeMs);
+            // Slots that came from another shard may have raised the state's clock above the log's.
+            view.AdvanceClock(Math.Max(view.ClockMs, timeMs));
         }
 
         var sink = State.Sink;

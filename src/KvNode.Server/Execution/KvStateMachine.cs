@@ -94,8 +94,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         view.WrittenKeys = waiting;
         var tracking = executor.Channels.Tracking;
         tracking.BeginBatch();
+        executor.State.Filter?.BeginBatch(view);
         executor.State.Indexes.Watch(view, executor.Channels.Events);
-        view.ValueWatcher = executor.State.Sink?.Watcher;
+        executor.State.WatchValues(view);
         var hasWritten = false;
         foreach (ref readonly var entry in entries)
         {
@@ -132,7 +133,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
         executor.EndStretch(Environment.TickCount64 - beganMs);
         var last = entries[^1];
-        store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : last.Stamp.TimeMs, engineState);
+        executor.State.Filter?.EndBatch(last.Id.Index);
+        store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
         Pending.NoteApplied(last.Id.Index);
         HoldClock();
         executor.Channels.Release();

@@ -5,6 +5,7 @@ using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Shards;
+using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
@@ -28,6 +29,7 @@ internal static class TransferFeatures
         Feature.Of<MirrorsFeature>(),
         Feature.Of<RecordsFeature>(),
         Feature.Of<ShardsFeature>(),
+        Feature.Of<CopyFeature>(),
     ];
 
     public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out));

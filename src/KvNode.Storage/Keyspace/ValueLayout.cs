@@ -25,6 +25,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>The key stays when its last item goes.</summary>
     public bool MayBeEmpty { get; init; }
 
+    /// <summary>Commands cannot repeat all of its state, so an <see cref="IItemWatcher"/> hears of its items. It has no <see cref="Packing"/>.</summary>
+    public bool ReportsItems { get; init; }
+
     /// <summary>How a small collection keeps its items in its head.</summary>
     public ItemPacking Packing { get; init; }
 
@@ -101,7 +104,7 @@ public sealed class ValueLayouts
     public ValueLayout this[ValueKind tag] => Find(tag) ?? throw Unknown(tag);
 
     /// <summary>Null when no layout has this tag.</summary>
-    internal ValueLayout? Find(ValueKind tag) => (int)tag < _byTag.Length ? _byTag[(int)tag] : null;
+    public ValueLayout? Find(ValueKind tag) => (int)tag < _byTag.Length ? _byTag[(int)tag] : null;
 
     /// <summary>The error for a stored value whose tag no layout has.</summary>
     public static DiskFormatException Unknown(ValueKind tag) => new($"the store has a value with the tag 0x{(int)tag:x2} that this program does not know");

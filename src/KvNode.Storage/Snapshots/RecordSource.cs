@@ -76,7 +76,7 @@ public sealed class StoreRecordSource(StoreReadView view) : IRecordSource
         EndItems();
         while (true)
         {
-            _keys ??= view.Scan();
+            _keys ??= view.Scan(default, view.Database == 0 ? Math.Min(view.ClockMs, ImportClock.In(view.Layers)) : view.ClockMs);
             if (_keys.MoveNext())
             {
                 return true;

@@ -45,6 +45,8 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 
     public CommandDialect Dialect => CommandDialect.Oldest;
 
+    public long StringBytesMax { get; init; } = CommandLimits.ValueBytes.Default;
+
     public bool IsEmpty => _written.Length == 0;
 
     public ReadOnlySpan<byte> Written => _written.Written;
@@ -245,6 +247,9 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
         }
     }
 
+    public ICommandSink SinkOf(int database, scoped ReadOnlySpan<byte> key, ValueKind tag) => In(database);
+
+    /// <summary>The sink for commands in a database; valid until the next call.</summary>
     public ICommandSink In(int database)
     {
         _target = database;

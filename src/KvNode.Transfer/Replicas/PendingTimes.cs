@@ -33,7 +33,7 @@ internal sealed class PendingTimes
     /// <summary>Keys may have gone from one of two databases to the other.</summary>
     public void Mix(int first, int second) => _databases |= IsEmpty ? 0 : (1 << first) | (1 << second);
 
-    public void Write(KeyspaceView view, ICommandWatcher changes)
+    public void Write(KeyspaceView view, ChangeWriter changes)
     {
         for (var database = 0; database < StoreLimits.Databases; database++)
         {

@@ -73,8 +73,8 @@ internal sealed class ReplicaStream : IChangeSink
         {
             _position = new ReplicationPosition(_position.History + 1, IsOn: true, ReplicationPosition.FirstOffset, TimeMs, TimeMs);
             _changes.Reset();
-            view.ValueWatcher = _changes;
             Begin();
+            _state.WatchValues(view);
             return;
         }
 
@@ -131,8 +131,8 @@ internal sealed class ReplicaStream : IChangeSink
         {
             _position = _position with { IsOn = false };
             _isChanged = true;
-            view.ValueWatcher = null;
             Begin();
+            _state.WatchValues(view);
         }
 
         if (_isChanged)

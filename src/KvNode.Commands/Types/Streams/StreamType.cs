@@ -8,7 +8,7 @@ internal sealed class StreamType : DataType
 {
     public const ValueKind Tag = (ValueKind)5;
 
-    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egipqu", MetadataBytes = 80, MayBeEmpty = true };
+    public override ValueLayout Layout { get; } = new(Tag) { ItemKinds = "egipqu", MetadataBytes = 80, MayBeEmpty = true, ReportsItems = true };
 
     public override ReadOnlySpan<byte> Name => "stream"u8;
 

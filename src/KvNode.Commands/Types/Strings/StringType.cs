@@ -50,7 +50,7 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
         }
 
         var length = items.ValueLength;
-        if (length > CommandLimits.ValueBytes.Default)
+        if (length > sink.StringBytesMax)
         {
             BeginZeros(key, length, sink);
             for (var offset = 0; offset < length; offset += CommandLimits.StringPieceBytes)
@@ -69,7 +69,7 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
     public override void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
     {
         var text = TextOf(db, key);
-        if (text.Length > CommandLimits.ValueBytes.Default && db is not WriteView { UsesSecondLevelForms: false })
+        if (text.Length > sink.StringBytesMax && db is not WriteView { UsesSecondLevelForms: false })
         {
             BeginZeros(key, text.Length, sink);
             var buffer = BufferPool.Rent<byte>(CommandLimits.StringPieceBytes);
@@ -124,7 +124,7 @@ internal sealed class StringType() : PlainType(ItemParts.Value, (0, RdbForm.Stri
         return 1;
     }
 
-    /// <summary>Begins a string that is too long for one argument at a node with the default --max-value.</summary>
+    /// <summary>Begins a string that is too long for one argument.</summary>
     private static void BeginZeros(ReadOnlySpan<byte> key, int length, ICommandSink sink)
     {
         sink.Write("SET"u8, key, ""u8);

@@ -415,7 +415,8 @@ public sealed partial class Store
         try
         {
             writer.Urgency = FindUrgency;
-            var pass = new FlushPass(_layers.Disk, writer, Layouts, Math.Min(state.ClockMs, _notes.DueKeys.KeepFromMs - 1), state.Databases);
+            var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), _notes.DueKeys.KeepFromMs - 1);
+            var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases);
             if (buffer is not null)
             {
                 Write(pass, buffer);

@@ -97,9 +97,15 @@ public ref struct Collection
 
     public readonly WorkMeter Meter => _view.Meter;
 
+    public readonly ValueKind Tag => _layout.Tag;
+
     /// <summary>The bytes that the type keeps in the head; zeros in a new collection. Call <see cref="Touch"/> after a change.</summary>
     [UnscopedRef]
     public Span<byte> Metadata => _metadata[.._layout.MetadataBytes];
+
+    private readonly IItemWatcher? ItemWatcher => _layout.ReportsItems ? Writer().Watcher as IItemWatcher : null;
+
+    private readonly WatchedCollection Watched => new(Database, _key, Tag);
 
     /// <summary>Writes the key of an item in the table of items: id 8, kind 1, member.</summary>
     internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, byte kind, scoped ReadOnlySpan<byte> member)
@@ -221,6 +227,7 @@ public ref struct Collection
 
         Items += isNew ? 1 : 0;
         _isChanged = true;
+        ItemWatcher?.PutItem(Watched, kind, member, value);
     }
 
     /// <returns>True when there was an item of this name.</returns>
@@ -252,6 +259,7 @@ public ref struct Collection
         Items--;
         _isChanged = true;
         _isNewToWatcher |= Items == 0;
+        ItemWatcher?.DeleteItem(Watched, kind, member);
     }
 
     /// <summary>Makes an empty collection where there is none.</summary>
@@ -301,6 +309,7 @@ public ref struct Collection
         Remove(Writer());
         Items = 0;
         _isChanged = true;
+        ItemWatcher?.ClearItems(Watched);
     }
 
     /// <summary>Walks the items of a kind, as they are now.</summary>
@@ -340,6 +349,7 @@ public ref struct Collection
             writer.PutHead(_key, _info, _id, Items, Metadata);
         }
 
+        ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
         if (_hadTimes)
         {
             _indexedMs = writer.NoteItemTimes(writer.Table, _key, _info.ExpireAtMs, Times, _indexedMs);
@@ -351,13 +361,14 @@ public ref struct Collection
         }
     }
 
-    /// <summary>Ends a change that has only replaced values of items in records. The key keeps its revision, and no watcher hears of it.</summary>
+    /// <summary>Ends a change that has only replaced values of items in records. The key keeps its revision, and only an <see cref="IItemWatcher"/> hears of it.</summary>
     /// <remarks>The head is stored again, because a flush writes the items only of those collections whose heads are in the buffer.</remarks>
     public void SaveUnnoticed()
     {
         Invariant.Check(_id != 0, "a change that nobody notices is of a collection in records");
         _isChanged = false;
         Writer().StoreHead(_key, _info, _id, Items, Metadata);
+        ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
     }
 
     private static MergedCursor ScanId(KeyspaceView view, ulong id)

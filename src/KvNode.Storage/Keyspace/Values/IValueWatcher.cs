@@ -45,3 +45,27 @@ public interface IValueWatcher
     /// <summary>Nothing has happened since the mark.</summary>
     void UndoTo(int mark);
 }
+
+/// <summary>An <see cref="IValueWatcher"/> that also hears of each item and head of the collections whose layout
+/// <see cref="ValueLayout.ReportsItems"/>, silent or not.</summary>
+public interface IItemWatcher
+{
+    void PutItem(in WatchedCollection owner, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
+
+    void DeleteItem(in WatchedCollection owner, byte kind, ReadOnlySpan<byte> name);
+
+    /// <summary>All items are gone. The key stays.</summary>
+    void ClearItems(in WatchedCollection owner);
+
+    void SetHead(in WatchedCollection owner, long revision, ReadOnlySpan<byte> metadata);
+}
+
+/// <summary>The collection of which an <see cref="IItemWatcher"/> hears.</summary>
+public readonly ref struct WatchedCollection(int database, ReadOnlySpan<byte> key, ValueKind tag)
+{
+    public int Database { get; } = database;
+
+    public ReadOnlySpan<byte> Key { get; } = key;
+
+    public ValueKind Tag { get; } = tag;
+}

@@ -8,11 +8,11 @@ public sealed class KeyCursor : IDisposable
     private readonly MergedCursor _records;
     private readonly long _clockMs;
 
-    internal KeyCursor(KeyspaceView view, MergedCursor records)
+    internal KeyCursor(KeyspaceView view, MergedCursor records, long clockMs)
     {
         _view = view;
         _records = records;
-        _clockMs = view.ClockMs;
+        _clockMs = clockMs;
     }
 
     /// <summary>Valid until the next call on this cursor.</summary>
@@ -328,7 +328,10 @@ public abstract class KeyspaceView
     public ItemsOfKey ItemsOf(ReadOnlySpan<byte> key) => new(this, TryGetStored(key, out var stored) ? stored : default);
 
     /// <summary>Opens a walk. The bounds are copied.</summary>
-    public KeyCursor Scan(KeyRange range = default) => new(this, Layers.ScanKeys(Table, range, ClockMs));
+    public KeyCursor Scan(KeyRange range = default) => Scan(range, ClockMs);
+
+    /// <summary>The same by another clock: see <see cref="ImportClock"/>.</summary>
+    internal KeyCursor Scan(KeyRange range, long clockMs) => new(this, Layers.ScanKeys(Table, range, clockMs), clockMs);
 
     /// <summary>Draws a key, each with the same chance. Nodes draw different ones, so no write may ask.</summary>
     /// <returns>False when there is no key, or none that is quickly found among deleted ones.</returns>

@@ -246,6 +246,26 @@ public sealed partial class WriteView : KeyspaceView
         return true;
     }
 
+    /// <summary>Removes a key that no client can see, without a lookup. Only the <see cref="ValueWatcher"/> hears of it, also if there was no key.</summary>
+    public void Discard(ReadOnlySpan<byte> key)
+    {
+        Meter.Write(key.Length);
+        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
+        Watcher?.Remove(Database, key);
+    }
+
+    /// <summary>Gives a key the present revision, if there is one.</summary>
+    internal void Touch(ReadOnlySpan<byte> key)
+    {
+        if (TryGetStored(key, out var stored) && ValueHead.Revision(stored) != Revision)
+        {
+            PutAgain(Database, key, stored, ValueHead.Info(stored).ExpireAtMs);
+        }
+    }
+
+    /// <summary>For <see cref="ImportedWrites"/>.</summary>
+    internal void SetMoment(long revision, long clockMs, long earliestExpiryMs) => (Revision, ClockMs, EarliestExpiryMs) = (revision, clockMs, earliestExpiryMs);
+
     /// <summary>For <see cref="PatternRemoval"/>, which has told the watchers.</summary>
     internal void DeleteRange(RangeTombstone range)
     {
