@@ -13,8 +13,9 @@ namespace KvNode.Server.Tests;
 /// <summary>The state machine of one node with its store, without an engine.</summary>
 internal sealed class MachineNode : IDisposable
 {
-    public MachineNode(string directory, StoreOptions? options = null, EntryId skippedEntry = default)
+    public MachineNode(string directory, StoreOptions? options = null, EntryId skippedEntry = default, CommandTable? table = null)
     {
+        Executor = new Executor(table ?? CommandTable.Default, new ServerStats());
         Store = Store.Open(directory, options ?? new StoreOptions
         {
             Layouts = DataTypes.Layouts,
@@ -35,7 +36,7 @@ internal sealed class MachineNode : IDisposable
 
     public KvStateMachine Machine { get; }
 
-    public Executor Executor { get; } = new(CommandTable.Default, new ServerStats());
+    public Executor Executor { get; }
 
     public ClusterState State => Executor.State;
 
