@@ -187,6 +187,9 @@ internal static class Limits
     /// <summary>Behind so many outstanding operations, the gate looks at the sizes of a script's keys.</summary>
     public const int UntriedScriptsMax = 16;
 
+    /// <summary>Behind a command for a served slot, the gate lets so many of the same pipeline pass without a look at theirs.</summary>
+    public const int UnseenCommandsMax = 15;
+
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.Intrinsics;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Table;
@@ -15,15 +16,33 @@ internal static class ClusterSlots
 
     /// <summary>CRC-16/XMODEM, modulo 16384, of the key's hash tag: what stands between the first <c>{</c> and the next
     /// <c>}</c> when that is not empty, else the whole key.</summary>
-    public static int Of(ReadOnlySpan<byte> key)
-    {
-        var open = key.IndexOf((byte)'{');
-        if (open >= 0)
-        {
-            var length = key[(open + 1)..].IndexOf((byte)'}');
-            key = length > 0 ? key.Slice(open + 1, length) : key;
-        }
+    public static int Of(ReadOnlySpan<byte> key) => Crc(MayHaveTag(key) ? TagOf(key) : key) & (Count - 1);
 
+    /// <summary>The slot of a command's first key; 0 for one that names none.</summary>
+    public static int Of(CommandSpec spec, CommandArgs args)
+    {
+        var keys = new KeyPositions(spec, args);
+        return keys.MoveNext() ? Of(args[keys.Current]) : 0;
+    }
+
+    /// <summary>Looks at a key of ordinary length without a call. False: it has no <c>{</c>.</summary>
+    private static bool MayHaveTag(ReadOnlySpan<byte> key)
+    {
+        var open = Vector128.Create((byte)'{');
+        return key.Length switch
+        {
+            >= 16 and <= 32 => Vector128.EqualsAny(Vector128.Create(key), open) || Vector128.EqualsAny(Vector128.Create(key[^16..]), open),
+            >= 8 and < 16 => Vector128.EqualsAny(
+                Vector128.Create(BinaryPrimitives.ReadUInt64LittleEndian(key), BinaryPrimitives.ReadUInt64LittleEndian(key[^8..])).AsByte(), open),
+            _ => true,
+        };
+    }
+
+    private static ReadOnlySpan<byte> TagOf(ReadOnlySpan<byte> key) =>
+        key.IndexOf((byte)'{') is >= 0 and var open && key[(open + 1)..].IndexOf((byte)'}') is > 0 and var length ? key.Slice(open + 1, length) : key;
+
+    private static int Crc(ReadOnlySpan<byte> key)
+    {
         var table = new ReadOnlySpan<ushort>(Table, 0, 256 * StepBytes);
         var crc = 0;
         for (; key.Length >= StepBytes; key = key[StepBytes..])
@@ -45,14 +64,7 @@ internal static class ClusterSlots
             crc = (ushort)(crc << 8) ^ table[(byte)((crc >> 8) ^ octet)];
         }
 
-        return crc & (Count - 1);
-    }
-
-    /// <summary>The slot of a command's first key; 0 for one that names none.</summary>
-    public static int Of(CommandSpec spec, CommandArgs args)
-    {
-        var keys = new KeyPositions(spec, args);
-        return keys.MoveNext() ? Of(args[keys.Current]) : 0;
+        return crc;
     }
 
     // Polynomial x^16 + x^12 + x^5 + 1, most significant bit first.

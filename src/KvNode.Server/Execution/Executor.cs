@@ -48,7 +48,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Runs a read. The gate has found it and checked its arity.</summary>
     public void Read(ReadCommand command, CommandArgs args, KeyspaceView view, RespWriter reply, SharedScriptBudget? scriptBudget = null)
     {
-        if (view.Pinned is not null && !LoggedSlots.Admits(command, args, view, reply))
+        if (!LoggedSlots.Admits(command, args, view, reply))
         {
             return;
         }
@@ -323,7 +323,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
-        else if (WriteOf(spec, args) is var command && view.Pinned is not null && !LoggedSlots.Admits(command, args, view, replies.Writer))
+        else if (WriteOf(spec, args) is var command && !LoggedSlots.Admits(command, args, view, replies.Writer))
         {
             // Nothing is executed, and no revision is taken.
         }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -13,17 +14,9 @@ internal sealed class LoggedSlots(CommandTable table)
     private ArgRange[] _ranges = new ArgRange[16];
 
     /// <returns>False after the error has been written.</returns>
-    public static bool Admits(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply)
-    {
-        var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
-        if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply))
-        {
-            return true;
-        }
-
-        _ = Interlocked.Add(ref sent.Stats.Rejected, reply.Client is null ? 0 : 1);
-        return false;
-    }
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static bool Admits(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply) =>
+        SlotTable.In(view) is not { } slots || ShardCheck.PassesAtOnce(slots, command, args, view.Database) || AdmitsWhole(command, args, view, reply);
 
     /// <param name="commands">Begins with the transaction's commands. The executor finds out whether they are malformed.</param>
     /// <inheritdoc cref="Admits"/>
@@ -53,5 +46,17 @@ internal sealed class LoggedSlots(CommandTable table)
         }
 
         return check.Admits(slots, reply);
+    }
+
+    private static bool AdmitsWhole(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply)
+    {
+        var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
+        if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply))
+        {
+            return true;
+        }
+
+        _ = Interlocked.Add(ref sent.Stats.Rejected, reply.Client is null ? 0 : 1);
+        return false;
     }
 }

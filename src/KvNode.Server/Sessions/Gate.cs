@@ -69,7 +69,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
             return null;
         }
 
-        return spec is not null && IsKnownToAll(spec, args, reply) && (!_slots.IsOn || AdmitsSlots(spec, args, reply)) ? spec : null;
+        return spec is not null && IsKnownToAll(spec, args, reply) && (_slots.PassesUnseen(spec) || AdmitsSlots(spec, args, reply)) ? spec : null;
     }
 
     /// <summary>Clients of Redis Cluster have one database.</summary>

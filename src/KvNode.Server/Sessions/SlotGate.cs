@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -19,16 +20,24 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     // A wait has ended without success since the client's last bytes came. The rest of a pipeline does not wait as long again.
     private bool _hasGivenUp;
 
-    /// <summary>False: <see cref="Passes"/> need not be asked.</summary>
-    public bool IsOn => _isClusterMode || services.Store.Pinned is not null;
+    // So many more commands of one key pass without a look at their slot.
+    private int _unseenLeft;
+
+    /// <summary>False: <see cref="Passes"/> must decide.</summary>
+    /// <remarks>A client that has the right map keeps it. So most commands of a pipeline pay only the executor's check.</remarks>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool PassesUnseen(CommandSpec spec) => SlotTable.Of(services.Store) is { } table
+        ? spec.NamesOneKey && !table.HasClosing && !client.Queued.IsOpen && _unseenLeft-- > 0
+        : !_isClusterMode;
 
     /// <param name="stoppedBy">The table that <see cref="Refuse"/> needs, if the command does not pass.</param>
     public bool Passes(CommandSpec spec, CommandArgs args, out SlotTable stoppedBy)
     {
         var (table, database) = (SlotTable.Of(services.Store), client.Info.Database);
-        stoppedBy = table!;
+        (stoppedBy, _unseenLeft) = (table!, 0);
         if (!client.Queued.IsOpen && (table is null ? spec.NamesOneKey : ShardCheck.PassesAtOnce(table, spec, args, database)))
         {
+            _unseenLeft = Limits.UnseenCommandsMax;
             return true;
         }
 
@@ -94,5 +103,5 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         _stopped = null;
     }
 
-    public void NoteInput() => _hasGivenUp = false;
+    public void NoteInput() => (_hasGivenUp, _unseenLeft) = (false, 0);
 }

@@ -37,6 +37,18 @@ public sealed class ShardCheckTests : IDisposable
     }
 
     [Fact]
+    public async Task APipelineGetsTheSameRepliesWhetherTheGateLooksOrNot()
+    {
+        _shard.Set(SlotState.Foreign);
+        Assert.Equal("$-1\r\n" + Moved + Moved + "+OK\r\n", Ask("GET a", "GET {h}", "SET {h} 1", "SET a 1"));
+        _shard.Set(SlotState.Closing);
+        var asked = _client.Begin(Lines("SET a 1", "INCR {h}"));
+        WaitUntil(() => _client.IsHeld || asked.IsCompleted);
+        _shard.Set(SlotState.Served);
+        Assert.Equal("+OK\r\n:1\r\n", await asked);
+    }
+
+    [Fact]
     public void ACommandThatHasPassedTheGateIsCheckedWhereItRuns()
     {
         _ = Ask("SET {h} 1");
@@ -113,6 +125,14 @@ public sealed class ShardCheckTests : IDisposable
         Assert.Equal("-CLUSTERDOWN Hash slot not served\r\n", Ask("GET a"));
         _shard.Set(SlotTable.AllServed.WithSuspended(true));
         Assert.All(["GET a", "SET a 1", "KEYS *", "FLUSHALL"], line => Assert.StartsWith("-CLUSTERDOWN ", Ask(line), StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void WithoutItsTableAShardIsAPlainClusterAgain()
+    {
+        _shard.Set(SlotState.Foreign);
+        _shard.Set(table: null);
+        Assert.Equal("+OK\r\n:1\r\n", Ask("MSET {h} 1 a 1", "MOVE a 1"));
     }
 
     [Fact]

@@ -10,7 +10,7 @@ namespace KvNode.Server.Tests;
 /// <summary>A <see cref="LoneNode"/> whose slot table a test sets through the log. Keys with the tag <c>{h}</c> have the slot that changes.</summary>
 internal sealed class SlotNode : IDisposable
 {
-    private readonly ConcurrentQueue<SlotTable> _next = new();
+    private readonly ConcurrentQueue<SlotTable?> _next = new();
 
     public SlotNode(bool readsLocally = true) => Node = new LoneNode(readsLocally, table: new CommandTable([.. Features.All(), Feature.Of() with
     {
@@ -33,9 +33,10 @@ internal sealed class SlotNode : IDisposable
 
     public void Set(SlotState state) => Set(TableWith(state));
 
-    public void Set(SlotTable table) => Assert.Equal("+OK\r\n", BeginSet(table).GetAwaiter().GetResult());
+    /// <param name="table">Null: the node is no shard any more.</param>
+    public void Set(SlotTable? table) => Assert.Equal("+OK\r\n", BeginSet(table).GetAwaiter().GetResult());
 
-    public Task<string> BeginSet(SlotTable table)
+    public Task<string> BeginSet(SlotTable? table)
     {
         _next.Enqueue(table);
         return Begin(Lines("TABLE")[0], isWrite: true);
@@ -68,13 +69,14 @@ internal sealed class SlotNode : IDisposable
     private void Save(ref WriteContext cx)
     {
         Assert.True(_next.TryDequeue(out var table));
-        table.Save(cx.Db);
+        SlotTable.Remove(cx.Db);
+        table?.Save(cx.Db);
         cx.Reply.Ok();
     }
 
     private sealed class Reply : OwnReplies
     {
-        public TaskCompletionSource<string> Text { get; } = new();
+        public TaskCompletionSource<string> Text { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         protected override void Take(ReadOnlySpan<byte> replies, int operations) => Text.SetResult(Wire.Text(replies));
     }

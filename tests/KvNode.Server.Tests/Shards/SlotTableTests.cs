@@ -53,6 +53,15 @@ public sealed class SlotTableTests
     }
 
     [Fact]
+    public void ATagIsFoundAtAnyPosition()
+    {
+        for (var length = 0; length < 40; length++)
+        {
+            Assert.All(Enumerable.Range(0, length + 1), at => Assert.Equal(SlotNode.Slot, ClusterSlots.Of(Wire.Bytes(new string('x', length).Insert(at, "{h}")))));
+        }
+    }
+
+    [Fact]
     public void AViewKeepsTheTableOfItsMoment()
     {
         using var keys = new TestKeyspace();
