@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the client libraries that tests/KvNode.Clients.Tests uses: those of Debian, and npm packages in artifacts/clients.
-# The file "installed" there says that they are complete. Redis's exporter is unpacked there too: its package would start a service.
+# The file "installed" there says that they are complete. Redis's exporter and Prometheus are unpacked there too: their packages would start services.
 # Debian has Sidekiq for Ruby, and not Resque.
 set -euo pipefail
 
@@ -20,6 +20,9 @@ need_command sidekiq ruby-sidekiq
 mkdir -p "$target"
 if [ ! -x "$target/exporter/usr/bin/prometheus-redis-exporter" ]; then
     quietly unpack_package prometheus-redis-exporter "$target/exporter" || die 69 "the package prometheus-redis-exporter cannot be fetched (see above)"
+fi
+if [ ! -x "$target/prometheus/usr/bin/promtool" ]; then
+    quietly unpack_package prometheus "$target/prometheus" || die 69 "the package prometheus cannot be fetched (see above)"
 fi
 if ! cmp -s "$scripts/package-lock.json" "$target/node_modules/complete"; then
     cp "$scripts/package.json" "$scripts/package-lock.json" "$target"

@@ -32,6 +32,9 @@ internal static class Limits
     /// <summary>A quicker batch is never in SLOWLOG: with a low threshold, the waits for the log would push all commands out.</summary>
     public const int SlowBatchMillisecondsMin = 10;
 
+    /// <summary>SLOWLOG takes one such batch a second for each cause. Of quicker ones, which a busy disk has all the time, it takes one a minute.</summary>
+    public const int VerySlowBatchMilliseconds = 100;
+
     /// <summary>The longest name of a channel; patterns of PSUBSCRIBE have at most <see cref="CommandLimits.PatternBytesMax"/>.</summary>
     public const int ChannelBytesMax = 1 * KiB;
 

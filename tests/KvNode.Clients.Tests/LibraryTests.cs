@@ -22,7 +22,7 @@ public sealed class LibraryTests(Libraries libraries) : IClassFixture<Libraries>
 public sealed class Libraries : IAsyncLifetime
 {
     private static readonly string Scripts = Path.Combine(Repository.Root, "tests/KvNode.Clients.Tests/scripts");
-    private static readonly string Installed = Path.Combine(Repository.Root, "artifacts/clients");
+    internal static readonly string Installed = Path.Combine(Repository.Root, "artifacts/clients");
 
     private readonly Dictionary<string, ChildProcess> _running = [];
     private Nodes? _nodes;

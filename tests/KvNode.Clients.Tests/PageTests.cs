@@ -28,9 +28,11 @@ public sealed class PageTests
             {
                 Assert.Equal("+OK", client.Text("SET", (byte[])[.. "raw:"u8, (byte)(0x80 + i)], $"number {i}"));
             }
+
+            Assert.Equal("+OK", client.Text("SAVE"));
         }
 
-        using var person = Libraries.Run(port, "node", "page.js", $"127.0.0.1:{joining.Port}");
+        using var person = Libraries.Run(port, "node", "page.js", $"127.0.0.1:{joining.Port}", $"{joining.Process.Pid}");
         Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
     }
 }

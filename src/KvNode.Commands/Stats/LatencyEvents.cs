@@ -13,8 +13,16 @@ internal sealed class LatencyEvents
     /// <summary>Events that take at least so long are noted; 0: none.</summary>
     public long MillisecondsMin { get; set; }
 
-    /// <summary>The batch that SLOWLOG got last, whatever <see cref="MillisecondsMin"/> is.</summary>
-    public SlowBatch? LastSlowBatch { get; set; }
+    /// <summary>A batch of SLOWLOG, whatever <see cref="MillisecondsMin"/> is. A slower one replaces it, and after ten minutes any.</summary>
+    public SlowBatch? SlowestBatch { get; private set; }
+
+    public void Offer(SlowBatch batch)
+    {
+        if (SlowestBatch is not { } known || batch.Split.Total > known.Split.Total || (batch.Time - known.Time).TotalSeconds > CommandLimits.TimelineSeconds)
+        {
+            SlowestBatch = batch;
+        }
+    }
 
     public void Offer(string name, long milliseconds)
     {
@@ -61,7 +69,7 @@ internal sealed class LatencyEvents
             if (names.Count == 0)
             {
                 _events.Clear();
-                LastSlowBatch = null;
+                SlowestBatch = null;
             }
 
             foreach (var name in names)

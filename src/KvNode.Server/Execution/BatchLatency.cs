@@ -41,7 +41,7 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
         if (split.Total.TotalMilliseconds >= Limits.SlowBatchMillisecondsMin && stats.SlowLog.Takes((long)split.Total.TotalMicroseconds)
             && TryPassRateLimit(split, isWrite, now))
         {
-            stats.Latency.LastSlowBatch = new LatencyEvents.SlowBatch(DateTimeOffset.UtcNow, split, isWrite);
+            stats.Latency.Offer(new LatencyEvents.SlowBatch(DateTimeOffset.UtcNow, split, isWrite));
             while (isWrite && batch.IsRead(operation))
             {
                 operation++;
@@ -81,11 +81,12 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
     private static bool IsWorse(in CommandBatch.Run run, in CommandBatch.Run other) =>
         run.Writes > 0 == other.Writes > 0 ? run.ArrivedAt < other.ArrivedAt : run.Writes > 0;
 
-    // Rate limit: one entry per cause and second, unless the batch took twice as long as the last one.
+    // Rate limit: by cause, unless the batch took twice as long as the last one, or SLOWLOG is empty.
     private bool TryPassRateLimit(in RequestSplit split, bool isWrite, long now)
     {
         ref var last = ref _logged[(int)split.Cause + (isWrite ? RequestSplit.StageNames.Count : 0)];
-        if (split.Total <= 2 * last.Time && Stopwatch.GetElapsedTime(last.At, now).TotalSeconds < 1)
+        var pause = TimeSpan.FromSeconds(split.Total.TotalMilliseconds < Limits.VerySlowBatchMilliseconds ? 60 : 1);
+        if (split.Total <= 2 * last.Time && Stopwatch.GetElapsedTime(last.At, now) < pause && stats.SlowLog.Length > 0)
         {
             return false;
         }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using KvNode.Archive;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -46,6 +47,7 @@ internal static class Metrics
 
         WriteLog(text, node);
         WriteStore(text, node);
+        WriteBackups(text, node);
         foreach (var feature in node.State.Features)
         {
             feature.WriteMetrics(text, node);
@@ -147,6 +149,32 @@ internal static class Metrics
         text.Begin("kvnode_store_flush_seconds", "summary", "Time that it took to write them into the store.");
         text.Add("", store.FlushMicroseconds * Microsecond, "_sum");
         text.Add("", store.Flushes, "_count");
+    }
+
+    /// <summary>An age that is not known is left out, because 0 would look healthy.</summary>
+    private static void WriteBackups(MetricsText text, INodeControl node)
+    {
+        if (node.Snapshots is [var newest, ..])
+        {
+            var ageMs = Math.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - newest.UnixMs);
+            text.Gauge("kvnode_snapshot_age_seconds", "Age of the newest backup on this node's disk, as SAVE writes them.", ageMs / 1000.0);
+        }
+
+        if (node.Part<IArchiveReport>()?.Status is not { } status)
+        {
+            return;
+        }
+
+        text.Gauge("kvnode_archive_failed", "1 while the target of --backup-to fails.", status.Error is null ? 0 : 1);
+        if (status.FullBackupAge(node.TimeMs) is { } backup)
+        {
+            text.Gauge("kvnode_backup_age_seconds", "Age of the last full backup in the archive.", backup.TotalSeconds);
+        }
+
+        if (status.Age(node.TimeMs) is { } archive)
+        {
+            text.Gauge("kvnode_archive_age_seconds", "The archive has each write that was acknowledged so long ago.", archive.TotalSeconds);
+        }
     }
 
     private static void WriteKeys(MetricsText text, INodeControl node)

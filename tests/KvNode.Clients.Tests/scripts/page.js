@@ -1,12 +1,12 @@
 'use strict';
 
 // A person at the page: clicks in a real browser.
-//   HTTP_URL=http://127.0.0.1:PORT node page.js ADDRESS-OF-AN-EMPTY-NODE
+//   HTTP_URL=http://127.0.0.1:PORT node page.js ADDRESS-OF-AN-EMPTY-NODE ITS-PID
 
 const assert = require('node:assert');
 const { chromium } = require('playwright-core');
 
-const [joining] = process.argv.slice(2);
+const [joining, pid] = process.argv.slice(2);
 
 async function main() {
   const browser = await chromium.launch({
@@ -20,6 +20,13 @@ async function main() {
   page.setDefaultTimeout(60_000);
   await page.goto(process.env.HTTP_URL);
   await page.getByText('One member').waitFor();
+
+  await page.locator('#facts', { hasText: /Last backup.* ago, on this node's disk/ }).waitFor();
+
+  // The node has kept the writes from before the page was opened.
+  await page.locator('#writes-chart path.second[d*=M]').waitFor({ state: 'attached' });
+  await page.locator('#writes-stages', { hasText: 'log-sync' }).waitFor();
+  assert.match(await page.locator('#charts').innerText(), /p50[^]*p99[^]*ms[^]*now/);
 
   // Keys by prefix, page by page, with the keyboard only.
   await page.getByLabel('Keys that begin with').fill('user:');
@@ -55,6 +62,14 @@ async function main() {
   // The first part of a long text ends within a character.
   await show('long', 'x\u00e9\u00e9');
 
+  // With this threshold every command is slow, and only the page has sent any since.
+  const send = async (path) => assert.ok(await page.evaluate(async (path) => (await fetch(path)).ok, path), path);
+  await send('CONFIG/SET/slowlog-log-slower-than/0');
+  await send('ECHO/somebody');
+  await page.locator('#slow', { hasText: 'ECHO somebody' }).waitFor();
+  assert.doesNotMatch(await page.locator('#slow').innerText(), /INFO|SETNAME|SLOWLOG|TIMELINE/);
+  await send('CONFIG/SET/slowlog-log-slower-than/10000');
+
   // Another member joins, leads, and is removed.
   await page.getByLabel('Address of an empty node').fill(joining);
   await page.getByRole('button', { name: 'Add a member' }).click();
@@ -63,6 +78,25 @@ async function main() {
   await page.getByRole('button', { name: 'Add a member' }).click();
   await page.locator('#question-yes').click();
   const other = page.locator('#members tr', { hasText: joining });
+  await other.getByText(/uses.*free/).waitFor();
+
+  // No address breaks, however narrow the window is.
+  for (const width of [280, 760, 1000, 1280]) {
+    await page.setViewportSize({ width, height: 720 });
+    const lines = await page.evaluate(() => [...document.querySelectorAll('.address')].map((each) => each.offsetHeight / parseFloat(getComputedStyle(each).fontSize)));
+    assert.ok(lines.length > 1 && Math.max(...lines) < 2, `${lines} at ${width}`);
+  }
+
+  process.kill(pid, 'SIGSTOP');
+  await other.getByText('does not answer').waitFor();
+  process.kill(pid, 'SIGCONT');
+  await page.getByText(/Two voters|This node follows/).waitFor();
+  if (await page.getByText('This node follows').isVisible()) {
+    // The frozen member has cost the leader its majority, and has won the election.
+    await page.locator('#members tr', { hasText: 'this node' }).getByRole('button', { name: 'Make leader' }).click();
+    await page.locator('#question-yes').click();
+  }
+
   for (let tries = 3; tries > 0; tries--) {
     await other.getByRole('button', { name: 'Make leader' }).click();
     await page.locator('#question-yes').click();

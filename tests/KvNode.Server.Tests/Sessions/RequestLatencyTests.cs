@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using Xunit;
@@ -102,6 +103,22 @@ public sealed class RequestLatencyTests
         Assert.Matches(@"^\(slow (commit|read), cause [a-z-]+: queue [\d.]+ ms, log-sync 0.0 ms, majority [\d.]+ ms, apply [\d.]+ ms\)$", Wire.Text(entry.Words[^1]));
         Assert.Equal("c", entry.Address);
         Assert.True(entry.Amount >= Wait.TotalMicroseconds);
+    }
+
+    [Fact]
+    public void ManySlowBatchesDoNotFillTheSlowLog()
+    {
+        var stats = new ServerStats();
+        var latency = new BatchLatency(CommandTable.Default, stats);
+        var batch = new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
+        batch.AddWrite(new OwnReply { ArrivedAt = Stopwatch.GetTimestamp() - (600 * Stopwatch.Frequency) }, Encode("SET a 1")[0]);
+        var clock = Stopwatch.StartNew();
+        for (var i = 0; i < 1000; i++)
+        {
+            latency.NoteIfSlow(batch);
+        }
+
+        Assert.InRange(stats.SlowLog.Length, 1, 1 + clock.Elapsed.TotalSeconds);
     }
 
     [Fact]

@@ -115,7 +115,7 @@ internal static class LatencyCommands
         }
 
         _ = text.Append(text.Length > 0 ? "" : latency.MillisecondsMin == 0 ? Disabled : "No event took long.\n");
-        if (latency.LastSlowBatch is { } slow)
+        if (latency.SlowestBatch is { } slow)
         {
             _ = text.Append(CultureInfo.InvariantCulture, $"At {slow.Time:u}, {slow.Split.Total.TotalMilliseconds:F0} ms: {slow.Split.Describe(slow.IsWrite)}.\n")
                 .Append(AdviceFor(slow.Split.Cause));

@@ -1,0 +1,91 @@
+# For promtool test rules. The node "well" stays just within each threshold, and "ill" goes beyond it. AlertTests requires each alert to fire here.
+rule_files: [../../docs/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="kvnode", instance="well"}', values: 1x25 0 1x3 }
+      - { series: 'up{job="kvnode", instance="ill"}', values: 0x30 }
+      - { series: 'up{job="another", instance="other"}', values: 0x30 }
+      - { series: 'kvnode_raft_has_leader{instance="well"}', values: 1x29 0 }
+      - { series: 'kvnode_raft_has_leader{instance="ill"}', values: 0x30 }
+      - { series: 'kvnode_writes_refused{instance="well"}', values: 0x30 }
+      - { series: 'kvnode_writes_refused{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_raft_member_answers{instance="well", member="a:1"}', values: 1x29 0 }
+      - { series: 'kvnode_raft_member_answers{instance="ill", member="a:1"}', values: 0x30 }
+      - { series: 'kvnode_raft_member_lag_entries{instance="well", member="a:1"}', values: 10000x30 }
+      - { series: 'kvnode_raft_member_lag_entries{instance="ill", member="a:1"}', values: 10001x30 }
+      - { series: 'kvnode_raft_term{instance="well"}', values: 1x27 2 3 4 }
+      - { series: 'kvnode_raft_term{instance="ill"}', values: 1x26 2 3 4 5 }
+      # Of 1000 writes in a minute, 5 or 20 wait 600 ms.
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="write", le="0.25"}', values: 0+995x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="write", le="1"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="write", le="+Inf"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="ill", kind="write", le="0.25"}', values: 0+980x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="ill", kind="write", le="1"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="ill", kind="write", le="+Inf"}', values: 0+1000x30 }
+      # Nobody reads.
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="read", le="1"}', values: 0x30 }
+      - { series: 'kvnode_request_duration_seconds_bucket{instance="well", kind="read", le="+Inf"}', values: 0x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="well", kind="write", stage="log-sync", le="0.1"}', values: 0+995x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="well", kind="write", stage="log-sync", le="1"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="well", kind="write", stage="log-sync", le="+Inf"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="ill", kind="write", stage="log-sync", le="0.1"}', values: 0+980x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="ill", kind="write", stage="log-sync", le="1"}', values: 0+1000x30 }
+      - { series: 'kvnode_request_stage_seconds_bucket{instance="ill", kind="write", stage="log-sync", le="+Inf"}', values: 0+1000x30 }
+      - { series: 'kvnode_disk_size_bytes{instance="well"}', values: 1000x30 }
+      - { series: 'kvnode_disk_size_bytes{instance="ill"}', values: 1000x30 }
+      - { series: 'kvnode_disk_free_bytes{instance="well"}', values: 101x30 }
+      - { series: 'kvnode_disk_free_bytes{instance="ill"}', values: 99x30 }
+      - { series: 'kvnode_archive_failed{instance="well"}', values: 0x28 1 1 }
+      - { series: 'kvnode_archive_failed{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_archive_age_seconds{instance="well"}', values: 60x30 }
+      - { series: 'kvnode_archive_age_seconds{instance="ill"}', values: 61x30 }
+      - { series: 'kvnode_backup_age_seconds{instance="well"}', values: 172800x30 }
+      - { series: 'kvnode_backup_age_seconds{instance="ill"}', values: 172801x30 }
+      - { series: 'kvnode_tls_certificate_days_left{instance="well"}', values: 14x30 }
+      - { series: 'kvnode_tls_certificate_days_left{instance="ill"}', values: 13.9x30 }
+      - { series: 'kvnode_shard_up{instance="well", shard="s"}', values: 1x29 0 }
+      - { series: 'kvnode_shard_up{instance="ill", shard="s"}', values: 0x30 }
+      - { series: 'kvnode_slots_without_owner{instance="well"}', values: 0x29 5 }
+      - { series: 'kvnode_slots_without_owner{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_shards_differing{instance="well"}', values: 0x25 1x4 }
+      - { series: 'kvnode_shards_differing{instance="ill"}', values: 1x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="KvNodeDown", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeHasNoLeader", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeRefusesWrites", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeMemberDoesNotAnswer", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeMemberIsBehind", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeElectsOften", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeIsSlow", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeLogSyncIsSlow", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeDiskIsNearlyFull", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeArchiveFails", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeArchiveIsLate", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeBackupIsOld", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeCertificateExpires", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeShardIsDown", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeSlotsHaveNoShard", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeShardsDiffer", instance="ill"}', value: 1 }
+    alert_rule_test:
+      - alertname: KvNodeIsSlow
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { instance: ill, kind: write, severity: warning }
+            exp_annotations: { summary: The p99 of writes at ill is above 250 ms. LATENCY DOCTOR names the cause. }
+
+  # An archive that has never had a full backup has no age.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_archive_failed{instance="well"}', values: 0x400 }
+      - { series: 'kvnode_archive_failed{instance="ill"}', values: 0x400 }
+      - { series: 'kvnode_backup_age_seconds{instance="well"}', values: _x300 0+60x100 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 400m
+        exp_samples:
+          - { labels: '{alertname="KvNodeBackupIsMissing", instance="ill"}', value: 1 }
