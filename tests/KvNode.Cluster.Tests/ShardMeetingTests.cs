@@ -185,7 +185,14 @@ public sealed class ShardMeetingTests
         using var sharded = Start([1, 1, 1]);
         var (a, b, c) = (sharded[0].Nodes[0], sharded[1].Nodes[0], sharded[2].Nodes[0]);
         var lost = IdOf(a);
-        Assert.Equal("+OK", Text(a, "SET", "foo", "old"));
+        using (var client = Connect(a))
+        {
+            Enumerable.Range(0, 1000).ToList().ForEach(_ => client.Send("SET", "foo", "old"));
+            client.Flush();
+            Enumerable.Range(0, 1000).ToList().ForEach(_ => client.Read());
+        }
+
+        var token = Ask(a, "GETREV", "foo")[1].Integer;
         a.Kill9();
         Refused(Ask(b, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"), "CLUSTER FORGET removes a lost one");
         sharded.WaitUntil(() => LayoutAt(c).Any(words => words[0] == lost && words[2] == "master,fail"), "a silent shard is not marked");
@@ -203,6 +210,7 @@ public sealed class ShardMeetingTests
         Assert.Equal("+OK", Text(c, "CLUSTER", "ADDSLOTSRANGE", "8001", "16383"));
         sharded.WaitUntilAgreed();
         Assert.Equal("+OK", sharded.AskFollowing(b, "SET", "foo", "new").ToString());
+        Assert.True(Ask(c, "GETREV", "foo")[1].Integer > token);
 
         a.Start();
         sharded.WaitUntil(() => LayoutAt(a).Length == 1, "the forgotten shard does not leave");

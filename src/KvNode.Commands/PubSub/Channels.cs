@@ -14,6 +14,16 @@ internal interface IOtherNodes
     void Notify();
 }
 
+/// <summary>Passes messages on to the other shards. The apply thread's.</summary>
+internal interface IShardRelay
+{
+    /// <summary>This node passes on the messages of the present entry. No other node does.</summary>
+    bool IsOn { get; }
+
+    /// <summary>Takes a <see cref="PublishedMessage.Body"/>, and does not block.</summary>
+    void Add(ReadOnlySpan<byte> message);
+}
+
 /// <summary>
 /// The subscribers of each channel, and the way of a message from the log to them.
 /// </summary>
@@ -56,9 +66,8 @@ internal sealed class Channels
     /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
     public IOtherNodes? Others { get; set; }
 
-    /// <summary>Takes the <see cref="PublishedMessage.Body"/> of each message for the other shards, and must not block. Null: this node passes none on.
-    /// The apply thread's.</summary>
-    public Action<ReadOnlySpan<byte>>? Relay { get; set; }
+    /// <summary>The way to the other shards, once the cluster has met some. The apply thread's.</summary>
+    public IShardRelay? Relay { get; set; }
 
     /// <summary>This node gets no messages, but the other nodes do.</summary>
     public bool IsCutOff { get; set; }
@@ -91,7 +100,7 @@ internal sealed class Channels
     /// <summary>Takes a message for the other shards. The <see cref="Relay"/> gets it with <see cref="Release"/>, unless it is undone. Apply thread.</summary>
     public void PassOn(ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
     {
-        if (Relay is not null)
+        if (Relay is { IsOn: true })
         {
             _applied.Add(new PublishedMessage(0) { IsForShards = true });
             _applied[^1].Write(channel, message);
@@ -164,7 +173,7 @@ internal sealed class Channels
         {
             if (published.IsForShards)
             {
-                Relay?.Invoke(published.Body);
+                Relay!.Add(published.Body);
                 published.Dispose();
             }
         }

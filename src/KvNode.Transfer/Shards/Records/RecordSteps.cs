@@ -56,7 +56,7 @@ internal static class RecordSteps
 
     private static string? Own(ref WriteContext cx, ShardMap map)
     {
-        cx.Channels.Relay = cx.State.Records.ChooseRelay(ShardWords.NumberOf(cx.Args[2]));
+        cx.State.Records.ChooseRelay(ShardWords.NumberOf(cx.Args[2]), cx.Channels);
         cx.State.Records.Change(cx.Db, map, SlotTable.In(cx.Db), ShardRecord.Parse(cx.Args[1]));
         return null;
     }
@@ -145,6 +145,8 @@ internal static class RecordSteps
             : map.Digest() != TextOf(cx.Args[2]) ? "a shard has come or gone meanwhile; try again" : WhyNotAdd(ref cx, map.Wanted);
         if (refusal is null)
         {
+            // Clients may hold fencing tokens of the lost shard.
+            cx.Db.RaiseRevision(NewCluster.RevisionBound(cx.State.EntryTimeMs));
             var table = SlotTable.In(cx.Db)!.With(map.Wanted, SlotState.Served);
             cx.State.Records.Change(cx.Db, map with { Intent = null }, WithNextEpoch(table, map));
         }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
+using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Raft;
@@ -8,13 +9,13 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Shards.Records;
 
 /// <summary>The shards know each other by their records. The leader keeps the own record true, and has a link to each other shard.</summary>
-internal sealed class RecordsFeature : IFeature, IOtherShards
+internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
 {
     // The other jobs are links, and have the id of their shard. No shard has these.
     private const ulong OwnRecordJob = 0;
     private const ulong ResumptionJob = 1;
 
-    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
     private readonly ConcurrentDictionary<ulong, bool> _intents = new();
@@ -50,6 +51,8 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
 
     /// <summary>The log has named this process last, so no other one passes on the same messages.</summary>
     public bool IsRelay => _isRelay;
+
+    bool IShardRelay.IsOn => _isRelay && Map.HasOthers;
 
     public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map);
 
@@ -144,13 +147,10 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
         Publish(map);
     }
 
-    /// <summary>The apply thread's.</summary>
-    /// <returns>The taker of messages for other shards; null: another process passes them on, or nobody.</returns>
-    public Action<ReadOnlySpan<byte>>? ChooseRelay(ulong token)
-    {
-        _isRelay = token == Token;
-        return _isRelay ? PassOn : null;
-    }
+    /// <summary>Names the process that passes on messages from this entry on. The apply thread's.</summary>
+    public void ChooseRelay(ulong token, Channels channels) => (_isRelay, channels.Relay) = (token == Token, this);
+
+    void IShardRelay.Add(ReadOnlySpan<byte> message) => Relay.Add(message);
 
     /// <summary>Runs a change that begins with an <see cref="Intent"/>, and aborts that unless the change has ended it.</summary>
     /// <param name="change">Gets the intent's token.</param>
@@ -178,14 +178,6 @@ internal sealed class RecordsFeature : IFeature, IOtherShards
 
     /// <summary>A command of this process still works on it.</summary>
     public bool IsRunning(Intent intent) => _intents.ContainsKey(intent.Token);
-
-    private void PassOn(ReadOnlySpan<byte> message)
-    {
-        if (_isRelay)
-        {
-            Relay.Add(message);
-        }
-    }
 
     private void Publish(ShardMap map)
     {

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.Settings;
@@ -29,6 +30,9 @@ internal sealed record Intent(ulong Token, SlotSet Slots)
 internal sealed record ShardMap
 {
     private const byte Letter = (byte)'h';
+
+    // Each exchange of records needs the digest. A field would be copied into the next map.
+    private static readonly ConditionalWeakTable<ShardMap, string> Digests = [];
 
     public static ShardMap Empty { get; } = new();
 
@@ -89,11 +93,11 @@ internal sealed record ShardMap
     public bool IsForgotten(ulong shard) => Forgotten.Contains(shard);
 
     /// <summary>Equal for two shards that know the same shards in the same lives, and have forgotten the same ones.</summary>
-    public string Digest()
+    public string Digest() => Digests.GetValue(this, static map =>
     {
-        var known = All.OrderBy(static record => record.Id).Select(static record => $"{record.Id} {record.Life}");
-        return Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes($"{string.Join(',', known)};{string.Join(',', Forgotten)}")).AsSpan(0, 16));
-    }
+        var known = map.All.OrderBy(static record => record.Id).Select(static record => $"{record.Id} {record.Life}");
+        return Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes($"{string.Join(',', known)};{string.Join(',', map.Forgotten)}")).AsSpan(0, 16));
+    });
 
     /// <summary>It is the record of another shard, and newer than the known one.</summary>
     public bool IsNews(ShardRecord record) =>
