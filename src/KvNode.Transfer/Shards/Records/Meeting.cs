@@ -1,3 +1,4 @@
+using System.Security.Authentication;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -110,7 +111,8 @@ internal static class Meeting
         }
         catch (IOException e)
         {
-            throw new IOException($"cannot meet the cluster at {address}: {(e is ShardErrorException error ? error.Detail : e.Message)}", e);
+            var hint = e.InnerException is AuthenticationException ? " (both clusters need TLS, with certificates of one authority)" : "";
+            throw new IOException($"cannot meet the cluster at {address}: {(e is ShardErrorException error ? error.Detail : e.Message)}{hint}", e);
         }
     }
 }
