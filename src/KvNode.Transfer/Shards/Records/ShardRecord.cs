@@ -36,7 +36,7 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
     /// <inheritdoc cref="SlotTable.IsSuspended"/>
     public bool IsSuspended { get; init; }
 
-    /// <inheritdoc cref="SharedState.Digest"/>
+    /// <inheritdoc cref="SharedState.Digest(IFeatureHost)"/>
     public string Digest { get; init; } = "";
 
     public string Name => NameOf(Id);
