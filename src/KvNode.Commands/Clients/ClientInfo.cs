@@ -27,6 +27,9 @@ internal sealed class ClientInfo : IErrorCounter
 
     public string LibraryVersion { get; set; } = "";
 
+    /// <summary>The node did not lead when INFO last told this client its role.</summary>
+    public bool WasToldFollower { get; set; }
+
     public string User { get; set; } = "default";
 
     public bool NoEvict { get; set; }

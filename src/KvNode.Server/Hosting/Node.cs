@@ -47,6 +47,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly Timer _watch;
     private readonly MemoryWatch _memory;
     private readonly OutageWatch _outages;
+    private readonly StaleRoleWatch _staleRoles;
     private readonly TroubleWatch _troubles;
     private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
@@ -89,6 +90,7 @@ internal sealed class Node : IAsyncDisposable
         EachFeature(feature => feature.Open(options.DataDirectory));
         _executor.Channels.Tracking.Find = _clients.Find;
         _outages = new OutageWatch(_clients, _executor.Channels, options.LeaderWaitMs);
+        _staleRoles = new StaleRoleWatch(_clients);
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
@@ -322,6 +324,7 @@ internal sealed class Node : IAsyncDisposable
     private void OnLeaderChanged(LeaderChange change)
     {
         Log.Leader(_log, change.Term, change.IsSelf ? "this node" : change.LeaderAddress ?? "not known");
+        _staleRoles.OnLeaderChanged();
         _sentinel.OnLeader(change.Term, change.LeaderAddress);
     }
 
@@ -352,6 +355,7 @@ internal sealed class Node : IAsyncDisposable
         _troubles.Poll(status);
         _probes.Poll(status, _store.Status.FileBytes);
         _outages.Poll(status);
+        _staleRoles.Poll(status);
         _archiver?.Poll(status);
     }
 }

@@ -98,12 +98,12 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
-    /// <summary>Ends all sessions but subscribers', after the replies that they are owed.</summary>
-    public void SendAway()
+    /// <summary>Ends some sessions, after the replies that they are owed.</summary>
+    public void SendAway(Func<ClientState, bool> isMeant)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (!session.Client.IsSubscriber)
+            if (isMeant(session.Client))
             {
                 session.Connection.Stop();
             }

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
@@ -42,8 +43,17 @@ internal static class ServerCommands
         cx.Reply.Bulk(CommandNumbers.Text(1000 * milliseconds));
     }
 
-    private static void Info(ref LocalContext cx) =>
-        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args))));
+    private static void Info(ref LocalContext cx)
+    {
+        var report = InfoReport.Write(cx.Node, InfoReport.WantedSections(cx.Args));
+        if (report.Contains("\nrole:", StringComparison.Ordinal))
+        {
+            // A leader that follows a Redis says "slave" too, and will say it again.
+            cx.Client.Info.WasToldFollower = report.Contains("\nrole:slave", StringComparison.Ordinal) && cx.Control.Status.Role != RaftRole.Leader;
+        }
+
+        cx.Reply.VerbatimText(Encoding.UTF8.GetBytes(report));
+    }
 
     private static void Shutdown(ref LocalContext cx)
     {
