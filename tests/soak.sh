@@ -18,6 +18,9 @@
 #   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
 #   CodisMoveTests    two clusters: 100,000 keys of one tag and as many others move; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
+#   DistributedLockTests
+#                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
+#   FailoverTests     three nodes: each fault of the leader and its links ten times, within its bound; takes its own time
 #   NemesisTests      three and five nodes of two versions, wrong clocks, random faults: linearizable histories, equal
 #                     states; says failover times
 #   EarlierProgramTests
@@ -30,7 +33,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests NemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -71,13 +74,14 @@ for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
         Parsers) fuzz_parsers || failed=1; continue ;;
-        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | NemesisTests) project=KvNode.Cluster.Tests ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | FailoverTests | NemesisTests) project=KvNode.Cluster.Tests ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
             export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0
             ;;
+        DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
         SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests) project=KvNode.Server.Tests ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;

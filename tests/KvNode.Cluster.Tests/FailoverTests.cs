@@ -18,7 +18,7 @@ public sealed class FailoverTests
             LeaderServes = true,
         },
         new("the leader's port drops all packets", 3000, 2, static (_, leader, _) => leader.Proxy.Door.IsCut = true) { LeaderServes = true },
-        new("the leader's port resets all connections", 3000, 2, static (_, leader, _) => leader.Proxy.Refuse()) { LeaderServes = true, IsSlow = true },
+        new("the leader's port resets all connections", 3000, 2, static (cluster, leader, _) => ClosePort(cluster, leader)) { LeaderServes = true, IsSlow = true },
         new("the leader is frozen", 1500, 1, static (_, leader, _) => leader.Pause()) { IsSlow = true },
         new("the leader hears nobody", 3000, 2, static (cluster, leader, _) => cluster.Links.Silence(cluster.Others(leader.Index), [leader.Index])) { IsSlow = true },
         new("nobody hears the leader", 3000, 2, static (cluster, leader, _) => cluster.Links.Silence([leader.Index], cluster.Others(leader.Index))) { IsSlow = true },
@@ -108,6 +108,12 @@ public sealed class FailoverTests
 
         cluster.Heal();
         return cost;
+    }
+
+    private static void ClosePort(Harness.Cluster cluster, ClusterNode leader)
+    {
+        leader.Proxy.Refuse();
+        _ = cluster.WaitForLeader(leader);
     }
 
     private static void Shutdown(ClusterNode node)

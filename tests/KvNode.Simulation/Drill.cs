@@ -40,6 +40,7 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
         new("one of five reaches all", 5, 3000, 1, static (world, nodes) => Unlink(world, nodes, (0, 1), (2, 3))),
         new("no member reaches all", 5, 100, 0,
             static (world, nodes) => [.. Unlink(world, nodes, (0, 1), (2, 3), (3, 4)), nodes[1]]),
+        new("the leader's port is closed", 3, 300, 1, ClosePort) { MustMoveWithinMs = 3000 },
         new("a follower is killed", 3, 100, 0, static (world, nodes) => Kill(world, nodes[1])),
     ];
 
@@ -52,6 +53,9 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
     /// <summary>Some command waits at least so long.</summary>
     public long WaitMinMs { get; init; }
 
+    /// <summary>Not 0: another node leads after so long.</summary>
+    public long MustMoveWithinMs { get; init; }
+
     /// <summary>Before the cluster is healed.</summary>
     public void Run(Simulation world)
     {
@@ -63,6 +67,8 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
         var term = leader.Core!.Term;
         var served = nodes.Except(Harm(world, nodes)).ToArray();
         world.WatchClients(served);
+        world.RunFor(MustMoveWithinMs * Swarm.Millisecond);
+        Expect.That(MustMoveWithinMs == 0 || leader.Core!.Role != CoreRole.Leader, "slow failover", "the leader has stayed");
         world.RunFor((WaitMaxMs * Swarm.Millisecond) + (ElectionsMax == 0 ? 3 * timeout : timeout));
 
         var waitedMs = world.LongestWait() / Swarm.Millisecond;
@@ -87,6 +93,12 @@ internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int Electio
     {
         world.Network.Refuse(nodes[0]);
         return nodes[..1];
+    }
+
+    private static int[] ClosePort(Simulation world, int[] nodes)
+    {
+        world.Nodes[nodes[0]].IsPortClosed = true;
+        return [];
     }
 
     private static int[] Freeze(Simulation world, int[] nodes)

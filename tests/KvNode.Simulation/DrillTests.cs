@@ -16,6 +16,7 @@ public sealed class DrillTests
         [Bug.YieldsForEver] = "a follower hears nobody, and the leader is killed",
         [Bug.DeafLeaderStays] = "the leader hears nobody",
         [Bug.NeverAsksForReach] = "a follower loses its link to the leader",
+        [Bug.LeadsBehindClosedPort] = "the leader's port is closed",
         [Bug.HandsOverToEquals] = "no member reaches all",
     };
 

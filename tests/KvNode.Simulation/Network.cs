@@ -334,6 +334,8 @@ internal sealed class NodeTransport(Simulation simulation, SimulationNode node) 
     {
     }
 
+    public bool IsCalled => !node.IsPortClosed;
+
     public bool IsConnected(ulong peer) => simulation.Network.IsConnected(node.Number, (int)peer - 1);
 
     public ValueTask<ControlReply> AskAsync(

@@ -118,6 +118,9 @@ internal enum Bug
     /// <summary>A leader does not care that a member is cut off from it.</summary>
     NeverAsksForReach,
 
+    /// <summary>A leader stays though nobody can connect to it.</summary>
+    LeadsBehindClosedPort,
+
     /// <summary>A leader hands over to a voter that reaches as many members as it does.</summary>
     HandsOverToEquals,
 

@@ -52,6 +52,9 @@ internal sealed class SimulationNode : IEntryFetcher
 
     public bool IsSlow { get; set; }
 
+    /// <summary>All its connections are those that it has made.</summary>
+    public bool IsPortClosed { get; set; }
+
     /// <summary>How fast its clock goes.</summary>
     public double Rate { get; private set; }
 

@@ -354,7 +354,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Snapshots = _transfers,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
                 TimeJumped = OnTimeJumped,
-                HandsOverForReach = OnHandsOverForReach,
+                NetworkTrouble = text => Noted?.Invoke(true, text),
                 LeaderChanged = OnLeader,
             },
             Now());
@@ -396,9 +396,6 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
 
     private void OnTimeJumped(long ms) =>
         Noted?.Invoke(true, $"the cluster's time jumped {ms} ms ahead, to where the clocks of most members are");
-
-    private void OnHandsOverForReach(ulong voter) =>
-        Noted?.Invoke(true, $"this leader hands over to {AddressOf(voter)}, which reaches members that do not answer here: check the network");
 
     private void OnLeader(ulong term, ulong leader)
     {

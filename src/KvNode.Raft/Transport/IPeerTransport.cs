@@ -72,6 +72,9 @@ internal interface IPeerTransport : IDisposable
     /// <summary>Connected, and its last pings have come. A peer that is frozen or cut off stays connected for some seconds longer.</summary>
     bool IsHeard(ulong peer) => IsConnected(peer);
 
+    /// <summary>False: peers are connected, and only by connections that this node has made.</summary>
+    bool IsCalled => true;
+
     /// <summary>One request to whoever listens at an address, and its reply: joining, and administration passed to the leader.</summary>
     /// <param name="expected">The node that the request is for: another one there does not hear it. 0: whoever is there.</param>
     /// <exception cref="TransportException">No connection, no proof, or no reply; <see cref="TransportException.MayHaveArrived"/>

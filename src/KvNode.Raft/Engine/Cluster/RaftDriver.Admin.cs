@@ -21,6 +21,7 @@ internal sealed partial class RaftDriver
     private bool _handingOver;
     private long _leaderSince;
     private DiskRace _race;
+    private PortWatch _port;
 
     private sealed record PendingChange(EntryId Id, TaskCompletionSource<AdminOutcome> Done);
 
@@ -135,9 +136,28 @@ internal sealed partial class RaftDriver
     {
         if (_core.BetterLeader is not 0 and var better)
         {
-            _parts.HandsOverForReach(better);
-            _core.TransferLeader(better);
+            HandOver(better, "which reaches members that do not answer here");
         }
+    }
+
+    private void WatchPort()
+    {
+        if (_alone || !_port.IsClosed(_links.IsCalled, _now))
+        {
+            return;
+        }
+
+        _core.DeclineLead(timeouts: 1);
+        if (IsLeader && _core.TransferTarget == 0 && MostAdvanced() is not 0 and var voter && _port.TryBeginHandover(_now))
+        {
+            HandOver(voter, "because no member can connect to this node's port");
+        }
+    }
+
+    private void HandOver(ulong voter, string reason)
+    {
+        _parts.NetworkTrouble($"this leader hands over to {AddressOf(voter)}, {reason}: check the network");
+        _core.TransferLeader(voter);
     }
 
     /// <summary>A leader whose disk is full, or slower than the others', hands over.</summary>

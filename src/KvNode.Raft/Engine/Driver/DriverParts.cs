@@ -36,8 +36,8 @@ internal sealed record DriverParts
     /// <summary>Told how many milliseconds the leader's time has jumped ahead. Raft thread; must not block.</summary>
     public Action<long> TimeJumped { get; init; } = static _ => { };
 
-    /// <summary>Told the voter to which this leader hands over, because it reaches more members. Raft thread; must not block.</summary>
-    public Action<ulong> HandsOverForReach { get; init; } = static _ => { };
+    /// <summary>Gets a warning for the log. Raft thread; must not block.</summary>
+    public Action<string> NetworkTrouble { get; init; } = static _ => { };
 
     /// <summary>Term and node id of the leader (0: unknown). Raft thread; must not block.</summary>
     public required Action<ulong, ulong> LeaderChanged { get; init; }

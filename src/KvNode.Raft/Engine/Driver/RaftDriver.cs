@@ -300,6 +300,7 @@ internal sealed partial class RaftDriver
         RetryReads();
         FailExpired();
         WatchDisk();
+        WatchPort();
         Promote();
         TrimLog();
         _retryForwards = true;

@@ -149,6 +149,9 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
 
     public bool IsConnected(ulong peer) => OutgoingConnection(peer) is not null;
 
+    public bool IsCalled => Array.Exists(Volatile.Read(ref _all), static link => link.OutgoingConnection is { IsAccepted: true })
+        || Array.TrueForAll(Volatile.Read(ref _all), static link => link.OutgoingConnection is null);
+
     public bool IsHeard(ulong peer) => OutgoingConnection(peer) is { IsHeard: true };
 
     /// <summary>Bytes that the peer's socket has not taken yet. For tests.</summary>
