@@ -90,7 +90,7 @@ internal sealed partial class RaftCore
         }
     }
 
-    /// <summary>What the leader says of itself in each Append and Heartbeat.</summary>
+    /// <summary>The leader says this of itself in each Append and Heartbeat.</summary>
     private LeaderFlags FlagsOfLeader()
     {
         var waives = _options.WaivesLease;
