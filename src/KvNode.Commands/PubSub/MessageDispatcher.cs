@@ -73,7 +73,7 @@ internal sealed class MessageDispatcher(Channels channels) : MessageQueue<Publis
         if (delivery.PublishedMessage.EndsTopics)
         {
             Deliver();
-            client.Subscriber.NoteEnd(delivery.Subscription);
+            client.NoteLeft(delivery.Subscription);
             return;
         }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub;
@@ -13,8 +14,8 @@ internal interface ISubscriber
     {
     }
 
-    /// <summary>The slot of a shard channel has left. The client's session ends the subscription. The dispatcher's thread; must not block.</summary>
-    void NoteEnd(Subscription subscription)
+    /// <summary>The slot of a shard channel has left. The session calls <see cref="Subscriptions.RemoveLeft"/> soon. The dispatcher's thread; must not block.</summary>
+    void NoteLeft()
     {
     }
 
@@ -23,11 +24,14 @@ internal interface ISubscriber
 }
 
 /// <summary>All that one client has subscribed to.</summary>
-/// <remarks>The session's, but for <see cref="Inbox"/>.</remarks>
+/// <remarks>The session's, but for <see cref="Inbox"/> and <see cref="NoteLeft"/>.</remarks>
 internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 {
     private readonly Dictionary<byte[], Subscription>[] _byKind =
         [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+
+    // Those whose slots have left; null until there is one.
+    private volatile ConcurrentQueue<Subscription>? _left;
 
     /// <summary>The memory that they take. Any thread; about.</summary>
     public long Bytes { get; private set; }
@@ -71,6 +75,30 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
             Bytes -= name.Length + CommandLimits.SubscriptionBytes;
             End(subscription);
         }
+    }
+
+    /// <inheritdoc cref="ISubscriber.NoteLeft"/>
+    public void NoteLeft(Subscription subscription)
+    {
+        (_left ??= new ConcurrentQueue<Subscription>()).Enqueue(subscription);
+        Subscriber.NoteLeft();
+    }
+
+    /// <summary>Ends one subscription whose slot has left.</summary>
+    /// <returns>Its channel; null when there is none.</returns>
+    public byte[]? RemoveLeft()
+    {
+        while (_left?.TryDequeue(out var subscription) == true)
+        {
+            if (!subscription.IsOver)
+            {
+                Remove(TopicKind.ShardChannel, subscription.Topic.Name);
+                Notify();
+                return subscription.Topic.Name;
+            }
+        }
+
+        return null;
     }
 
     /// <summary>The names of one kind, in no order.</summary>

@@ -4,7 +4,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Table;
 
-/// <summary>What a shard does with the keys of a slot. PERSISTED.</summary>
+/// <summary>The part that a shard has in a slot. PERSISTED.</summary>
 internal enum SlotState : byte
 {
     /// <summary>Another shard has the slot, or none. Keys that are left here are hidden.</summary>

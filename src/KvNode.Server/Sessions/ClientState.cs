@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
@@ -19,9 +18,6 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private readonly Reader _reader;
     private ReplyMode _replyMode;
     private volatile bool _hasOtherRights;
-
-    // Subscriptions whose slots have left; null until there is one.
-    private volatile ConcurrentQueue<Subscription>? _ended;
 
     public ClientState(SessionServices services, ClientConnection connection, Reader reader)
     {
@@ -152,11 +148,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public void AnswerFirst() => _connection.Replies.HoldMessages();
 
-    public void NoteEnd(Subscription subscription)
-    {
-        (_ended ??= new ConcurrentQueue<Subscription>()).Enqueue(subscription);
-        _connection.Input.CancelPendingRead();
-    }
+    public void NoteLeft() => _connection.Input.CancelPendingRead();
 
     public void Monitor()
     {
@@ -223,9 +215,9 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <summary>Ends a reply mode of one command. It has been answered: a pass that runs such a command waits for its reply.</summary>
     public void BeginPass()
     {
-        while (_ended?.TryDequeue(out var subscription) == true)
+        while (Info.Subscriptions?.RemoveLeft() is { } channel)
         {
-            Unsubscribe(subscription);
+            TellUnsubscribed(channel);
         }
 
         if (_replyMode is ReplyMode.Skipping or ReplyMode.Confirming)
@@ -248,19 +240,12 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private User FirstUser() => !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
 
     /// <summary>Tells the client as if it had said SUNSUBSCRIBE, which is Redis's way.</summary>
-    private void Unsubscribe(Subscription subscription)
+    private void TellUnsubscribed(byte[] channel)
     {
-        if (subscription.IsOver)
-        {
-            return;
-        }
-
-        Subscriptions.Remove(TopicKind.ShardChannel, subscription.Topic.Name);
-        Subscriptions.Notify();
         using var message = new RespWriter(Protocol);
         message.PushHeader(3);
         message.Bulk("sunsubscribe"u8);
-        message.Bulk(subscription.Topic.Name);
+        message.Bulk(channel);
         message.Integer(Subscriptions.Count(TopicKind.ShardChannel));
         Push(message.Written);
     }

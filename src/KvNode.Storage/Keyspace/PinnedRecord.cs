@@ -13,8 +13,4 @@ public sealed class PinnedRecord
 
     /// <summary>The bytes as their owner has parsed them; null until then. Any thread may set it.</summary>
     public object? Parsed { get; set; }
-
-    /// <returns>Null when the disk has none.</returns>
-    internal static PinnedRecord? Read(DiskReader reader) =>
-        reader.TryGetStored(Tables.Replicated, Key, KeyHash.Of(Tables.Replicated, Key), out var stored) ? new PinnedRecord(ValueHead.Payload(stored)) : null;
 }

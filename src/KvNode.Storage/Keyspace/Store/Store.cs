@@ -405,7 +405,9 @@ public sealed partial class Store : IDisposable
                 Revision = state.Revision,
                 NextCollectionId = state.NextCollectionId,
                 Databases = databases,
-                Pinned = PinnedRecord.Read(reader),
+                Pinned = reader.TryGetStored(Tables.Replicated, PinnedRecord.Key, KeyHash.Of(Tables.Replicated, PinnedRecord.Key), out var pinned)
+                    ? new PinnedRecord(ValueHead.Payload(pinned))
+                    : null,
             };
             return new DurableState
             {
