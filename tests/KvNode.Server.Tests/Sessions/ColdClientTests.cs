@@ -31,6 +31,27 @@ public sealed class ColdClientTests
         "XADD stream 5000 f v", "EVAL return(redis.call('STRLEN',KEYS[1])+redis.call('DEL',KEYS[1])) 1 k1000", "MULTI|APPEND k1100 x|HSET small f1 v|EXEC",
     ];
 
+    [Fact]
+    public async Task TheWaitForAPageCountsAsTimeInTheQueue()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var client = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        node.Store.Checkpoint();
+        disk.Evict();
+        _ = client.Ask(Encode("GET zhot"));
+        node.Services.Stats.Reads.Clear();
+        disk.Hold();
+        var reply = client.Begin(Encode("GET k700"));
+        while (WaitsForDisk(disk, reply))
+        {
+            await Task.Delay(30, TestContext.Current.CancellationToken);
+            disk.Answer();
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => node.Services.Stats.Reads.Sums.Queue.TotalMilliseconds >= 25, Patience));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -103,6 +103,7 @@ public sealed class RequestLatencyTests
         Assert.Matches(@"^\(slow (commit|read), cause [a-z-]+: queue [\d.]+ ms, log-sync 0.0 ms, majority [\d.]+ ms, apply [\d.]+ ms\)$", Wire.Text(entry.Words[^1]));
         Assert.Equal("c", entry.Address);
         Assert.True(entry.Amount >= Wait.TotalMicroseconds);
+        Assert.True(stats.Latency.SlowestBatch!.Split.Queue >= Wait);
     }
 
     [Fact]
