@@ -30,7 +30,7 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     private readonly Dictionary<byte[], Subscription>[] _byKind =
         [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
 
-    // Those whose slots have left; null until there is one.
+    // Subscriptions whose slots have left; null until there is one.
     private volatile ConcurrentQueue<Subscription>? _left;
 
     /// <summary>The memory that they take. Any thread; about.</summary>
