@@ -43,6 +43,7 @@ need_test_tools() {
     need_dotnet
     need_command redis-cli redis-tools
     need_command lz4 lz4
+    need_command curl curl
     need_command gcc gcc libc6-dev
     need_library liblua5.1.so.0 liblua5.1-0
     need_headers

@@ -55,19 +55,7 @@ public sealed class RedisProcess : IDisposable
             return Tool.Require("redis-server");
         }
 
-        var (variable, name) = oracle == Oracle.Redis8 ? ("REDIS", "Redis 8.8") : ("VALKEY", "Valkey 9.1");
-        if (Environment.GetEnvironmentVariable(variable) is { Length: > 0 } program)
-        {
-            return Tool.Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
-        }
-
-        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its server";
-        if (Environment.GetEnvironmentVariable("CI") != "true")
-        {
-            TestSkip.Because(reason);
-        }
-
-        throw new FileNotFoundException(reason);
+        return oracle == Oracle.Redis8 ? Tool.OfVariable("REDIS", "Redis 8.8") : Tool.OfVariable("VALKEY", "Valkey 9.1");
     }
 
     public RespClient Connect(TimeSpan? timeout = null) => new(Port, timeout);

@@ -31,6 +31,23 @@ public static class Tool
         return path;
     }
 
+    /// <summary>A server from conda-forge, which a variable names. Without it the test is skipped, or fails if CI=true.</summary>
+    public static string OfVariable(string variable, string name)
+    {
+        if (Environment.GetEnvironmentVariable(variable) is { Length: > 0 } program)
+        {
+            return Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
+        }
+
+        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its server";
+        if (Environment.GetEnvironmentVariable("CI") != "true")
+        {
+            TestSkip.Because(reason);
+        }
+
+        throw new FileNotFoundException(reason);
+    }
+
     /// <summary>Runs a program to its end; skips the test when it is not installed.</summary>
     /// <exception cref="TimeoutException">It was killed at the timeout.</exception>
     public static ToolResult Run(string name, string[] arguments, byte[]? input = null, TimeSpan? timeout = null) =>

@@ -17,6 +17,9 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
 
     public string Bucket => bucket;
 
+    /// <summary>For tests: the names on one page of a listing. Null: as many as the server gives.</summary>
+    public int? PageSize { get; init; }
+
     private AmazonS3Client Client
     {
         get
@@ -38,7 +41,14 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
     public List<StoredObject> List(string folder, string after = "")
     {
         var found = new List<StoredObject>();
-        var request = new ListObjectsV2Request { BucketName = bucket, Prefix = KeyOf(folder), Delimiter = "/", StartAfter = after == "" ? null : KeyOf(after) };
+        var request = new ListObjectsV2Request
+        {
+            BucketName = bucket,
+            Prefix = KeyOf(folder),
+            Delimiter = "/",
+            StartAfter = after == "" ? null : KeyOf(after),
+            MaxKeys = PageSize,
+        };
         do
         {
             var page = Call(folder, (client, token) => client.ListObjectsV2Async(request, token));
@@ -99,8 +109,20 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
 
     private static AmazonS3Client Connect(AmazonS3Config config)
     {
-        // A server at an endpoint of its own seldom has a host name for each bucket.
-        config.ForcePathStyle = !string.IsNullOrEmpty(config.ServiceURL);
-        return new AmazonS3Client(config);
+        if (config.ServiceURL is not { Length: > 0 } endpoint)
+        {
+            return new AmazonS3Client(config);
+        }
+
+        // The SDK forgets an endpoint from the environment when it looks for the region, unless the endpoint was set by hand.
+        config.ServiceURL = endpoint;
+        config.AuthenticationRegion = FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName ?? "us-east-1";
+
+        // Such a server seldom has a host name for each bucket.
+        config.ForcePathStyle = true;
+        var client = new AmazonS3Client(config);
+        Invariant.Check(client.Config.RegionEndpoint is null, "the endpoint wins over the region");
+        Invariant.Check(client.Config.ServiceURL == endpoint, "the client keeps its endpoint");
+        return client;
     }
 }

@@ -28,6 +28,8 @@ internal sealed class SegmentRun(HistoryId history, LogEnd end, bool followsGap)
 /// <remarks>One thread, which may block for as long as the target likes.</remarks>
 internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILogger log)
 {
+    // A target that can be read and not written would have the same lines logged at each retry.
+    private readonly HashSet<string> _logged = new(StringComparer.Ordinal);
     private byte[]? _buffer;
     private volatile SegmentRun? _run;
 
@@ -60,6 +62,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             var end = isCurrent ? run.End with { UntilMs = Math.Max(run.End.UntilMs, nowMs) } : run.End;
             end.Write(store, run.History);
             run.End = end;
+            _logged.Clear();
             return isCurrent;
         }
         catch
@@ -80,7 +83,11 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             Invariant.Check(before.Index < source.BeforeFirst.Index);
 
             // The entries that are left cannot be restored without a full backup, and that will be a later one.
-            ArchiveLog.GapOpened(log, before.Index + 1, store.Location);
+            if (_logged.Add(nameof(ArchiveLog.GapOpened)))
+            {
+                ArchiveLog.GapOpened(log, before.Index + 1, store.Location);
+            }
+
             return new SegmentRun(run.History, new LogEnd(last, Digest: 0, knownUntilMs), followsGap: true);
         }
 
@@ -108,7 +115,11 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
         problem ??= Conflict(end?.Last, end?.Digest ?? 0, last) ?? Conflict(backup?.Position, digest: 0, last);
         if (problem is not null)
         {
-            ArchiveLog.Branched(log, $"{store.Location}/{history}", problem);
+            if (_logged.Add(nameof(ArchiveLog.Branched)))
+            {
+                ArchiveLog.Branched(log, $"{store.Location}/{history}", problem);
+            }
+
             (history, end) = (history with { Branch = history.Branch + 1 }, null);
         }
 
@@ -119,7 +130,11 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
 
         DeleteDrafts(history);
         end ??= new LogEnd(last, Digest: 0, UntilMs: 0);
-        ArchiveLog.Archiving(log, $"{store.Location}/{history}", end.Last.Index + 1);
+        if (_logged.Add(nameof(ArchiveLog.Archiving)))
+        {
+            ArchiveLog.Archiving(log, $"{store.Location}/{history}", end.Last.Index + 1);
+        }
+
         return new SegmentRun(history, end, followsGap: false);
     }
 

@@ -238,9 +238,12 @@ internal sealed class Cluster : IDisposable
     }
 
     /// <summary>Of the keys and values a node has by itself, whoever leads.</summary>
-    public static string DigestOf(ClusterNode node)
+    public static string DigestOf(ClusterNode node) => DigestOf(node.Process);
+
+    /// <inheritdoc cref="DigestOf(ClusterNode)"/>
+    public static string DigestOf(NodeProcess node)
     {
-        using var client = Connect(node, TimeSpan.FromSeconds(60));
+        using var client = node.Connect(TimeSpan.FromSeconds(60));
         var only = client.Call("READONLY");
         if (only.IsError)
         {
