@@ -8,6 +8,42 @@ internal static class TransferLimits
     private const int KiB = 1024;
     private const int MiB = 1024 * KiB;
 
+    /// <summary>Jobs of CLUSTER MIGRATESLOTS that a shard keeps. The oldest ones that are over make room.</summary>
+    public const int MoveJobsMax = 256;
+
+    /// <summary>Pieces of a move that the target has not confirmed. The source keeps them in memory.</summary>
+    public const int MovePiecesInFlightMax = 8;
+
+    /// <summary>Entries of a TRIM that are on their way. A client's write may wait behind them.</summary>
+    public const int TrimEntriesInFlightMax = 2;
+
+    /// <summary>The hand-over of slots begins when the target lacks less.</summary>
+    public const int HandOverBytes = 64 * KiB;
+
+    /// <summary>Under a steady load that bound grows up to this. A target applies it in about 30 ms.</summary>
+    public const int HandOverBytesMax = 1 * MiB;
+
+    /// <summary>A job fails when all keys are sent, and the target's backlog has not shrunk for so long.</summary>
+    public const int MoveCatchUpSeconds = 60;
+
+    /// <summary>A job fails when its target does not answer for so long, unless its slots are sealed.</summary>
+    public const int MoveUnreachableSeconds = 300;
+
+    /// <summary>A target drops an import when it has not heard the source for so long.</summary>
+    public const int MoveSilenceSeconds = 30;
+
+    /// <summary>A source without pieces shows so often that it is there.</summary>
+    public const int MoveHeartbeatMilliseconds = 2_000;
+
+    /// <summary>The source waits at least so long for an answer, and then connects anew.</summary>
+    public const int MoveAnswerMilliseconds = 2_000;
+
+    /// <summary>The pause before a step of a move is tried again.</summary>
+    public const int MoveRetryMilliseconds = 50;
+
+    /// <summary>Keys can expire early by the difference of two shards' clocks. A move refuses a greater one.</summary>
+    public const int MoveClockSkewMilliseconds = 1_000;
+
     /// <summary>Keys of a slot that one entry adds to the index, deletes, or chooses for a move. It takes some milliseconds.</summary>
     public const int SlotKeysMax = 2_000;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer;
@@ -5,6 +6,33 @@ namespace KvNode.Transfer;
 /// <summary>The log lines of these features. They share their event ids with those of the server: no id is used twice, or for another meaning.</summary>
 internal static partial class TransferLog
 {
+    [LoggerMessage(6100, LogLevel.Information, "Moving slots {Slots} to shard {Shard}")]
+    public static partial void MoveBegins(ILogger logger, SlotSet slots, string shard);
+
+    [LoggerMessage(6101, LogLevel.Information, "Moving slots {Slots} to shard {Shard}: {Keys} keys sent, {Percent} %, seconds left: {Seconds}")]
+    public static partial void MoveGoesOn(ILogger logger, SlotSet slots, string shard, long keys, int percent, long seconds);
+
+    [LoggerMessage(6102, LogLevel.Warning, "The move of slots {Slots} to shard {Shard} waits: {Reason}")]
+    public static partial void MoveWaits(ILogger logger, SlotSet slots, string shard, string reason);
+
+    [LoggerMessage(6103, LogLevel.Warning, "The move of slots {Slots} to shard {Shard} begins anew: {Reason}")]
+    public static partial void MoveBeginsAnew(ILogger logger, SlotSet slots, string shard, string reason);
+
+    [LoggerMessage(6104, LogLevel.Information, "Moved slots {Slots} to shard {Shard}, and deleted their keys here")]
+    public static partial void MoveDone(ILogger logger, SlotSet slots, string shard);
+
+    [LoggerMessage(6105, LogLevel.Warning, "Not moving slots {Slots} to shard {Shard}: {Reason}")]
+    public static partial void MoveEnded(ILogger logger, SlotSet slots, string shard, string reason);
+
+    [LoggerMessage(6110, LogLevel.Information, "Importing slots {Slots} from shard {Shard}")]
+    public static partial void ImportBegins(ILogger logger, SlotSet slots, string shard);
+
+    [LoggerMessage(6111, LogLevel.Information, "Serving slots {Slots}, which shard {Shard} has handed over")]
+    public static partial void ImportTaken(ILogger logger, SlotSet slots, string shard);
+
+    [LoggerMessage(6112, LogLevel.Warning, "Dropped the import of slots {Slots} from shard {Shard}: {Reason}")]
+    public static partial void ImportDropped(ILogger logger, SlotSet slots, string shard, string reason);
+
     [LoggerMessage(2600, LogLevel.Information, "Copying all keys of {Source}, which replace those of the cluster")]
     public static partial void SourceCopyBegins(ILogger logger, string source);
 

@@ -52,6 +52,8 @@ internal sealed class EventQueue
 
     public int Count { get; private set; }
 
+    public long NextAt => Count == 0 ? long.MaxValue : _heap[0].At;
+
     public void Add(long at, EventType type, int node, int life, int number = 0, object? data = null)
     {
         if (Count == _heap.Length)

@@ -37,6 +37,9 @@ internal sealed class Ledger
     /// <summary>Last index known to be committed.</summary>
     public ulong Commit => (ulong)_committed.Count;
 
+    /// <summary>Hears of each proposal and its index once, in the order of the log.</summary>
+    public Action<ulong, ulong>? FirstExecuted { get; set; }
+
     public ulong TermOf(ulong index) => index == 0 ? 0 : _committed[(int)index - 1].Term;
 
     /// <summary>The term whose leader committed the entry. It had added an entry of its own by then.</summary>
@@ -139,7 +142,11 @@ internal sealed class Ledger
             Expect.Fail("false denial", $"proposal {proposal} is executed at {index} and was answered with {answer}");
         }
 
-        if (!_executedAt.TryAdd(proposal, index))
+        if (_executedAt.TryAdd(proposal, index))
+        {
+            FirstExecuted?.Invoke(proposal, index);
+        }
+        else
         {
             Expect.That(
                 _executedAt[proposal] == index,

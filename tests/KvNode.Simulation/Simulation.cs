@@ -126,7 +126,7 @@ internal sealed partial class Simulation
     {
         try
         {
-            simulation.Found();
+            simulation.Found(simulation.Swarm.Clients);
             storm(simulation);
             simulation.Converge();
             return simulation.End(null, "");
@@ -240,7 +240,7 @@ internal sealed partial class Simulation
         CheckEnd();
     }
 
-    private void Found()
+    private void Found(int clients)
     {
         var members = new (ulong Id, string Address)[Swarm.Nodes];
         for (var i = 0; i < members.Length; i++)
@@ -259,7 +259,7 @@ internal sealed partial class Simulation
             StartNode(node, founders);
         }
 
-        for (var i = 0; i < Swarm.Clients; i++)
+        for (var i = 0; i < clients; i++)
         {
             _clients.Add(new Client(i, Swarm.IsDrill ? i : Dice.Next(Nodes.Count)));
             Plan(Dice.Between(0, 50 * Swarm.Millisecond), EventType.Client, -1, -1, i);

@@ -85,6 +85,9 @@ internal sealed record ClusterSettings
         ClusterSetting.Memory(
             "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some. A replica that lacks more gets a new copy.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
+        ClusterSetting.Memory(
+            "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
+            static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.OfFlag(
             "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
             static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
@@ -177,6 +180,9 @@ internal sealed record ClusterSettings
     public ScriptSettings ForScripts => new() { StepsMax = ScriptSteps, BytesMax = ScriptMemoryBytes, Protocol = 3 };
 
     public long ReplicaBacklogBytes { get; private init; } = CommandLimits.ReplicaBacklogBytes;
+
+    /// <summary>Bytes a second; 0: no limit.</summary>
+    public long SlotMoveRate { get; private init; }
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

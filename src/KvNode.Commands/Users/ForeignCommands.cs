@@ -13,8 +13,7 @@ internal static class ForeignCommands
 
     private static readonly FrozenSet<string> WithSubcommands = Names("""
         client|import-source module|load module|loadex module|unload script|debug
-        cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration
-        cluster|slot-stats cluster|syncslots
+        cluster|flushslot cluster|migration cluster|slot-stats cluster|syncslots
         hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
         sentinel|config sentinel|debug sentinel|get-primary-addr-by-name sentinel|info-cache sentinel|is-master-down-by-addr
         sentinel|is-primary-down-by-addr sentinel|pending-scripts sentinel|primaries sentinel|primary sentinel|simulate-failure

@@ -6,6 +6,7 @@ using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Shards;
 using KvNode.Transfer.Shards.Copy;
+using KvNode.Transfer.Shards.Moves;
 using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
@@ -28,6 +29,7 @@ internal static class TransferFeatures
         Feature.Of<ReplicasFeature>(),
         Feature.Of<MirrorsFeature>(),
         Feature.Of<RecordsFeature>(),
+        Feature.Of<MovesFeature>(),
         Feature.Of<ShardsFeature>(),
         Feature.Of<CopyFeature>(),
     ];

@@ -8,7 +8,8 @@ namespace KvNode.Transfer.Shards.Records;
 /// <summary>CLUSTER's subcommands that add and remove shards. A node checks the arguments, and its leader does the work.</summary>
 internal static class MembershipCommands
 {
-    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
+    public const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
+
     private const int HostBytesMax = 253;
     private const int IdBytesMax = 64;
 
@@ -23,7 +24,7 @@ internal static class MembershipCommands
     ];
 
     /// <param name="forLeader">Makes the <see cref="ShardCommand"/>, or throws an <see cref="IOException"/>.</param>
-    private static AsyncCommand Row(string name, int arity, string syntax, string summary, Func<byte[][], byte[][]> forLeader, string since = "3.0.0") =>
+    public static AsyncCommand Row(string name, int arity, string syntax, string summary, Func<byte[][], byte[][]> forLeader, string since = "3.0.0") =>
         new($"CLUSTER|{name}", arity, KeySpec.None, Admin, "cluster", summary, cx => RunAsync(cx, forLeader)) { Syntax = syntax, Since = since };
 
     private static async ValueTask RunAsync(AsyncContext cx, Func<byte[][], byte[][]> forLeader)
@@ -85,6 +86,6 @@ internal static class MembershipCommands
         return [ShardWords.Of("ADDSLOTS"), ShardWords.Of(SlotSet.Where(slot => isNamed[slot]).ToString())];
     }
 
-    private static int SlotOf(byte[] word) =>
+    public static int SlotOf(byte[] word) =>
         CommandNumbers.TryParse(word, out var slot) && slot is >= 0 and < ClusterSlots.Count ? (int)slot : throw new IOException("Invalid or out of range slot");
 }

@@ -1,0 +1,74 @@
+using KvNode.Commands.Table;
+
+namespace KvNode.Transfer.Shards.Moves.Core;
+
+/// <summary>A step in the source's own log.</summary>
+internal abstract record SourceStep(long Job, long Attempt)
+{
+    /// <param name="Attempt">The attempt before. So a late BEGIN of a replaced leader has no effect.</param>
+    public sealed record Begin(long Job, long Attempt) : SourceStep(Job, Attempt);
+
+    public sealed record Seal(long Job, long Attempt) : SourceStep(Job, Attempt);
+
+    /// <param name="Fails">The job gets no further attempt.</param>
+    public sealed record End(long Job, long Attempt, Decision Decision, bool Fails, string Message) : SourceStep(Job, Attempt);
+}
+
+/// <summary>The target's decision, as the source's leader knows it. PERSISTED.</summary>
+internal enum Decision : byte
+{
+    /// <summary>That is enough to end an attempt that is not sealed.</summary>
+    Unknown = 0,
+    Taken = 1,
+    Dropped = 2,
+
+    /// <summary>The operator has forgotten the target, so nobody will learn it.</summary>
+    Lost = 3,
+}
+
+/// <summary>A step in the target's log. It may arrive late, twice or never.</summary>
+internal abstract record TargetStep(ulong Source, long Attempt)
+{
+    /// <summary>A repeated one changes nothing. It asks for the offset, and shows that the source is there.</summary>
+    public sealed record Open(ulong Source, long Attempt, long Job, SlotSet Slots) : TargetStep(Source, Attempt);
+
+    public sealed record Piece(ulong Source, long Attempt, long Offset, byte[] Changes) : TargetStep(Source, Attempt)
+    {
+        public long End => Offset + Changes.Length;
+    }
+
+    public sealed record Closing(ulong Source, long Attempt) : TargetStep(Source, Attempt);
+
+    /// <param name="Offset">The end of the last piece.</param>
+    public sealed record Take(ulong Source, long Attempt, long Offset, Counters Seal) : TargetStep(Source, Attempt);
+
+    public sealed record Drop(ulong Source, long Attempt, string Reason) : TargetStep(Source, Attempt)
+    {
+        /// <summary>Stands for the source's open attempt. A recovered source does not know its number.</summary>
+        public const long AnyAttempt = 0;
+    }
+}
+
+/// <summary>The state of the step's attempt after the step.</summary>
+internal sealed record TargetAnswer(ImportStatus Status, long Offset = 0, string Message = "")
+{
+    /// <summary>The answers to OPEN and CLOSING have them.</summary>
+    public ShardTraits? Traits { get; init; }
+}
+
+/// <summary>The facts in which two shards must agree before keys may move.</summary>
+/// <param name="Digest">Of users and functions.</param>
+internal readonly record struct ShardTraits(long ClockMs, int Level, string Digest)
+{
+    /// <summary>Says why this shard must not give slots to the target; null: it may.</summary>
+    /// <param name="askedMs">This shard's time when it asked. The target has read its clock between then and now, so a slow link refuses nothing.</param>
+    public string? MismatchWith(ShardTraits target, long askedMs)
+    {
+        var (ahead, behind) = (target.ClockMs - ClockMs, askedMs - target.ClockMs);
+        return target.Level < Level ? $"the target has cluster level {target.Level}, and the source {Level}: upgrade the target's nodes"
+            : target.Digest != Digest ? "the target has other users or functions than the source: make them equal"
+            : Math.Max(ahead, behind) > TransferLimits.MoveClockSkewMilliseconds
+                ? $"the target's clock is {Math.Max(ahead, behind)} ms {(ahead > behind ? "ahead of" : "behind")} the source's, and keys would expire early: set the clocks"
+            : null;
+    }
+}
