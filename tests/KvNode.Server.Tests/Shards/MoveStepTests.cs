@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Transfer;
 using KvNode.Transfer.Shards.Moves;
 using KvNode.Transfer.Shards.Moves.Core;
+using Xunit;
 
 namespace KvNode.Server.Tests.Shards;
 
