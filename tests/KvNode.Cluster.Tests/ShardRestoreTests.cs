@@ -9,6 +9,72 @@ namespace KvNode.Cluster.Tests;
 public sealed class ShardRestoreTests
 {
     [Fact]
+    public void AShardThatIsRestoredToBeforeAMoveWaitsForTheOthersAndGivesUpTheirSlots()
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Assert.Equal(("+OK", "+OK"), (Text(a, "SET", "foo", "old"), Text(a, "SET", "bar", "kept")));
+        var backup = BackUp(a);
+        Move(sharded, a, b, 8000, 16383);
+        Assert.Equal("+OK", Text(b, "SET", "foo", "new"));
+
+        // A trial beside the running shard changes nothing.
+        var restored = Restore(sharded[0], backup);
+        WaitForLog(sharded, restored, $"still has a member at {a.Advertised}");
+        Assert.StartsWith("-CLUSTERDOWN", Text(restored, "GET", "foo"), StringComparison.Ordinal);
+        Assert.StartsWith("-CLUSTERDOWN", Text(restored, "SET", "bar", "second owner"), StringComparison.Ordinal);
+        Assert.Contains("cluster_state:fail", Ask(restored, "CLUSTER", "INFO").Text, StringComparison.Ordinal);
+        Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
+
+        a.Kill9();
+        WaitUntilServed(sharded, restored, "bar");
+        Assert.Equal(b, sharded.MovedTo(Ask(restored, "GET", "foo")));
+        sharded.WaitUntilAgreed();
+        Assert.Equal(("kept", "new"), (sharded.AskFollowing(b, "GET", "bar").Text, Ask(b, "GET", "foo").Text));
+        sharded.WaitUntil(() => Ask(restored, "DBSIZE").Integer == 1, "the keys of the other shard's slots stay");
+
+        // The second restore of one backup begins with the life that the first one has had.
+        restored.Kill9();
+        var again = Restore(sharded[0], backup);
+        WaitUntilServed(sharded, again, "bar");
+        sharded.WaitUntilAgreed();
+        Move(sharded, again, b, 5061, 5061);
+        Assert.Equal("kept", Ask(b, "GET", "bar").Text);
+
+        a.Start();
+        sharded.WaitUntil(() => LayoutAt(a).Length == 1, "the replaced cluster does not leave");
+        Assert.StartsWith("-CLUSTERDOWN", Text(a, "GET", "{b}"), StringComparison.Ordinal);
+        Assert.Equal("0-5060 5062-7999", SlotsAt(b, sharded[0]));
+    }
+
+    [Fact]
+    public void ShardsThatAreAllRestoredFromDifferentMomentsGiveEachSlotOneOwnerOrNone()
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Move(sharded, a, b, 0, 99);
+        var early = BackUp(a);
+        Move(sharded, a, b, 8000, 16383);
+        Move(sharded, b, a, 0, 99);
+        Assert.Equal("+OK", Text(b, "SET", "foo", "new"));
+        var late = BackUp(b);
+        a.Kill9();
+        b.Kill9();
+
+        // Both have 8000 to 16383, and neither has 0 to 99. Both have new addresses.
+        (a, b) = (Restore(sharded[0], early), Restore(sharded[1], late));
+        WaitForLog(sharded, b, "serves no slot until");
+        Assert.StartsWith("-CLUSTERDOWN", Text(b, "GET", "foo"), StringComparison.Ordinal);
+        WaitForLog(sharded, a, "serves no slot until");
+        Assert.Equal("+OK", Meet(a, b).ToString());
+        WaitUntilServed(sharded, a, "bar");
+        WaitUntilServed(sharded, b, "foo");
+        sharded.WaitUntilAgreed();
+        Assert.Equal(("100-7999", "8000-16383"), (SlotsAt(a, sharded[0]), SlotsAt(a, sharded[1])));
+        sharded.WaitUntil(() => Text(a, "CLUSTER", "ADDSLOTSRANGE", "0", "99") == "+OK", "the slots without an owner cannot be added");
+    }
+
+    [Fact]
     public void ARecoveredShardServesAgainWhenAllOthersHaveAnswered()
     {
         using var sharded = Start([2, 1]);
@@ -27,6 +93,27 @@ public sealed class ShardRestoreTests
     }
 
     private static string Text(ClusterNode node, params ReadOnlySpan<RespArgument> words) => Ask(node, words).ToString();
+
+    private static byte[] BackUp(ClusterNode node)
+    {
+        Assert.Equal("+OK", Text(node, "RAFTSNAPSHOT"));
+        return File.ReadAllBytes(Path.Combine(Directory.GetDirectories(Path.Combine(node.Data, "snapshots")).Single(), "state.bin"));
+    }
+
+    /// <summary>Starts a node with a new address.</summary>
+    private static ClusterNode Restore(Harness.Cluster shard, byte[] backup)
+    {
+        var node = shard.Add();
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", "-", "--data", node.Data, ClusterOptions.AdvertiseFlag, node.Advertised], backup);
+        node.Start();
+        return node;
+    }
+
+    private static void Move(ShardedCluster sharded, ClusterNode source, ClusterNode target, int first, int last)
+    {
+        Assert.Equal("+OK", Text(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", $"{first}", $"{last}", "NODE", IdOf(target)));
+        sharded.WaitUntil(() => Ask(source, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field("state")!.Text == "success", "the move does not end");
+    }
 
     private static void WaitUntilServed(ShardedCluster sharded, ClusterNode node, string key) =>
         sharded.WaitUntil(() => !Ask(node, "GET", key).IsError, $"{node} does not serve {key}");
