@@ -6,6 +6,7 @@
 #   PowerLossTests    one node: power loss
 #   SlowCommandTests  random commands of the table: none keeps others waiting
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
+#   RandomCopyTests   copies of slots while random commands change them: equal keys and revisions
 #   LargeDeletionTests collections of 10 million members: deleted within a millisecond; takes its own time
 #   CollectionSizeTests
 #                     writes for all members of large collections: none is refused; takes its own time
@@ -33,7 +34,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -83,7 +84,7 @@ for class in $classes; do
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
-        SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests) project=KvNode.Server.Tests ;;
+        SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests) project=KvNode.Server.Tests ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;
         StockLuaTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;

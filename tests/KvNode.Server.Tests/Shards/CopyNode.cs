@@ -16,7 +16,7 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-/// <summary>One side of a copy of slots: a state machine with a real store. Its rows for pieces lack the checks of a move, and it has no slot table.</summary>
+/// <summary>One side of a copy of slots: a state machine with a real store. Its rows for pieces lack the checks of a move.</summary>
 internal sealed class CopyNode(string directory) : IDisposable
 {
     private static readonly CommandTable Table = new([.. CommandTable.Default.Features, new Feature([]) { NodeCommands = [Row()] }]);
@@ -80,6 +80,9 @@ internal sealed class CopyNode(string directory) : IDisposable
         using var view = source.Store.OpenView();
         _ = Apply(Step("TAKE", $"{view.Revision}", CommandNumbers.Text(view.ClockMs)));
     }
+
+    /// <summary>Makes the node a shard that imports these slots, and serves all others.</summary>
+    public void Hide(SlotSet slots) => Apply(Step("HIDE", $"{slots}", []));
 
     public void Drop() => Apply(Step("DROP", "", []));
 
@@ -153,6 +156,9 @@ internal sealed class CopyNode(string directory) : IDisposable
                 break;
             case "TAKE":
                 SlotImport.Take(cx.Db, long.Parse(text, CultureInfo.InvariantCulture), long.Parse(cx.Args[3], CultureInfo.InvariantCulture));
+                break;
+            case "HIDE":
+                SlotTable.AllServed.With(SlotSet.Parse(text), SlotState.Imported).Save(cx.Db);
                 break;
             case "TRIM":
                 SlotTrim.Apply(cx.Db, cx.Args[3], SlotSet.Parse(text));

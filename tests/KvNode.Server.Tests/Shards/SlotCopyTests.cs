@@ -1,5 +1,8 @@
+using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Raft.Snapshots;
 using KvNode.Server.Execution;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using KvNode.Transfer;
 using KvNode.Transfer.Shards.Copy;
@@ -224,6 +227,67 @@ public sealed class SlotCopyTests : IDisposable
     }
 
     [Fact]
+    public async Task ImportedAndTrimmedKeysRaiseNoEvents()
+    {
+        var listener = new Listener();
+        Assert.True(new Subscriptions(_target.Node.Executor.Channels, listener).TryAdd(TopicKind.Pattern, "*"u8));
+        _ = _target.Run("CONFIG SET notify-keyspace-events KEAn");
+        _target.Hide(SlotSet.All);
+        _ = _source.Run("RPUSH list a", "SET s v PX 10", "HSET h f v g v", "HPEXPIRE h 10 FIELDS 1 f");
+        CopyAll();
+        _target.ClockMs += 1000;
+        _ = _target.Run("FIELDS.EXPIRE 0 h");
+        _ = _target.Trim(SlotSet.All);
+        _ = _target.Run("PUBLISH news first");
+        Assert.EndsWith("first\r\n", await listener.First.Task.WaitAsync(TimeSpan.FromMinutes(2), TestContext.Current.CancellationToken), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheTargetsOwnDeletionsLeaveImportedKeysThatAreDueThere()
+    {
+        var slots = SlotSet.Of(ClusterSlots.Of("in"u8), ClusterSlots.Of("in"u8));
+        _ = _target.Run([.. Enumerable.Range(0, 3000).Select(static i => $"SET k{{own}}{i} v")]);
+        _target.Hide(slots);
+        _ = _source.Run("SET k{in} v PX 100", "HSET {in}h f v g v", "HPEXPIRE {in}h 100 FIELDS 1 f");
+        CopyAll();
+        _target.ClockMs += 500;
+        Assert.Equal(":3000\r\n:0\r\n", _target.Run("PDEL k*", "FIELDS.EXPIRE 0 {in}h"));
+        _target.Store.Checkpoint();
+        _ = _source.Run("PERSIST k{in}", "HPEXPIRE {in}h 9000 FIELDS 1 f");
+        CopyAll();
+        AssertEqual();
+    }
+
+    [Fact]
+    public void AColdWalkReadsTheItemsOfManyKeysTogether()
+    {
+        const int Keys = 400;
+        _ = _source.Run([.. Enumerable.Range(0, Keys).Select(static i => $"HSET h{i * 7919 % Keys} a {new string('v', 1500)} b {new string('v', 1500)}")]);
+        _source.Store.Checkpoint();
+        var disk = new ColdDisk(_source.Store);
+        _walk.IsCold = true;
+        CopyAll();
+        Assert.True(disk.MostInFlight >= 32, $"{disk.MostInFlight} reads in flight");
+        Assert.True(disk.Faults < Keys / 4, $"{disk.Faults} single reads");
+        AssertEqual();
+    }
+
+    [Fact]
+    public void TheSpoolLeavesTheDisksReserve()
+    {
+        _queue.Room = new DiskRoom(static () => (FreeBytes: 1 << 20, TotalBytes: 1 << 30));
+        var changes = new byte[1 << 20];
+        for (var i = 0; i < TransferLimits.SpoolMemoryBytes / changes.Length; i++)
+        {
+            _queue.Add((ulong)i, changes);
+            _queue.Spill();
+        }
+
+        _queue.Add(100, new byte[2 * TransferLimits.CopyChangesMemoryBytes]);
+        _ = Assert.Throws<IOException>(_queue.Spill);
+    }
+
+    [Fact]
     public void ATrimDeletesOnlyTheSlotsThatAreLeftOverAtItsEntry()
     {
         FillSource(10_000);
@@ -332,6 +396,15 @@ public sealed class SlotCopyTests : IDisposable
     }
 
     private void AssertEqual() => Assert.Equal(_source.Describe(SlotSet.All), _target.Describe(SlotSet.All));
+
+    private sealed class Listener : ISubscriber
+    {
+        public TaskCompletionSource<string> First { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public void Push(ReadOnlySpan<Delivery> deliveries) => First.TrySetResult(Wire.Text(deliveries[0].PublishedMessage.Body));
+
+        public void CutOff(string reason) => First.TrySetResult(reason);
+    }
 
     private sealed class Waiting : IAppliedKeys
     {

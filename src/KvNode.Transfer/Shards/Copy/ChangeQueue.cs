@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using KvNode.Commands.Table;
+using KvNode.Raft.Snapshots;
 using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Shards.Copy;
@@ -26,6 +27,9 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
     private Spool? _spool;
 
     public SlotSet Slots => slots;
+
+    /// <summary>The spool leaves the reserve of this disk to the log and the store.</summary>
+    public DiskRoom Room { get; set; } = DiskRoom.Of(directory);
 
     /// <summary>The bytes that wait. Any thread.</summary>
     public long Bytes => Interlocked.Read(ref _bytes);
@@ -99,6 +103,11 @@ internal sealed class ChangeQueue(SlotSet slots, string directory, Action change
             BinaryPrimitives.WriteUInt64LittleEndian(header, index);
             BinaryPrimitives.WriteInt32LittleEndian(header[sizeof(ulong)..], changes.Length);
             _spool ??= new Spool(directory);
+            if (_spool.Waiting + changes.Length > TransferLimits.SpoolMemoryBytes && Room.SpareBytes < changes.Length)
+            {
+                throw new IOException("the disk has no room for them");
+            }
+
             _spool.Write(header);
             _spool.Write(changes);
         }

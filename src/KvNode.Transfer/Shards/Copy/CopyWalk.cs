@@ -15,6 +15,7 @@ internal sealed class CopyWalk : IDisposable
     private readonly PieceWriter _pieces;
     private readonly ChangeWriter _values;
     private readonly SinkFork _relay;
+    private readonly ItemWarmer _warmer;
     private readonly OwedKeys _owed = new();
     private ArgRange[] _ranges = new ArgRange[16];
 
@@ -33,6 +34,7 @@ internal sealed class CopyWalk : IDisposable
         _pieces = new PieceWriter(send);
         _values = new ChangeWriter { Sent = AddAll, StringBytesMax = StoreLimits.WholeStringBytesMax };
         _relay = new SinkFork(_values);
+        _warmer = new ItemWarmer(queue.Slots);
     }
 
     /// <summary>The mark is behind all keys, and none is owed.</summary>
@@ -40,6 +42,9 @@ internal sealed class CopyWalk : IDisposable
 
     /// <summary>All keys were removed at once. The copy must begin anew.</summary>
     public bool IsVoid { get; private set; }
+
+    /// <inheritdoc cref="Store.HasColdPages"/>
+    public bool IsCold { get; set; }
 
     public long KeysSent { get; private set; }
 
@@ -215,6 +220,11 @@ internal sealed class CopyWalk : IDisposable
         }
         else
         {
+            if (IsCold)
+            {
+                _warmer.WarmFrom(view, key.Key);
+            }
+
             SendWhole(view, key.Key, info);
         }
 

@@ -140,6 +140,7 @@ internal sealed class SlotCopy : IDisposable
             ThrowIfEnded();
         }
 
+        _walk.IsCold = _store.HasColdPages;
         ColdWalk.Step(_store, view => _walk.Step(view));
         if (_walk.IsVoid)
         {
