@@ -267,8 +267,7 @@ public sealed class SlotCopyTests : IDisposable
         var disk = new ColdDisk(_source.Store);
         _walk.IsCold = true;
         CopyAll();
-        Assert.True(disk.MostInFlight >= 32, $"{disk.MostInFlight} reads in flight");
-        Assert.True(disk.Faults < Keys / 4, $"{disk.Faults} single reads");
+        Assert.InRange(disk.RoundTrips, 1, Keys / 8);
         AssertEqual();
     }
 

@@ -10,6 +10,9 @@ internal sealed class ColdDisk : IColdDisk
     private readonly object _gate = new();
     private readonly HashSet<long> _cached = [];
     private readonly HashSet<long> _inFlight = [];
+
+    // Pages that were asked for since the last round trip.
+    private readonly HashSet<long> _newest = [];
     private readonly MappedFile _map;
     private long _answers;
     private bool _isHeld;
@@ -27,6 +30,9 @@ internal sealed class ColdDisk : IColdDisk
     /// <summary>Pages that somebody waited for without having asked for them: one read in flight.</summary>
     public int Faults { get; private set; }
 
+    /// <summary>Times that somebody waited for the disk, if each wait lets all reads in flight arrive.</summary>
+    public int RoundTrips { get; private set; }
+
     public int MostInFlight { get; private set; }
 
     /// <summary>Threads that wait for <see cref="Answer"/>.</summary>
@@ -39,7 +45,8 @@ internal sealed class ColdDisk : IColdDisk
         {
             _cached.Clear();
             _inFlight.Clear();
-            Reads = Faults = MostInFlight = 0;
+            _newest.Clear();
+            Reads = Faults = RoundTrips = MostInFlight = 0;
         }
 
         _map.Forget();
@@ -82,7 +89,7 @@ internal sealed class ColdDisk : IColdDisk
     {
         lock (_gate)
         {
-            Reads += PagesOf(offset, bytes).Count(page => !_cached.Contains(page) && _inFlight.Add(page));
+            Reads += PagesOf(offset, bytes).Count(page => !_cached.Contains(page) && _inFlight.Add(page) && _newest.Add(page));
             MostInFlight = Math.Max(MostInFlight, _inFlight.Count);
         }
     }
@@ -98,6 +105,12 @@ internal sealed class ColdDisk : IColdDisk
                 {
                     _ = Monitor.Wait(_gate);
                 }
+            }
+
+            if (PagesOf(offset, bytes).Any(page => !_cached.Contains(page) && (_newest.Contains(page) || !_inFlight.Contains(page))))
+            {
+                RoundTrips++;
+                _newest.Clear();
             }
 
             var unasked = PagesOf(offset, bytes).Count(page => _cached.Add(page) && !_inFlight.Remove(page));
