@@ -267,7 +267,9 @@ public sealed class SlotCopyTests : IDisposable
         var disk = new ColdDisk(_source.Store);
         _walk.IsCold = true;
         CopyAll();
-        Assert.InRange(disk.RoundTrips, 1, Keys / 8);
+
+        // They are 85, and 164 without the warmer.
+        Assert.InRange(disk.RoundTrips, 1, 120);
         AssertEqual();
     }
 

@@ -13,7 +13,7 @@ internal static class SlotImport
     private const int PartNameBytes = 2 + sizeof(int);
 
     /// <summary>Applies the next piece. It has no budget, raises no event, wakes no client and writes no reply.</summary>
-    /// <param name="slots">Those that are imported.</param>
+    /// <param name="slots">The slots that are imported.</param>
     /// <returns>Null, or the reason why nothing was changed.</returns>
     public static string? Apply(ref WriteContext cx, ReadOnlySpan<byte> piece, SlotSet slots)
     {
