@@ -118,3 +118,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A shard has other users or functions than that of {{ $labels.instance }}."
+
+      - alert: KvNodeSlotsStaySealed
+        expr: kvnode_move_sealed_slots > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A hand-over of slots at {{ $labels.instance }} does not end, and their clients wait. CLUSTER GETSLOTMIGRATIONS has the reason."
+
+      - alert: KvNodeMoveHasFailed
+        expr: kvnode_move_last_failed > min_over_time(kvnode_move_last_failed[1h])
+        labels: { severity: warning }
+        annotations:
+          summary: "A move of slots at {{ $labels.instance }} has failed in the last hour. CLUSTER GETSLOTMIGRATIONS has the reason."

@@ -51,6 +51,10 @@ tests:
       - { series: 'kvnode_slots_without_owner{instance="ill"}', values: 1x30 }
       - { series: 'kvnode_shards_differing{instance="well"}', values: 0x25 1x4 }
       - { series: 'kvnode_shards_differing{instance="ill"}', values: 1x30 }
+      - { series: 'kvnode_move_sealed_slots{instance="well"}', values: 0x29 100 }
+      - { series: 'kvnode_move_sealed_slots{instance="ill"}', values: 100x30 }
+      - { series: 'kvnode_move_last_failed{instance="well"}', values: 1x30 }
+      - { series: 'kvnode_move_last_failed{instance="ill"}', values: 0x20 1x9 }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 30m
@@ -71,6 +75,8 @@ tests:
           - { labels: '{alertname="KvNodeShardIsDown", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeSlotsHaveNoShard", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeShardsDiffer", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeSlotsStaySealed", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeMoveHasFailed", instance="ill"}', value: 1 }
     alert_rule_test:
       - alertname: KvNodeIsSlow
         eval_time: 30m
