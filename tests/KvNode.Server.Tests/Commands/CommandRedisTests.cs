@@ -51,7 +51,7 @@ public class CommandRedisTests
     /// <summary>Commands that Redis 7.0 does not have, or only as a Sentinel.</summary>
     private static readonly string[] Own =
     [
-        "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations",
+        "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
         "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|help", "sentinel",

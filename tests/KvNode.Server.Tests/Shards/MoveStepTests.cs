@@ -32,7 +32,7 @@ public sealed class MoveStepTests
     public void WrongArgumentsAreNamed(string arguments, string error)
     {
         var words = $"CLUSTER MIGRATESLOTS {arguments}".Replace("#", Id, StringComparison.Ordinal).Split(' ');
-        Assert.Equal(error, Assert.Throws<IOException>(() => MoveCommands.OrdersOf(Array.ConvertAll(words, Encoding.ASCII.GetBytes))).Message);
+        Assert.Equal(error, Assert.Throws<IOException>(() => MigrationCommands.OrdersOf(Array.ConvertAll(words, Encoding.ASCII.GetBytes))).Message);
     }
 
     [Theory]

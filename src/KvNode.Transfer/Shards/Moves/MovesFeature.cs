@@ -27,7 +27,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     private WriteView? _view;
     private bool _isFlushed;
 
-    public static CommandSpec[] Commands => MoveCommands.Table;
+    public static CommandSpec[] Commands => MigrationCommands.Table;
 
     public static CommandSpec[] NodeCommands => MoveLogCommands.Table;
 

@@ -6,7 +6,7 @@ using KvNode.Transfer.Shards.Records;
 namespace KvNode.Transfer.Shards.Moves;
 
 /// <summary>CLUSTER's subcommands that move slots, as Valkey 9 has them. They work at each member.</summary>
-internal static class MoveCommands
+internal static class MigrationCommands
 {
     private const int IdBytes = 40;
 
