@@ -327,18 +327,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         // Before the driver, which names the peers: what comes from them waits in the mailbox.
         _links.Start(new Sink(this));
         var driver = new RaftDriver(
-            new DriverOptions
-            {
-                Tick = tick,
-                ElectionTimeout = _options.ElectionTimeout,
-                LeaderWait = _options.LeaderWait,
-                Follower = _options.Follower,
-                LogBytesMax = _options.LogBytesMax,
-                ArchivedIndex = _options.ArchivedIndex,
-                CacheBytesMax = _options.UncommittedBytesMax / 2,
-                ApplyInline = _options.ApplyInline,
-                EntryBytesSoft = _options.EntryBytesSoft,
-            },
+            OptionsOfDriver(tick),
             new DriverParts
             {
                 Start = start,
@@ -374,6 +363,19 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         // Last: who sees it may use the rest.
         Volatile.Write(ref _driver, driver);
     }
+
+    private DriverOptions OptionsOfDriver(TimeSpan tick) => new()
+    {
+        Tick = tick,
+        ElectionTimeout = _options.ElectionTimeout,
+        LeaderWait = _options.LeaderWait,
+        Follower = _options.Follower,
+        LogBytesMax = _options.LogBytesMax,
+        ArchivedIndex = _options.ArchivedIndex,
+        CacheBytesMax = _options.UncommittedBytesMax / 2,
+        ApplyInline = _options.ApplyInline,
+        EntryBytesSoft = _options.EntryBytesSoft,
+    };
 
     private CoreOptions OptionsOfCore(ulong node, TimeSpan tick)
     {
