@@ -11,6 +11,8 @@ public sealed class ReadmeTests : IDisposable
     private readonly (string Written, string Used)[] _ports =
         [("4920", $"{Ports.Free()}"), ("4921", $"{Ports.Free()}"), ("4922", $"{Ports.Free()}")];
 
+    private string _path = Environment.GetEnvironmentVariable("PATH") ?? "";
+
     /// <summary>The documents that have transcripts, except the one whose transcripts need other servers.</summary>
     public static TheoryData<string> Documents =>
     [
@@ -28,10 +30,10 @@ public sealed class ReadmeTests : IDisposable
     }
 
     [Fact]
-    public void TheReadmeAndThreePagesHaveTranscripts()
+    public void TheReadmeAndFourPagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/operation.md"];
+        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/operation.md", "docs/shards.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
     }
 
@@ -44,6 +46,12 @@ public sealed class ReadmeTests : IDisposable
         File.CreateSymbolicLink(_directory.Sub("run.sh"), Path.Combine(Repository.Root, "run.sh"));
         File.CreateSymbolicLink(_directory.Sub("artifacts"), Path.Combine(Repository.Root, "artifacts"));
         var blocks = ReadTranscripts(Path.Combine(Repository.Root, document));
+        if (blocks.Exists(static block => block.Steps.Any(static step => step.Command.StartsWith("valkey-cli ", StringComparison.Ordinal))))
+        {
+            // Valkey's directory has a redis-cli too, so it comes last.
+            _path += ":" + Path.GetDirectoryName(RedisProcess.ProgramOf(Oracle.Valkey9));
+        }
+
         foreach (var block in blocks)
         {
             foreach (var step in block.Steps)
@@ -138,8 +146,10 @@ public sealed class ReadmeTests : IDisposable
         WorkingDirectory = _directory.Path,
         Environment = new Dictionary<string, string>(StringComparer.Ordinal)
         {
-            // redis-cli prints as on a terminal, and a node that is given no address takes our port.
+            // redis-cli prints as on a terminal without colors, and a node that is given no address takes our port.
             ["FAKETTY"] = "1",
+            ["TERM"] = "dumb",
+            ["PATH"] = _path,
             ["KVNODE_ADDR"] = $"127.0.0.1:{_ports[0].Used}",
         },
     });
