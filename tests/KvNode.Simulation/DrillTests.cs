@@ -8,9 +8,11 @@ public sealed class DrillTests
     private static readonly int Seeds =
         int.TryParse(Environment.GetEnvironmentVariable("KVNODE_DRILL_SEEDS"), out var given) ? given : 10;
 
-    /// <summary>The bugs that cost only time, and the drill that finds each.</summary>
+    /// <summary>Bugs about time, and the drill that finds each. Storms find those of leases too, but need a thousand seeds.</summary>
     internal static Dictionary<Bug, string> Bugs { get; } = new()
     {
+        [Bug.GoneEndsLease] = "a firewall refuses for a leader with a lease",
+        [Bug.WaivesTheLeadersLease] = "the leader is killed, and one member has leases",
         [Bug.WaitsForTheGone] = "the leader is killed",
         [Bug.AllCampaignAtOnce] = "the leader is killed",
         [Bug.YieldsForEver] = "a follower hears nobody, and the leader is killed",
