@@ -8,7 +8,23 @@ public sealed class RestoreCrashTests : IDisposable
 {
     private readonly RecordedRelease _release = new(RecordedRelease.Second);
 
-    private string From => Directory.GetDirectories(_release["stopped/snapshots"])[0];
+    /// <summary>Makes an archive whose entries must be replayed: a key that is in its backup is deleted later.</summary>
+    public RestoreCrashTests()
+    {
+        using (var before = _release.Start("stopped"))
+        using (var writer = before.Connect())
+        {
+            Assert.Equal("+OK", writer.Text("SET", "deleted later", "1"));
+        }
+
+        using var node = _release.Start("stopped", "--backup-to", From);
+        Waiting.Until(() => Directory.Exists(From) && Directory.GetFiles(From, "*.bin", SearchOption.AllDirectories).Length > 0, "there is no full backup");
+        using var client = node.Connect();
+        Assert.Equal(":1", client.Text("DEL", "deleted later"));
+        Assert.Equal(ExitCodes.Success, node.Terminate());
+    }
+
+    private string From => _release["archive"];
 
     public void Dispose() => _release.Dispose();
 
@@ -56,7 +72,9 @@ public sealed class RestoreCrashTests : IDisposable
         var cuts = Enumerable.Range(begin, journal.Records.Count - begin + 1).Where(cut => journal.Records[cut - 1].Kind
             is JournalKind.Create or JournalKind.Rename or JournalKind.Unlink or JournalKind.SyncEnd).ToArray();
         Assert.InRange(cuts.Length, 20, 200);
-        foreach (var cut in cuts)
+
+        // A short run takes the first and last steps, and a quarter of the others.
+        foreach (var cut in cuts.Where((_, i) => Soak.IsOn || i < 4 || i >= cuts.Length - 3 || random.Next(4) == 0))
         {
             // The first mode is a kill, the others are power failures.
             LossMode[] modes = [LossMode.NothingLost, LossMode.AllLost, LossMode.Sectors];

@@ -68,7 +68,7 @@ public sealed class ClusterRestore
         NodeIdentity.Delete(FileDisk.OpenOrCreate(dataDirectory));
         var log = FileDisk.OpenOrCreate(WalFormat.Folder(logDirectory));
 
-        // What a crash leaves must still be a log, so the newest files go first.
+        // The newest files go first, so that a crash leaves a log that can be read.
         var names = Directory.GetFiles(log.Location);
         Array.Sort(names, StringComparer.Ordinal);
         for (var i = names.Length - 1; i >= 0; i--)

@@ -10,7 +10,7 @@ internal interface IRestoreSource : IDisposable
     RestorePlan Verify();
 }
 
-/// <summary>What a restore will apply. All of it has been verified.</summary>
+/// <summary>The backup and the entries that a restore will apply. All have been verified.</summary>
 internal sealed record RestorePlan(VerifiedBackup Backup)
 {
     /// <summary>The last entry of the restored state.</summary>
