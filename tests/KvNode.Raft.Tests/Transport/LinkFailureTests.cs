@@ -50,7 +50,7 @@ public sealed class LinkFailureTests
         TestNode.Join(one, two);
         await one.WhenCalledByAsync(two);
         await two.WhenCalledByAsync(one);
-        var before = one.Sink.All.Count();
+        var before = one.Sink.All.Count;
         firewall.Drops = true;
 
         _ = await one.Sink.WaitAsync<Told.Connected>(from: before);

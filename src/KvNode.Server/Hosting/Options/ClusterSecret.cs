@@ -49,7 +49,7 @@ internal sealed record ClusterSecret(byte[][] Forms, int Count)
     private static bool IsSecretByItself(string line) =>
         TooShort(Encoding.UTF8.GetByteCount(line)) is null && !Array.Exists(CommentStarts, start => line.StartsWith(start, StringComparison.Ordinal));
 
-    private static byte[][] Distinct(byte[][] forms) => [.. forms.DistinctBy(Convert.ToBase64String)];
+    private static byte[][] Distinct(byte[][] forms) => [.. forms.DistinctBy(static form => Convert.ToBase64String(form), StringComparer.Ordinal)];
 
     private static byte[] Join(string[] lines, byte[] otherwise) =>
         Encoding.UTF8.GetBytes(string.Join('\n', lines)) is { Length: >= SecretRing.SecretBytesMin } joined ? joined : otherwise;
