@@ -4,7 +4,6 @@ using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
-using KvNode.Transfer.Shards;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves;
 using KvNode.Transfer.Shards.Records;
@@ -30,7 +29,6 @@ internal static class TransferFeatures
         Feature.Of<MirrorsFeature>(),
         Feature.Of<RecordsFeature>(),
         Feature.Of<MovesFeature>(),
-        Feature.Of<ShardsFeature>(),
         Feature.Of<CopyFeature>(),
     ];
 

@@ -157,6 +157,13 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         EndSteps(view, steps);
     }
 
+    public void Leave(WriteView view)
+    {
+        var steps = BeginSteps(view);
+        steps.Leave();
+        EndSteps(view, steps);
+    }
+
     public void TakeExpired(WriteView view)
     {
     }

@@ -18,4 +18,7 @@ internal interface IMoves
 
     /// <summary>The slots have become foreign without a move, and their keys must go. The apply thread's.</summary>
     void Trim(WriteView view, SlotSet slots);
+
+    /// <summary>The shard is about to leave the others. Its moves end, and a later import deletes the keys that it hides from now on. The apply thread's.</summary>
+    void Leave(WriteView view);
 }

@@ -70,7 +70,7 @@ internal static class RecordSteps
 
         if (Decode(cx.Args[1]).Contains(own.Id))
         {
-            cx.State.Records.Change(cx.Db, map.Alone(), SlotTable.NoneServed);
+            GiveUpAll(ref cx, map.Alone());
             return null;
         }
 
@@ -169,10 +169,16 @@ internal static class RecordSteps
             : null;
         if (refusal is null)
         {
-            cx.State.Records.Change(cx.Db, map.Alone() with { Replaced = reason == LeaveReason.Replaced ? map.Replaced.Add(own.Id) : map.Replaced }, SlotTable.NoneServed);
+            GiveUpAll(ref cx, map.Alone() with { Replaced = reason == LeaveReason.Replaced ? map.Replaced.Add(own.Id) : map.Replaced });
         }
 
         return refusal;
+    }
+
+    private static void GiveUpAll(ref WriteContext cx, ShardMap alone)
+    {
+        cx.State.Records.Moves?.Leave(cx.Db);
+        cx.State.Records.Change(cx.Db, alone, SlotTable.NoneServed);
     }
 
     private static string? RaiseLife(ref WriteContext cx, ShardMap map)

@@ -89,7 +89,8 @@ internal sealed record Import(ulong Source, long Attempt, long Job, SlotSet Slot
 /// <summary>The foreign slots that may still have keys here.</summary>
 /// <param name="Slots">TRIM deletes their keys. No import and no command may serve them before.</param>
 /// <param name="Version">Grows when slots are added, so that a walk that began earlier does not count for them.</param>
-/// <param name="Kept">They were sealed when their target was forgotten. Their keys may be the only copy, and stay until an import needs the place.</param>
+/// <param name="Kept">They were sealed when their target was lost, or served when this shard left the others. Their keys may be the only copy,
+/// and stay until an import needs the place.</param>
 internal sealed record Leftovers(SlotSet Slots, long Version, SlotSet Kept)
 {
     public static Leftovers None { get; } = new(SlotSet.Empty, Version: 0, SlotSet.Empty);

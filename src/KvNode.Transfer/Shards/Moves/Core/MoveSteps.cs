@@ -169,15 +169,14 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
 
     /// <summary>The log may be older than what the others have seen of this shard, so all moves end. The shard must serve nothing until it has sent
     /// DROP to the others, and has given up what their records claim.</summary>
-    public void Recover()
+    public void Recover() => EndAll("the shard was recovered or restored");
+
+    /// <summary>The shard leaves the others. All moves end, so that no late step gives it slots again. The keys of its slots are kept.</summary>
+    public void Leave()
     {
-        const string Reason = "the shard was recovered or restored";
-        DropImport(ImportStatus.Dropped, Reason);
-        foreach (var job in State.Jobs.FindAll(static job => job.Phase < JobPhase.Trimming))
-        {
-            Table = job.Phase == JobPhase.Sealed ? Table.With(job.Slots, SlotState.Served) : Table;
-            Put(job with { Phase = JobPhase.Failed, Message = Reason });
-        }
+        EndAll("the shard has left the others");
+        Keep(Table.SlotsIn(SlotState.Served));
+        Table = SlotTable.NoneServed;
     }
 
     /// <summary>These slots have become foreign, and TRIM shall delete their keys.</summary>
@@ -196,6 +195,18 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
         return import.Offset == take.Offset;
     }
 
+    private void EndAll(string reason)
+    {
+        DropImport(ImportStatus.Dropped, reason);
+        foreach (var job in State.Jobs.FindAll(static job => job.Phase < JobPhase.Trimming))
+        {
+            Table = job.Phase == JobPhase.Sealed ? Table.With(job.Slots, SlotState.Served) : Table;
+            Put(job with { Phase = JobPhase.Failed, Message = reason });
+        }
+    }
+
+    private void Keep(SlotSet slots) => State = State with { Leftovers = State.Leftovers with { Kept = State.Leftovers.Kept.Union(slots) } };
+
     /// <summary>Only a decision ends the seal.</summary>
     private bool Unseal(MoveJob job, SourceStep.End end)
     {
@@ -213,7 +224,7 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
             case Decision.Lost:
                 // The target may have acknowledged writes. So only the operator can say that the keys here are good enough.
                 Table = Table.With(job.Slots, SlotState.Foreign);
-                State = State with { Leftovers = State.Leftovers with { Kept = State.Leftovers.Kept.Union(job.Slots) } };
+                Keep(job.Slots);
                 Put(job with
                 {
                     Phase = JobPhase.Failed,

@@ -1,0 +1,70 @@
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Testing;
+using KvNode.Transfer.Shards.Moves;
+using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Transfer.Shards.Records;
+using Xunit;
+
+namespace KvNode.Server.Tests.Shards;
+
+/// <summary>The log of a shard that learns that the others have forgotten it. Steps of its moves may be on their way to that log.</summary>
+public sealed class ShardLeavingTests : IDisposable
+{
+    private const ulong Own = 5;
+    private const ulong Other = 6;
+
+    private readonly TempDirectory _directory = new("leaving");
+    private readonly CopyNode _node;
+
+    public ShardLeavingTests()
+    {
+        _node = new CopyNode(_directory.Sub("node"));
+        Admit();
+        _ = _node.Run("SET {h} old", $"MOVE.ADD {ShardMember.TextOf(Other, isShard: true)} {SlotNode.Slot}", "MOVE.BEGIN 1 0");
+    }
+
+    private long Attempt => _node.Node.State.Moves.State.Jobs[0].Attempt;
+
+    private SlotTable Table => SlotTable.Of(_node.Store)!;
+
+    public void Dispose()
+    {
+        _node.Dispose();
+        _directory.Dispose();
+    }
+
+    [Theory]
+    [InlineData("SHARD.LEAVE 5 1")]
+    [InlineData("SHARD.LEARN 5")]
+    public void ALateEndOfAHandOverServesNoSlot(string leave)
+    {
+        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", leave, $"MOVE.END 1 {Attempt} {(int)Decision.Dropped} 0 late");
+        Assert.StartsWith("-CLUSTERDOWN", _node.Run("SET {h} new"), StringComparison.Ordinal);
+        Assert.Equal(JobPhase.Failed, _node.Node.State.Moves.State.Jobs[0].Phase);
+    }
+
+    [Fact]
+    public void ALateTakeServesNoSlot()
+    {
+        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", $"MOVE.END 1 {Attempt} {(int)Decision.Taken} 0 taken", "MOVE.TRIMMED 1", $"MOVE.OPEN {Other} 9 1 {SlotNode.Slot}");
+        Assert.Equal(SlotState.Imported, Table[SlotNode.Slot]);
+        _ = _node.Run("SHARD.LEAVE 5 1", $"MOVE.TAKE {Other} 9 0 1 1 1");
+        Assert.True(Table.Served.IsEmpty);
+    }
+
+    [Fact]
+    public void ALaterImportWaitsUntilTheHiddenKeysAreDeleted()
+    {
+        _ = _node.Run("MOVE.CANCEL", "SHARD.LEAVE 5 1");
+        _node.Restart();
+        Admit();
+        _ = _node.Run($"MOVE.OPEN {Other} 9 1 {SlotNode.Slot}");
+        Assert.Equal((SlotState.Foreign, $"{SlotNode.Slot}"), (Table[SlotNode.Slot], $"{_node.Node.State.Moves.State.Leftovers.Slots}"));
+    }
+
+    private static byte[] RecordOf(ulong shard) =>
+        new ShardRecord(shard, Cluster: shard) { Leader = shard, Members = [new ShardMember(shard, $"h:{shard}", IsReachable: true)] }.Encode();
+
+    private void Admit() => Assert.Equal("+OK\r\n", _node.Apply(CommandArgs.Encode(Wire.Bytes("SHARD.ADMIT"), RecordOf(Own), RecordOf(Other))));
+}
