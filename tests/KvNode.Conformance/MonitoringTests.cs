@@ -32,9 +32,7 @@ public sealed partial class MonitoringTests(NodeFixture fixture) : IClassFixture
         using RespClient admin = connect(), client = connect();
         _ = Run(admin, $"FLUSHALL; SET s x; {User}; CONFIG RESETSTAT");
         Array.ForEach(dialog.Split("; "), command => Run(client, command));
-
-        // A node runs an EXISTS to catch up before it calls a password wrong.
-        return Counters(admin).Where(static line => !line.StartsWith("cmdstat_exists", StringComparison.Ordinal));
+        return Counters(admin);
     });
 
     [Fact]

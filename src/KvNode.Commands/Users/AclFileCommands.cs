@@ -57,7 +57,7 @@ internal static class AclFileCommands
         }
 
         // A follower that sends reads to the leader saves the users that it has: cluster clients ask every node.
-        if (await cx.RunAsync("EXISTS"u8.ToArray(), []) is [(byte)'-', ..] failure
+        if (await cx.RunAsync(BarrierCommand.Name) is [(byte)'-', ..] failure
             && !failure.AsSpan().StartsWith("-MOVED "u8) && !failure.AsSpan().StartsWith("-TRY "u8))
         {
             cx.Reply.Raw(failure);

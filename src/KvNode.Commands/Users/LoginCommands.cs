@@ -34,7 +34,7 @@ internal static class LoginCommands
         await Task.Delay(CommandLimits.FailedLoginMilliseconds, cx.Gone);
 
         // This node may be behind, and the user new. It is not once it has read what is newest.
-        _ = await cx.RunAsync("EXISTS"u8.ToArray(), []);
+        _ = await cx.RunAsync(BarrierCommand.Name);
         if (cx.Connection.TryLogin(name, password))
         {
             return true;

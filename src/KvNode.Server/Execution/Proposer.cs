@@ -171,7 +171,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Moves the state's clock to the present time.</summary>
     /// <param name="sink">Gets a number when it has moved, else an error.</param>
-    public void MoveClock(IReplySink sink) => AddLoneRead(sink, "*2\r\n$6\r\nEXISTS\r\n$0\r\n\r\n"u8, needsClock: true);
+    public void MoveClock(IReplySink sink) => AddLoneRead(sink, BarrierCommand.Raw, needsClock: true);
 
     /// <summary>The batch costs nothing more: it is over. Before its clients hear of it, so that their next commands find room.</summary>
     public void End(CommandBatch batch, ProposalOutcome outcome)

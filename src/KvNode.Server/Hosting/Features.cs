@@ -26,7 +26,7 @@ internal static class Features
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,
-        Feature.Of(TransactionCommands.Table, PubSubCommands.Table),
+        Feature.Of(TransactionCommands.Table, PubSubCommands.Table) with { NodeCommands = BarrierCommand.OfNodes },
         Feature.Of<ScriptRunner>(),
         Feature.Of(ConnectionCommands.Table),
         Feature.Of<UserDirectory>(),

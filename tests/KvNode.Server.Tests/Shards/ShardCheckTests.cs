@@ -155,6 +155,18 @@ public sealed class ShardCheckTests : IDisposable
         Assert.Equal(":1\r\n$-1\r\n:2\r\n+OK\r\n:0\r\n", Ask("PDEL *", "RANDOMKEY", "DBSIZE", "FLUSHALL", "DBSIZE"));
     }
 
+    [Theory]
+    [InlineData("*0\r\n", "KEYS *")]
+    [InlineData("+OK\r\n", "WATCH {h}")]
+    [InlineData("+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n", "MULTI", "GET {h}", "EXEC")]
+    public void AReadMovesTheClockWhateverSlotsAreServed(string replies, params string[] lines)
+    {
+        _shard.Set(SlotTable.NoneServed.With(SlotSet.Of(Slot, Slot), SlotState.Served));
+        _ = Ask("SET {h} 1 PX 100");
+        (_shard.Node.TimeMs, _shard.Node.PresentMs) = (1000, 1000);
+        Assert.Equal(replies, Ask(lines));
+    }
+
     [Fact]
     public void NoRangeTombstoneTakesAHiddenKey()
     {
