@@ -38,6 +38,9 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     public bool IsCluster { get; private set; }
 
+    /// <summary>It is a KvNode that has met other shards.</summary>
+    public bool IsShard { get; private set; }
+
     /// <summary>The user may call all that <see cref="Locate"/> and <see cref="Dump"/> need.</summary>
     public bool IsReadable { get; private set; }
 
@@ -66,6 +69,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
         IsKvNode = info.Field("kvnode_version") is not null;
         IsCluster = !IsKvNode && info.Field("cluster_enabled") == "1";
+        IsShard = IsKvNode && info.Field("shard_id") is not null;
         Offset = NumberOf(info.Field("master_repl_offset"));
         if (IsKvNode && info.Field("master_sync_in_progress") is not null)
         {

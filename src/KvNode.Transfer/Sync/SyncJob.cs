@@ -197,6 +197,10 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         {
             progress.Say("the target loses the keys of a slot that moves, because the source's user lacks one of EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID");
         }
+        else if (source.IsShard)
+        {
+            progress.Say("the target loses the keys of a slot that moves, because the source is a shard of KvNode: move no slots until the copy has ended");
+        }
 
         return source;
     }
