@@ -8,8 +8,8 @@ internal static partial class ArchiveLog
     [LoggerMessage(5000, LogLevel.Information, "Archiving to {History}, from entry {Index} on")]
     public static partial void Archiving(ILogger logger, string history, ulong index);
 
-    [LoggerMessage(5001, LogLevel.Information, "Archived a full backup of entry {Index}: {Keys} keys, {Bytes} bytes, {Milliseconds} ms")]
-    public static partial void BackupWritten(ILogger logger, ulong index, long keys, long bytes, long milliseconds);
+    [LoggerMessage(5001, LogLevel.Information, "Archived a full backup of entry {Index}: {Records} records, {Bytes} bytes, {Milliseconds} ms")]
+    public static partial void BackupWritten(ILogger logger, ulong index, long records, long bytes, long milliseconds);
 
     [LoggerMessage(5002, LogLevel.Warning, "The archive is not up to date: {Problem}")]
     public static partial void Troubled(ILogger logger, string problem);
@@ -28,4 +28,7 @@ internal static partial class ArchiveLog
 
     [LoggerMessage(5007, LogLevel.Warning, "The node stops without archiving its last entries: {Problem}")]
     public static partial void LastSegmentMissing(ILogger logger, string problem);
+
+    [LoggerMessage(5008, LogLevel.Warning, "{Name} has vanished or is damaged. Is its disk mounted? The archive goes on from the objects that are there")]
+    public static partial void Vanished(ILogger logger, string name);
 }

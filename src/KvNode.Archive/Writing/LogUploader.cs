@@ -46,6 +46,11 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
     {
         try
         {
+            if (leads && _run is { } known && !IsUnchanged(known))
+            {
+                _run = null;
+            }
+
             if ((_run ??= TryResume(leads)) is not { } run)
             {
                 return false;
@@ -71,6 +76,18 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             _run = null;
             throw;
         }
+    }
+
+    /// <summary>A disk that is unmounted for a while takes every write, and none of them is there afterwards.</summary>
+    private bool IsUnchanged(SegmentRun run)
+    {
+        var end = UnlessDamaged(() => LogEnd.TryRead(store, run.History));
+        if (end is null)
+        {
+            ArchiveLog.Vanished(log, $"{store.Location}/{LogEnd.NameIn(run.History)}");
+        }
+
+        return end == run.End;
     }
 
     /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>

@@ -166,6 +166,31 @@ public sealed class ArchiverTests
         Assert.Equal(7UL, Archived.RangeAtEnd().Last);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ADiskThatWasUnmountedForSecondsHasTheNewestStateAtOnce(bool isLogGone)
+    {
+        var leader = Lead();
+        leader.Work();
+        _node.Write(3);
+        leader.Work();
+        var mounted = _store.Objects.ToList();
+        _store.Objects.Clear();
+        _node.Write(3);
+        leader.Work();
+        Assert.Equal(7UL, Archived.RangeAtEnd().Last);
+        Assert.NotNull(Archived.Label);
+
+        _store.Objects.Clear();
+        mounted.ForEach(pair => _store.Objects.Add(pair.Key, pair.Value));
+        _node.BeforeFirst = isLogGone ? _node.Log[^1].Id : default;
+        _node.Write(3);
+        leader.Work();
+        Assert.Equal(10UL, Archived.RangeAtEnd().Last);
+        Assert.Equal(isLogGone ? 5 : 10, RequireRightStates(Archived));
+    }
+
     /// <summary>A power failure at a low durability level, or a data directory that was put back, loses committed entries.</summary>
     [Theory]
     [InlineData(0, 2)]
