@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using KvNode.Testing;
 
 namespace KvNode.Conformance;
@@ -63,6 +65,44 @@ public sealed class BackupToolTests : IDisposable
         Assert.Equal("+OK", _client.Text("FLUSHALL"));
         Assert.Equal(ExitCodes.Success, _node.Terminate());
         idle.ForEach(static client => client.Dispose());
+    }
+
+    [Theory]
+    [InlineData("mkfifo")]
+    [InlineData("ln", "-s", "elsewhere")]
+    public void APipeOrALinkIsNotReplaced(string program, params string[] flags)
+    {
+        _ = Tool.RunOk(program, [.. flags, Target]);
+        Assert.Contains("no name of a regular file", Fetch($"127.0.0.1:{_node.Port}").Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task AToolThatIsEndedLeavesNoDraft()
+    {
+        const string Script = "\"$0\" backup \"$1\" \"$2\" & until ls \"$2\".*.draft; do sleep 0.05; done; kill $!; wait";
+        using var server = new TcpListener(IPAddress.Loopback, 0);
+        server.Start();
+        var tool = Task.Run(() => Tool.RunOk("bash", ["-c", Script, Repository.NodeBinary, $"{server.LocalEndpoint}", Target]));
+
+        // This server answers the login, and sends no backup.
+        using var connection = await server.AcceptSocketAsync(TestContext.Current.CancellationToken);
+        _ = connection.Send("+PONG\r\n"u8);
+        _ = await tool;
+        Assert.Empty(Directory.GetFiles(_directory.Path));
+    }
+
+    [Fact]
+    public void ItWarnsOfAFollowerThatCannotCatchUpWhateverItsReadsDo()
+    {
+        Assert.Equal("+OK", _client.Text("FLUSHALL"));
+        using var follower = NodeProcess.Start(
+            _directory.Sub("follower"), "--join", $"127.0.0.1:{_node.Port}", "--consistency", "low", "--follower", "moved");
+        _ = follower.LogWith("is a voter");
+        Assert.Contains(
+            Enumerable.Range(0, 20).Select(_ => Fetch($"127.0.0.1:{follower.Port}").Text),
+            static text => text.Contains(" 0 keys", StringComparison.Ordinal) && !text.Contains("WARNING", StringComparison.Ordinal));
+        _node.Freeze();
+        Assert.Contains("WARNING", Fetch($"127.0.0.1:{follower.Port}").Text, StringComparison.Ordinal);
     }
 
     private ToolResult Fetch(string address) => Tool.Run(Repository.NodeBinary, ["backup", address, Target]);

@@ -95,6 +95,29 @@ public sealed class LogToolTests : IDisposable
         _ = late.LogWith($"kvnode restore FROM --before-entry {index}");
     }
 
+    [Fact]
+    public void ItEndsWithItsReaderAndGoesOnBehindEntriesThatTheNodeGivesUp()
+    {
+        using var node = NodeProcess.Start(Data, "--wal-segment-size", "1mb");
+        using var client = node.Connect();
+        for (var i = 0; i < 20; i++)
+        {
+            Assert.Equal("+OK", client.Text("SET", $"key{i}", new string('v', 300_000)));
+        }
+
+        Assert.Equal("+OK", client.Text("SET", "last", 1));
+        Assert.Equal("", ListInto("head -c 1").Errors);
+
+        // The full pipe holds the tool in the log's first file.
+        var result = ListInto(
+            $"read -r; first=$(ls \"$1\"/wal/*.wal | sed -n 2p); redis-cli -p {node.Port} RAFTSHRINKLOG; while [ -e \"$first\" ]; do sleep 0.1; done; cut -c 1-80");
+        Assert.Matches("entries [0-9]+ to [0-9]+ are missing", result.Errors);
+        Assert.Contains("SET \"last\"", result.Text, StringComparison.Ordinal);
+
+        ToolResult ListInto(string reader) =>
+            Tool.RunOk("bash", ["-c", $"set -o pipefail; \"$0\" log \"$1\" --values | {{ {reader}; }}", Repository.NodeBinary, Data]);
+    }
+
     [Theory]
     [InlineData(ExitCodes.NoInput, "neither an archive nor")]
     [InlineData(ExitCodes.Usage, "no command 'FLUSHAL'", "--command", "FLUSHAL")]

@@ -19,7 +19,7 @@ public sealed partial class NativeConstantTests
     private static readonly string[] Headers =
     [
         "errno.h", "fcntl.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
-        "sys/stat.h", "sys/syscall.h", LmdbHeader,
+        "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h", LmdbHeader,
     ];
 
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>

@@ -22,7 +22,7 @@ internal static class Histories
         var ids = In(store);
         if (ids.Count == 0)
         {
-            throw new FileNotFoundException($"{store.Location} has no archive");
+            throw new FileNotFoundException($"{store.Location} has no archive{HintForHistory(store)}");
         }
 
         var named = ids.FindAll(id => $"{id}" == name) is [_] exact ? exact : ids.FindAll(id => $"{id}".StartsWith(name ?? "", StringComparison.Ordinal));
@@ -43,6 +43,11 @@ internal static class Histories
             && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs);
         return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
     }
+
+    /// <summary>The end of a message for a person who has named a history's own folder; empty for any other location.</summary>
+    public static string HintForHistory(IObjectStore store) => HistoryId.TryParse(Path.GetFileName(store.Location.TrimEnd('/'))) is { } id
+        ? $". For one history, name the folder above it and add --history {id}"
+        : "";
 
     /// <summary>For people: one line.</summary>
     public static string Describe(History history) =>

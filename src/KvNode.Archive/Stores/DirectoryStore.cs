@@ -64,6 +64,18 @@ internal sealed class DirectoryStore(string directory, bool keepsReserve = true)
         }
     }
 
+    /// <summary>For a process that ends at once, while another thread may be writing the object.</summary>
+    public void DeleteDraftsOf(string name)
+    {
+        foreach (var draft in Directory.GetFiles(Location, "*" + DraftEnding))
+        {
+            if (draft.StartsWith(PathOf(name) + ".", StringComparison.Ordinal))
+            {
+                File.Delete(draft);
+            }
+        }
+    }
+
     public void Dispose()
     {
     }

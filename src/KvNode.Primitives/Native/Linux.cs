@@ -26,6 +26,7 @@ public static class Linux
     public const int O_CREAT = 0x40;
     public const int O_CLOEXEC = 0x80000;
     public const int AT_FDCWD = -100;
+    public const int AT_SYMLINK_NOFOLLOW = 0x100;
     public const int AT_EMPTY_PATH = 0x1000;
     public const int F_SETSIG = 10;
     public const int F_SETLEASE = 1024;
@@ -40,7 +41,10 @@ public static class Linux
     public const uint S_IRGRP = 0x20;
     public const uint S_IROTH = 4;
     public const uint S_IRWXO = 7;
+    public const uint S_IFMT = 0xF000;
+    public const uint S_IFREG = 0x8000;
 
+    public const uint STATX_TYPE = 1;
     public const uint STATX_NLINK = 4;
     public const uint STATX_UID = 8;
     public const uint STATX_GID = 0x10;
@@ -48,6 +52,7 @@ public static class Linux
     public const int offsetof_statx__stx_nlink = 16;
     public const int offsetof_statx__stx_uid = 20;
     public const int offsetof_statx__stx_gid = 24;
+    public const int offsetof_statx__stx_mode = 28;
 
     public const int PROT_READ = 1;
     public const int PROT_WRITE = 2;
@@ -66,6 +71,12 @@ public static class Linux
     public const int FUTEX_WAKE_PRIVATE = 129;
     public const int sizeof_timespec = 16;
     public const int offsetof_timespec__tv_nsec = 8;
+
+    public const int STDOUT_FILENO = 1;
+    public const int POLLERR = 8;
+    public const int POLLHUP = 0x10;
+    public const int sizeof_pollfd = 8;
+    public const int offsetof_pollfd__revents = 6;
 
     public const int EPOLL_CLOEXEC = 0x80000;
     public const int EPOLL_CTL_ADD = 1;

@@ -123,16 +123,26 @@ public sealed partial class RaftEngine
     public bool IsLastLeader => _driver is { View.IsLastLeader: true };
 
     /// <inheritdoc/>
-    public async Task CatchUpAsync(ReadLevel level)
+    public Task CatchUpAsync(ReadLevel level) => TryCatchUpAsync(level);
+
+    /// <inheritdoc cref="CatchUpAsync"/>
+    /// <returns>False: it has ended early, so the node may lack acknowledged writes.</returns>
+    public async Task<bool> TryCatchUpAsync(ReadLevel level)
     {
-        if (CanReadLocally(level) || !CanCatchUp)
+        if (CanReadLocally(level))
         {
-            return;
+            return true;
+        }
+
+        if (!CanCatchUp)
+        {
+            return false;
         }
 
         var barrier = new Barrier { IsOptional = true };
         Propose(barrier);
-        Task caughtUp = barrier.WaitAsync(this);
+        var outcome = barrier.WaitAsync(this);
+        Task caughtUp = outcome;
         for (var polls = 0; polls < CatchUpPollsMax && !caughtUp.IsCompleted && CanCatchUp; polls++)
         {
             await caughtUp.WaitAsync(CatchUpPoll).ConfigureAwait(ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing);
@@ -141,7 +151,10 @@ public sealed partial class RaftEngine
         if (!caughtUp.IsCompleted)
         {
             _overdueBarrier = caughtUp;
+            return false;
         }
+
+        return (await outcome).Ok;
     }
 
     private bool CanCatchUp => _driver is { View.Leader: not 0 } driver && !driver.CatchUp.IsLoading(Now())

@@ -1,10 +1,13 @@
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>RAFTBACKUP sends a <c>state.bin</c> as a series of strings. Then <c>+OK</c> or an error follows, and the connection ends.</summary>
+/// <summary>RAFTBACKUP sends a <c>state.bin</c> as a series of strings. Then <c>+OK</c> or an error follows, and the connection ends.
+/// <c>+STALE</c> stands for <c>+OK</c> when the node could not confirm that it has all acknowledged writes.</summary>
 internal static class BackupCommand
 {
     private const int PieceBytes = 256 * 1024;
@@ -36,8 +39,12 @@ internal static class BackupCommand
             }
             else
             {
+                // The level of the client's reads may promise less than a backup does.
+                var isCurrent = node.Part<RaftEngine>() is { } engine && await engine.TryCatchUpAsync(ReadLevel.Linearizable);
+
                 // Reading the store may wait for the disk.
-                await Task.Factory.StartNew(() => Send(connection, node, reply), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                await Task.Factory.StartNew(
+                    () => Send(connection, node, isCurrent, reply), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             }
         }
         finally
@@ -49,7 +56,7 @@ internal static class BackupCommand
     }
 
     /// <param name="reply">Holds the last reply afterwards.</param>
-    private static void Send(IHandedConnection connection, INodeControl node, RespWriter reply)
+    private static void Send(IHandedConnection connection, INodeControl node, bool isCurrent, RespWriter reply)
     {
         try
         {
@@ -67,7 +74,7 @@ internal static class BackupCommand
                 }
             }
 
-            reply.Ok();
+            reply.Raw(isCurrent ? "+OK\r\n"u8 : "+STALE\r\n"u8);
         }
         catch (IOException e)
         {

@@ -1,7 +1,9 @@
+using System.Runtime.InteropServices;
 using KvNode.Archive;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Types;
+using KvNode.Native;
 using KvNode.Protocol.Client;
 using KvNode.Storage.Snapshots;
 
@@ -14,15 +16,18 @@ internal static class BackupTool
     public static int Run(ServerAddress server, string file, TextWriter output)
     {
         var path = Path.GetFullPath(file);
-        if (Directory.Exists(path) || Path.GetFileName(path).Length == 0 || file == "-")
+
+        // The rename would replace a device, a pipe or a link such as /dev/stdout.
+        if (ToolOutput.IsSpecial(path) || Path.GetFileName(path).Length == 0 || file == "-")
         {
-            throw new IOException($"'{file}' is no name of a file");
+            throw new IOException($"'{file}' is no name of a regular file");
         }
 
         CheckTool.RequireDirectory(Path.GetDirectoryName(path)!);
         using var client = RespClient.Open(server);
-        var hasLeader = !client.Ask("RAFTLEADER").IsNull;
         using var folder = new DirectoryStore(Path.GetDirectoryName(path)!);
+        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, DeleteDraft);
+        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, DeleteDraft);
         using var draft = folder.Create(Path.GetFileName(path));
         client.Send("RAFTBACKUP");
         using var pieces = new Pieces(client, server, draft);
@@ -36,12 +41,14 @@ internal static class BackupTool
         pieces.CopyTo(Stream.Null);
         draft.Commit();
         output.WriteLine($"{file}: {keys} keys in {pieces.Bytes} bytes, after entry {snapshot.Header.Index} of {Moment.Text(snapshot.Header.ClockMs)}");
-        if (!hasLeader)
+        if (!pieces.IsCurrent)
         {
-            output.WriteLine($"WARNING: {server} knows no leader. The backup may lack the newest writes");
+            output.WriteLine($"WARNING: {server} has no leader or is behind it. The backup may lack the newest writes");
         }
 
         return ExitCodes.Ok;
+
+        void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
     }
 
     /// <summary>The replies to RAFTBACKUP as one stream. Each piece also goes to the file.</summary>
@@ -52,12 +59,16 @@ internal static class BackupTool
 
         public long Bytes { get; private set; }
 
+        /// <summary>The node had each acknowledged write. Known at the end.</summary>
+        public bool IsCurrent { get; private set; }
+
         public override int Read(byte[] buffer, int offset, int count)
         {
             while (_rest.IsEmpty && !_hasEnded)
             {
                 var reply = Receive();
                 _hasEnded = reply.Type != '$';
+                IsCurrent = _hasEnded && reply.ToString() == "OK";
                 _rest = _hasEnded ? default : reply.Text;
                 file.Write(_rest.Span);
                 Bytes += _rest.Length;

@@ -2,6 +2,7 @@ using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Native;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -12,6 +13,7 @@ namespace KvNode.Server.Hosting;
 internal sealed class LogTool : IDisposable
 {
     private const int HeldBytesMax = 64 * 1024;
+    private const int HeldMillisecondsMax = 100;
 
     private readonly LogQuery _query;
     private readonly Stream _output;
@@ -20,6 +22,7 @@ internal sealed class LogTool : IDisposable
     private readonly BatchLines _lines;
     private readonly LogBrowser _browser = new();
     private (ulong First, ulong Last) _read;
+    private long _flushedMs;
 
     public LogTool(LogQuery query, Stream output, TextWriter notes)
     {
@@ -40,6 +43,10 @@ internal sealed class LogTool : IDisposable
             {
                 ListArchive();
             }
+        }
+        catch (OperationCanceledException) when (ToolOutput.HasLostReader())
+        {
+            return ExitCodes.Ok;
         }
         finally
         {
@@ -66,7 +73,8 @@ internal sealed class LogTool : IDisposable
         using var store = ObjectStore.Open(_query.From);
         if (Histories.In(store).Count == 0)
         {
-            throw new FileNotFoundException($"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there");
+            throw new FileNotFoundException(
+                $"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there{Histories.HintForHistory(store)}");
         }
 
         var history = Histories.Choose(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
@@ -97,9 +105,15 @@ internal sealed class LogTool : IDisposable
             proposals.ForEach(payload => _lines.Write(entry.Id.Index, _browser.ClockMs, payload.Span));
         }
 
-        if (_text.Length > HeldBytesMax)
+        if (_text.Length > HeldBytesMax || Environment.TickCount64 - _flushedMs > HeldMillisecondsMax)
         {
             Flush();
+
+            // An archive of some days takes long to read, and head has what it wanted.
+            if (ToolOutput.HasLostReader())
+            {
+                throw new OperationCanceledException();
+            }
         }
     }
 
@@ -113,5 +127,6 @@ internal sealed class LogTool : IDisposable
     {
         _output.Write(_text.Written);
         _text.Reset();
+        _flushedMs = Environment.TickCount64;
     }
 }

@@ -44,7 +44,8 @@ internal sealed class BackupFile(FileStream file, RestoreOptions options, TextWr
 
         if (ParseSnapshot.IsOfOtherProgram(file))
         {
-            throw new SnapshotFormatException($"'{options.From}' is a snapshot of the original kvnode or of bitraft: load it with --parse-snapshot");
+            throw new SnapshotFormatException(
+                $"'{options.From}' is a gzip file. Unpack a backup of KvNode first; load a snapshot of the original kvnode or of bitraft with --parse-snapshot");
         }
 
         var backup = new VerifiedBackup(Rewind, file.Length, output);
