@@ -75,6 +75,28 @@ public sealed class ShardRestoreTests
     }
 
     [Fact]
+    public void ASourceDoesNotServeSlotsAgainThatItsRestoredTargetHadPassedOn() => BusyMachine.Retry(static () =>
+    {
+        using var sharded = Start([1, 1, 1]);
+        var (a, b, c) = (sharded[0].Nodes[0], sharded[1].Nodes[0], sharded[2].Nodes[0]);
+        var backup = BackUp(b);
+
+        // The answer to TAKE is on its way when the link is cut.
+        sharded.Links[b.Index, a.Index].DelayMilliseconds = 700;
+        Assert.Equal("+OK", Text(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "12182", "12182", "NODE", IdOf(b)));
+        WaitUntilServed(sharded, b, "foo");
+        sharded.Links.Partition([a.Index], [b.Index]);
+        Move(sharded, b, c, 12182, 12182);
+        sharded[0].RequireUnlessBusy(Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field("state")!.Text == "sealed", "the link was cut too late");
+        b.Kill9();
+        _ = Restore(sharded[1], backup);
+        sharded.WaitUntil(() => Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field("state")!.Text != "sealed", "the move does not end");
+        Assert.Contains("lost during the hand-over", Text(a, "CLUSTER", "GETSLOTMIGRATIONS"), StringComparison.Ordinal);
+        sharded.WaitUntil(() => sharded.MovedTo(Ask(a, "SET", "foo", "second owner")) == c, "the source does not name the third shard");
+        Assert.StartsWith("-ERR", Text(a, "CLUSTER", "ADDSLOTS", "12182"), StringComparison.Ordinal);
+    });
+
+    [Fact]
     public void ARecoveredShardServesAgainWhenAllOthersHaveAnswered()
     {
         using var sharded = Start([2, 1]);

@@ -87,6 +87,17 @@ public sealed class MoveStepTests
     }
 
     [Fact]
+    public void ARestoredTargetNeverSaysThatItHasNotTakenAnAttempt()
+    {
+        var target = new MoveSteps(MoveState.Empty, SlotTable.NoneServed, revision: 1, clockMs: 1);
+        _ = target.Apply(new TargetStep.Open(Other, Attempt: 5, Job: 1, Some));
+        target.Recover();
+        Assert.Equal(ImportStatus.Void, target.Apply(new TargetStep.Take(Other, Attempt: 5, Offset: 0, default)).Status);
+        Assert.Equal(ImportStatus.Void, target.Apply(new TargetStep.Drop(Other, Attempt: 6, "")).Status);
+        Assert.Equal(ImportStatus.Void, target.Apply(new TargetStep.Open(Other, Attempt: 7, Job: 1, Some, WasAnswered: true)).Status);
+    }
+
+    [Fact]
     public void ARecoveredShardEndsItsMovesAndBeginsNoneWhileItIsSuspended()
     {
         var before = Sealed().Steps;

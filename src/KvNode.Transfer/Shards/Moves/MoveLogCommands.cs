@@ -25,7 +25,7 @@ internal static class MoveLogCommands
     /// <summary>The steps that another shard sends.</summary>
     public static CommandSpec[] OfTarget =>
     [
-        Row(MoveWords.Open, 5, "source attempt job slots", "Begins to import slots, or returns the offset of their import.", AtTarget),
+        Row(MoveWords.Open, 6, "source attempt job slots answered", "Begins to import slots, or returns the offset of their import.", AtTarget),
         Row(MoveWords.Piece, 5, "source attempt offset changes", "Applies changes to imported keys, if they stand at the expected offset.", Piece),
         Row(MoveWords.Closing, 3, "source attempt", "Lets commands for the imported slots wait.", AtTarget),
         Row(MoveWords.Take, 7, "source attempt offset revision clock epoch", "Serves the imported slots, unless the attempt was dropped.", AtTarget),

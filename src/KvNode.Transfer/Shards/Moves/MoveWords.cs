@@ -35,7 +35,7 @@ internal static class MoveWords
 
     public static byte[] Encode(TargetStep step) => step switch
     {
-        TargetStep.Open open => Encode(Open, step.Source, step.Attempt, open.Job, open.Slots),
+        TargetStep.Open open => Encode(Open, step.Source, step.Attempt, open.Job, open.Slots, open.WasAnswered ? 1 : 0),
         TargetStep.Piece piece => Encode(Piece, step.Source, step.Attempt, piece.Offset, piece.Changes),
         TargetStep.Take take => Encode(Take, step.Source, step.Attempt, take.Offset, take.Seal.Revision, take.Seal.ClockMs, take.Seal.Epoch),
         TargetStep.Drop drop => Encode(Drop, step.Source, step.Attempt, drop.Reason),
@@ -72,7 +72,7 @@ internal static class MoveWords
         var (source, attempt) = (ShardWords.NumberOf(words[1]), Number(words[2]));
         return Text(words[0]) switch
         {
-            Open => new TargetStep.Open(source, attempt, Number(words[3]), SlotsOf(words[4])),
+            Open => new TargetStep.Open(source, attempt, Number(words[3]), SlotsOf(words[4]), WasAnswered: Number(words[5]) != 0),
             Piece => new TargetStep.Piece(source, attempt, Number(words[3]), words[4]),
             Take => new TargetStep.Take(source, attempt, Number(words[3]), new Counters(Number(words[4]), Number(words[5]), ShardWords.NumberOf(words[6]))),
             Drop => new TargetStep.Drop(source, attempt, Text(words[3])),

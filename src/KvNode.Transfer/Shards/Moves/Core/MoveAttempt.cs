@@ -61,7 +61,7 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
         }
         else if (!_isOpen)
         {
-            AskIfIdle(new TargetStep.Open(host.Shard, number, job.Id, job.Slots));
+            AskIfIdle(new TargetStep.Open(host.Shard, number, job.Id, job.Slots, WasAnswered: Copy is not null));
         }
         else
         {
@@ -123,7 +123,7 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
         }
         else if (_calls.SilentMs >= TransferLimits.MoveHeartbeatMilliseconds)
         {
-            AskIfIdle(new TargetStep.Open(host.Shard, number, job.Id, job.Slots));
+            AskIfIdle(new TargetStep.Open(host.Shard, number, job.Id, job.Slots, WasAnswered: Copy is not null));
         }
 
         return !isSealed && copy.IsWalkDone && IsCaughtUp(nowMs) && _pace.HasCredit && Close() ? new SourceStep.Seal(job.Id, number) : null;
@@ -184,8 +184,8 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
                 case ImportStatus.Taken:
                     _decision = Decision.Taken;
                     break;
-                case ImportStatus.Dropped or ImportStatus.Refused:
-                    _decision = Decision.Dropped;
+                case ImportStatus.Dropped or ImportStatus.Refused or ImportStatus.Void:
+                    _decision = answer.Status == ImportStatus.Void ? Decision.Lost : Decision.Dropped;
                     GiveUp(new MoveFailure(answer.Message, IsFinal: answer.Status == ImportStatus.Refused));
                     break;
                 case ImportStatus.Busy:

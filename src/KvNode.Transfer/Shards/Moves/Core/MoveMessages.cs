@@ -22,7 +22,7 @@ internal enum Decision : byte
     Taken = 1,
     Dropped = 2,
 
-    /// <summary>The operator has forgotten the target, so nobody will learn it.</summary>
+    /// <summary>The operator has forgotten or restored the target, so nobody will learn it.</summary>
     Lost = 3,
 }
 
@@ -30,7 +30,8 @@ internal enum Decision : byte
 internal abstract record TargetStep(ulong Source, long Attempt)
 {
     /// <summary>A repeated one changes nothing. It asks for the offset, and shows that the source is there.</summary>
-    public sealed record Open(ulong Source, long Attempt, long Job, SlotSet Slots) : TargetStep(Source, Attempt);
+    /// <param name="WasAnswered">The target has opened this attempt before. A restored target that has lost it must not open it again.</param>
+    public sealed record Open(ulong Source, long Attempt, long Job, SlotSet Slots, bool WasAnswered = false) : TargetStep(Source, Attempt);
 
     public sealed record Piece(ulong Source, long Attempt, long Offset, byte[] Changes) : TargetStep(Source, Attempt)
     {

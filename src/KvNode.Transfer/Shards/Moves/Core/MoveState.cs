@@ -18,7 +18,7 @@ internal enum JobPhase : byte
     Cancelled = 6,
 }
 
-/// <summary>The state of an attempt at its target. PERSISTED; the last two are only answers.</summary>
+/// <summary>The state of an attempt at its target. PERSISTED; Busy and Error are only answers.</summary>
 internal enum ImportStatus : byte
 {
     Open = 0,
@@ -38,6 +38,9 @@ internal enum ImportStatus : byte
 
     /// <summary>The target has not carried out the step, and will not. This is no decision.</summary>
     Error = 6,
+
+    /// <summary>The target will never take this attempt, but cannot say that it never has: a restore may have undone its TAKE.</summary>
+    Void = 7,
 }
 
 /// <summary>The counters of the source at its SEAL. TAKE raises the target's to them.</summary>

@@ -143,7 +143,7 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
         : new TargetAnswer(ImportStatus.Error, Message: "the target has a later attempt of this source, or has lost this one");
 
     /// <summary>The target decides against the open import, if it has one.</summary>
-    /// <param name="status">Dropped or Refused.</param>
+    /// <param name="status">Dropped, Refused or Void.</param>
     public void DropImport(ImportStatus status, string reason)
     {
         if (State.OpenImport is { } import)
@@ -197,7 +197,7 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
 
     private void EndAll(string reason)
     {
-        DropImport(ImportStatus.Dropped, reason);
+        DropImport(ImportStatus.Void, reason);
         foreach (var job in State.Jobs.FindAll(static job => job.Phase < JobPhase.Trimming))
         {
             Table = job.Phase == JobPhase.Sealed ? Table.With(job.Slots, SlotState.Served) : Table;
@@ -222,13 +222,13 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
                 PutEnded(job, end);
                 return true;
             case Decision.Lost:
-                // The target may have acknowledged writes. So only the operator can say that the keys here are good enough.
+                // The target may have acknowledged writes, or passed the slots on. So only the operator can say that the keys here are good enough.
                 Table = Table.With(job.Slots, SlotState.Foreign);
                 Keep(job.Slots);
                 Put(job with
                 {
                     Phase = JobPhase.Failed,
-                    Message = "the target was forgotten during the hand-over: CLUSTER ADDSLOTSRANGE here serves the slots again, with their keys of that moment",
+                    Message = "the target was lost during the hand-over: CLUSTER ADDSLOTSRANGE here serves the slots again, with their keys of that moment",
                 });
                 return true;
             default:
@@ -256,6 +256,11 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
             }
 
             return AnswerTo(open);
+        }
+
+        if (open.WasAnswered)
+        {
+            return Drop(new TargetStep.Drop(open.Source, open.Attempt, "the target was recovered or restored"));
         }
 
         if (last is { IsOpen: true })
@@ -317,8 +322,8 @@ internal sealed class MoveSteps(MoveState state, SlotTable table, long revision,
 
         if (last is null || last.Attempt < drop.Attempt)
         {
-            // Its OPEN may still arrive.
-            Put(new Import(drop.Source, drop.Attempt, Job: 0, SlotSet.Empty, ClockMs) { Status = ImportStatus.Dropped, Message = drop.Reason });
+            // Its OPEN may still arrive. If the source is sealed, the OPEN has arrived, and a restore has lost it.
+            Put(new Import(drop.Source, drop.Attempt, Job: 0, SlotSet.Empty, ClockMs) { Status = ImportStatus.Void, Message = drop.Reason });
         }
 
         return AnswerTo(drop);
