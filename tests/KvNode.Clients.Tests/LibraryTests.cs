@@ -57,7 +57,7 @@ public sealed class Libraries : IAsyncLifetime
 
     internal Task DistributedCache { get; private set; } = Task.CompletedTask;
 
-    private static bool AreInstalled => File.Exists(Path.Combine(Installed, "installed"));
+    internal static bool AreInstalled => File.Exists(Path.Combine(Installed, "installed"));
 
     public async ValueTask InitializeAsync()
     {
@@ -76,8 +76,7 @@ public sealed class Libraries : IAsyncLifetime
         // A program that has failed is not waited for: its test says why.
         await Task.WhenAny(ready.Task, StackExchange);
         await Task.WhenAny(cacheReady.Task, DistributedCache);
-        await Task.WhenAll(_running.Values.Select(static program => Task.Run(() => SpinWait.SpinUntil(
-            () => program.HasExited || program.OutputText.Contains("ready", StringComparison.Ordinal), Nodes.Patience))));
+        await WaitUntilReadyAsync(_running.Values);
         await Task.WhenAll(Task.Run(_nodes.Cluster.KillLeader), Task.Run(_nodes.RedisCluster.KillLeader));
     }
 
@@ -91,6 +90,9 @@ public sealed class Libraries : IAsyncLifetime
         _nodes?.Dispose();
         return ValueTask.CompletedTask;
     }
+
+    internal static Task WaitUntilReadyAsync(IEnumerable<ChildProcess> programs) => Task.WhenAll(programs.Select(static program => Task.Run(
+        () => SpinWait.SpinUntil(() => program.HasExited || program.OutputText.Contains("ready", StringComparison.Ordinal), Nodes.Patience))));
 
     internal static void RequireInstalled()
     {

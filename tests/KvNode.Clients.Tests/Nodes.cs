@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Text;
 using KvNode.Testing;
 
 namespace KvNode.Clients.Tests;
@@ -64,12 +65,32 @@ internal sealed class ClusterOfThree : IDisposable
     /// <summary>Kills the first node while it leads. The key <c>new leader</c> says that another one does.</summary>
     public void KillLeader()
     {
-        using var client = _nodes[1].Connect();
+        KillFirstAsLeader();
+        Require("SET", "new leader", "1");
+    }
 
+    public void KillFirstAsLeader()
+    {
         // Another one may have been elected on a busy machine.
-        Until(() => !client.Call("RAFT", "TRANSFER", $"127.0.0.1:{_nodes[0].Port}").IsError, "the first node does not take over");
+        Require("RAFT", "TRANSFER", $"127.0.0.1:{_nodes[0].Port}");
         _nodes[0].Kill9();
-        Until(() => !client.Call("SET", "new leader", "1").IsError, "nobody takes over from the leader");
+    }
+
+    /// <summary>Asks a node that stays alive.</summary>
+    public RespValue Ask(params RespArgument[] words)
+    {
+        using var client = _nodes[1].Connect();
+        return client.Call(words);
+    }
+
+    /// <summary>Repeats a command until it succeeds.</summary>
+    public void Require(params RespArgument[] words)
+    {
+        var clock = Stopwatch.StartNew();
+        for (RespValue reply; (reply = Ask(words)).IsError; Thread.Sleep(20))
+        {
+            Assert.True(clock.Elapsed < Nodes.Patience, $"{Encoding.UTF8.GetString(words[0].Span)} answers {reply}");
+        }
     }
 
     public void Dispose() => Array.ForEach(_nodes, static node => node.Dispose());
@@ -80,7 +101,7 @@ internal sealed class ClusterOfThree : IDisposable
         return client.Call("INFO", "raft").Text.Split("voter=1").Length - 1;
     }
 
-    private static void Until(Func<bool> condition, string otherwise)
+    public static void Until(Func<bool> condition, string otherwise)
     {
         for (var clock = Stopwatch.StartNew(); !condition(); Thread.Sleep(20))
         {

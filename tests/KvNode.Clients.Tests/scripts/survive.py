@@ -3,6 +3,30 @@
 import time
 
 import redis
+import redis.cluster
+
+
+def connect_cluster(ports, **options):
+    nodes = [redis.cluster.ClusterNode("127.0.0.1", port) for port in ports]
+    return redis.cluster.RedisCluster(startup_nodes=nodes, cluster_error_retry_attempts=1, decode_responses=True, **options)
+
+
+class ClusterApplication:
+    """redis-py 4.3 cannot replace a node that has gone, and says so by an error of its own. So the application connects anew."""
+
+    def __init__(self, ports):
+        self.ports, self.client = ports, None
+
+    def __getattr__(self, name):
+        def call(*arguments):
+            try:
+                self.client = self.client or connect_cluster(self.ports)
+                return getattr(self.client, name)(*arguments)
+            except redis.exceptions.RedisClusterException as error:
+                self.client = None
+                raise redis.ConnectionError from error
+
+        return call
 
 
 def wait_for(condition):
