@@ -24,6 +24,7 @@
 #   FailoverTests     three nodes: each fault of the leader and its links ten times, within its bound; takes its own time
 #   NemesisTests      three and five nodes of two versions, wrong clocks, random faults: linearizable histories, equal
 #                     states; says failover times
+#   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
@@ -34,7 +35,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -75,7 +76,7 @@ for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
         Parsers) fuzz_parsers || failed=1; continue ;;
-        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | FailoverTests | NemesisTests) project=KvNode.Cluster.Tests ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | FailoverTests | NemesisTests | ShardNemesisTests) project=KvNode.Cluster.Tests ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

@@ -20,7 +20,10 @@ internal sealed record QueueKind(QueueOrder Order, string Add, params string[] T
 
 /// <summary>Clients of all nodes that add elements to queues and take them, and write down what they got. Meanwhile they use members of
 /// collections.</summary>
-internal sealed class QueueLoad(Cluster cluster, Random random)
+/// <param name="owner">The cluster that has the keys, at the start and at the end.</param>
+/// <param name="pick">The node for a client's next connection.</param>
+/// <param name="tag">A hash tag for all keys, or empty.</param>
+internal sealed class QueueLoad(Func<Cluster> owner, Func<Random, ClusterNode> pick, string tag, Random random)
 {
     private const int ClientsPerKind = 3;
 
@@ -30,15 +33,21 @@ internal sealed class QueueLoad(Cluster cluster, Random random)
     private readonly List<Thread> _threads = [];
 
     // An element whose fate was open may come late, so no load uses the keys of another.
-    private readonly string _name = $"{Interlocked.Increment(ref _loads)}";
+    private readonly string _name = $"{tag}{Interlocked.Increment(ref _loads)}";
     private static int _loads;
     private MemberHistory? _members;
     private volatile bool _stop;
     private volatile string? _surprise;
     private int _elements;
 
+    public QueueLoad(Cluster cluster, Random random)
+        : this(() => cluster, own => cluster.Nodes[own.Next(cluster.Nodes.Count)], "", random)
+    {
+    }
+
     public QueueLoad Start()
     {
+        var cluster = owner();
         _members = new MemberHistory(_name);
         cluster.WaitUntil(
             () => Cluster.Ask(cluster.WaitForLeader(), "XGROUP", "CREATE", $"stream:{_name}", "workers", "0", "MKSTREAM") is { IsError: false } or { Text: ['B', 'U', 'S', 'Y', ..] },
@@ -56,11 +65,12 @@ internal sealed class QueueLoad(Cluster cluster, Random random)
     /// <summary>Ends the clients, empties the queues, and checks every result.</summary>
     public void StopAndCheck()
     {
+        var cluster = owner();
         _stop = true;
         _threads.ForEach(thread => cluster.Require(thread.Join(TimeSpan.FromSeconds(60)), "a client of the queues does not end"));
         for (var i = 0; i < _histories.Length; i++)
         {
-            var (history, take) = (_histories[i], string.Format(CultureInfo.InvariantCulture, QueueKind.All[i].Takes[0], _name));
+            var (history, take) = (_histories[i], QueueKind.All[i].Takes[0]);
             using var client = Cluster.Connect(cluster.WaitForLeader(), TimeSpan.FromSeconds(30));
             while (Take(client, take, history) is not null)
             {
@@ -84,7 +94,7 @@ internal sealed class QueueLoad(Cluster cluster, Random random)
         {
             try
             {
-                using var client = Cluster.Connect(cluster.Nodes[own.Next(cluster.Nodes.Count)], Timeout);
+                using var client = Cluster.Connect(pick(own), Timeout);
                 for (var turn = 0; !_stop && turn < 50; turn++)
                 {
                     if (own.Next(2) == 0)

@@ -101,6 +101,17 @@ internal sealed class ShardedCluster(ClusterOptions? options = null) : IDisposab
     public ClusterNode? MovedTo(RespValue reply) =>
         reply.IsError && reply.Text.Split(' ') is ["MOVED", _, var address] ? Nodes.Single(node => node.Advertised == address) : null;
 
+    public ClusterNode AnyNode(Random random) => Nodes.ElementAt(random.Next(Nodes.Count()));
+
+    /// <summary>Fails with what the nodes of all shards say.</summary>
+    public void Require(bool condition, string otherwise)
+    {
+        if (!condition)
+        {
+            throw new ClusterFailureException(string.Join('\n', [otherwise, .. _shards.Select(static shard => shard.Describe())]));
+        }
+    }
+
     /// <summary>Waits until something is so; where it is not, fails with what the nodes of all shards say.</summary>
     public void WaitUntil(Func<bool> isSo, string otherwise)
     {
