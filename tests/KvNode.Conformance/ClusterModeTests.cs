@@ -28,7 +28,7 @@ public sealed class ClusterModeTests : IDisposable
         }
 
         const string Commands = "SELECT 0; SELECT 1; SELECT 16; SELECT -1; SELECT x; READONLY; READWRITE; CLUSTER KEYSLOT foo; CLUSTER; " +
-            "CLUSTER FOO; CLUSTER INFO x; CONFIG GET cluster-enabled; CONFIG GET databases; INFO cluster; ASKING; ASKING x; " +
+            "CLUSTER FOO; CLUSTER INFO x; CONFIG GET cluster-enabled; CONFIG GET databases; ASKING; ASKING x; " +
             "CLUSTER COUNTKEYSINSLOT 5; CLUSTER COUNTKEYSINSLOT -1; CLUSTER COUNTKEYSINSLOT 16384; CLUSTER COUNTKEYSINSLOT x; " +
             "CLUSTER GETKEYSINSLOT 5 10; CLUSTER GETKEYSINSLOT 5 -1; CLUSTER GETKEYSINSLOT 16384 1; CLUSTER GETKEYSINSLOT 5 x; " +
             "CLUSTER LINKS; CLUSTER REPLICAS x; CLUSTER SLAVES x; CLUSTER REPLICAS; CLUSTER COUNT-FAILURE-REPORTS x; CLUSTER SAVECONFIG; " +
@@ -42,6 +42,7 @@ public sealed class ClusterModeTests : IDisposable
         using var client = _node.Connect();
         Assert.Equal("cluster", client.Call("HELLO").Field("mode")?.Text);
         Assert.Contains("redis_mode:cluster", client.Call("INFO", "server").Text, StringComparison.Ordinal);
+        Assert.Equal("# Cluster\r\ncluster_enabled:1\r\ncluster_crossslot_commands:0\r\n", client.Call("INFO", "cluster").Text);
         var slots = client.Call("CLUSTER", "SLOTS")[0];
         Assert.Equal((0, 16_383, _node.Port), (slots[0].Integer, slots[1].Integer, slots[2][1].Integer));
         Assert.Equal("+OK", client.Text("MSET", "a", "1", "b", "2"));

@@ -15,7 +15,7 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
 
     // Neither Redis 8 nor Valkey 9 has them, except as a Sentinel.
     private const string Own =
-        "delif getrev pdel raft raftaddpeer raftleader raftpeers raftremovepeer raftshrinklog "
+        "delif getrev latency|timeline pdel raft raftaddpeer raftbackup raftleader raftpeers raftremovepeer raftshrinklog "
         + "raftsnapshot raftstate raftstats raft|compact raft|follow raft|help raft|info raft|mirror raft|server raft|snapshot raft|transfer "
         + "raft|unfollow sentinel sentinel|ckquorum "
         + "sentinel|failover sentinel|flushconfig sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters "

@@ -265,7 +265,7 @@ internal sealed class FakeNode : INodeControl
         return SnapshotOutcome;
     }
 
-    public Stream OpenBackup() => throw new NotSupportedException();
+    public Stream OpenBackup() => Stream.Null;
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => new(ShrinkOutcome);
 

@@ -19,7 +19,7 @@ internal sealed class CommandFuzz(Random random, Func<CommandSpec, bool>? isWant
     // They end connections or the node, hold back replies, or let messages come between them.
     private static readonly string[] LeftOut =
     [
-        "RAFT|FOLLOW", "REPLICAOF", "SLAVEOF", "QUIT", "SHUTDOWN", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR", "PSYNC", "SYNC",
+        "RAFT|FOLLOW", "REPLICAOF", "SLAVEOF", "QUIT", "SHUTDOWN", "SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "MONITOR", "PSYNC", "SYNC", "RAFTBACKUP",
         "CLIENT|KILL", "CLIENT|PAUSE", "CLIENT|REPLY", "WAIT", "WAITAOF",
     ];
 

@@ -47,7 +47,7 @@ public sealed class ShardLeavingTests : IDisposable
     [Fact]
     public void ALateTakeServesNoSlot()
     {
-        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", $"MOVE.END 1 {Attempt} {(int)Decision.Taken} 0 taken", "MOVE.TRIMMED 1", $"MOVE.OPEN {Other} 9 1 {SlotNode.Slot}");
+        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", $"MOVE.END 1 {Attempt} {(int)Decision.Taken} 0 taken", "MOVE.TRIMMED 1", $"MOVE.OPEN {Other} 9 1 {SlotNode.Slot} 0");
         Assert.Equal(SlotState.Imported, Table[SlotNode.Slot]);
         _ = _node.Run("SHARD.LEAVE 5 1", $"MOVE.TAKE {Other} 9 0 1 1 1");
         Assert.True(Table.Served.IsEmpty);
@@ -59,7 +59,7 @@ public sealed class ShardLeavingTests : IDisposable
         _ = _node.Run("MOVE.CANCEL", "SHARD.LEAVE 5 1");
         _node.Restart();
         Admit();
-        _ = _node.Run($"MOVE.OPEN {Other} 9 1 {SlotNode.Slot}");
+        _ = _node.Run($"MOVE.OPEN {Other} 9 1 {SlotNode.Slot} 0");
         Assert.Equal((SlotState.Foreign, $"{SlotNode.Slot}"), (Table[SlotNode.Slot], $"{_node.Node.State.Moves.State.Leftovers.Slots}"));
     }
 
