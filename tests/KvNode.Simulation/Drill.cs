@@ -3,8 +3,8 @@ using KvNode.Raft.Core;
 namespace KvNode.Simulation;
 
 /// <summary>
-/// One fault in a calm cluster with the server's default timeouts. Each node has a client. Those that are to be served get no error, and no
-/// command of theirs waits longer than a bound, in simulated time.
+/// One fault in a calm cluster with the server's default timeouts. Each node has a client. The clients that must be served get no error,
+/// and no command of theirs waits longer than a bound, in simulated time.
 /// </summary>
 /// <param name="Harm">Gets the numbers of the nodes: the leader's, then the others' in any order. Returns those that need not serve.</param>
 internal sealed record Drill(string Name, int Nodes, long WaitMaxMs, int ElectionsMax, Func<Simulation, int[], int[]> Harm)

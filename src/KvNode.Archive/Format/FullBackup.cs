@@ -82,7 +82,7 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
     }
 
     /// <summary>A stream with the bytes that were already taken from it.</summary>
-    private sealed class Rejoined(byte[] front, Stream rest) : ForwardStream
+    private sealed class Rejoined(byte[] front, Stream rest) : InputStream
     {
         private ReadOnlyMemory<byte> _front = front;
 

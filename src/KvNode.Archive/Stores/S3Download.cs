@@ -1,9 +1,10 @@
+using System.Buffers;
 using Amazon.S3.Model;
 
 namespace KvNode.Archive.Stores;
 
 /// <summary>Reads an object. When the connection breaks or stalls, it asks for the rest of the same version.</summary>
-internal sealed class S3Download : ForwardStream
+internal sealed class S3Download : InputStream
 {
     private readonly S3Store _store;
     private readonly string _name;
@@ -17,6 +18,22 @@ internal sealed class S3Download : ForwardStream
         (_store, _name) = (store, name);
         _response = store.Call(name, (client, token) => client.GetObjectAsync(store.Bucket, store.KeyOf(name), token));
         (_version, _bytes) = (_response.ETag, _response.ContentLength);
+    }
+
+    // A read with a timeout is asynchronous, and that needs an array.
+    public override int Read(Span<byte> buffer)
+    {
+        var array = ArrayPool<byte>.Shared.Rent(buffer.Length);
+        try
+        {
+            var count = Read(array, 0, buffer.Length);
+            array.AsSpan(0, count).CopyTo(buffer);
+            return count;
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(array);
+        }
     }
 
     public override int Read(byte[] buffer, int offset, int count)

@@ -1,4 +1,3 @@
-using KvNode.Archive.Stores;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 
@@ -9,7 +8,7 @@ namespace KvNode.Archive.Writing;
 /// the lease closes it when the consumer idles, or when half of the disk's free space is gone. The next read then fails.
 /// </summary>
 /// <remarks>One thread reads, and it may block. Any thread may revoke.</remarks>
-internal sealed class SnapshotLease : ForwardStream
+internal sealed class SnapshotLease : InputStream
 {
     private static readonly TimeSpan WatchInterval = TimeSpan.FromMilliseconds(250);
 
@@ -35,8 +34,6 @@ internal sealed class SnapshotLease : ForwardStream
 
     /// <summary>It has the number of keys once all bytes are read.</summary>
     public SnapshotMeta Meta { get; private set; }
-
-    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
     /// <exception cref="IOException">The lease was revoked.</exception>
     public override int Read(Span<byte> buffer)

@@ -19,7 +19,7 @@ public sealed class ShardSimulationTests
         Console.WriteLine($"{seeds} seeds: {counts}");
         Assert.True(failure is null, failure);
 
-        // What never happened was not tested.
+        // The seeds test only the cases that occur in them.
         Assert.All((int[])[counts.Moved, counts.Cancelled, counts.Unsealed, counts.OwnDrops], count => Assert.True(count >= (int)(seeds / 20), counts.ToString()));
         Assert.True(counts.Undecided < (int)seeds / 10, counts.ToString());
     }

@@ -52,7 +52,7 @@ internal static class BackupTool
     }
 
     /// <summary>The replies to RAFTBACKUP as one stream. Each piece also goes to the file.</summary>
-    private sealed class Pieces(RespClient client, ServerAddress server, IObjectWriter file) : ForwardStream
+    private sealed class Pieces(RespClient client, ServerAddress server, IObjectWriter file) : InputStream
     {
         private ReadOnlyMemory<byte> _rest;
         private bool _hasEnded;
@@ -62,7 +62,7 @@ internal static class BackupTool
         /// <summary>The node had each acknowledged write. Known at the end.</summary>
         public bool IsCurrent { get; private set; }
 
-        public override int Read(byte[] buffer, int offset, int count)
+        public override int Read(Span<byte> buffer)
         {
             while (_rest.IsEmpty && !_hasEnded)
             {
@@ -74,8 +74,8 @@ internal static class BackupTool
                 Bytes += _rest.Length;
             }
 
-            count = Math.Min(count, _rest.Length);
-            _rest[..count].CopyTo(buffer.AsMemory(offset));
+            var count = Math.Min(buffer.Length, _rest.Length);
+            _rest.Span[..count].CopyTo(buffer);
             _rest = _rest[count..];
             return count;
         }

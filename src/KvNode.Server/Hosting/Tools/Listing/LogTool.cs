@@ -71,7 +71,8 @@ internal sealed class LogTool : IDisposable
     private void ListArchive()
     {
         using var store = ObjectStore.Open(_query.From);
-        if (Histories.In(store).Count == 0)
+        var histories = Histories.In(store).Count;
+        if (histories == 0)
         {
             throw new FileNotFoundException(
                 $"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there{Histories.HintForHistory(store)}");
@@ -79,9 +80,9 @@ internal sealed class LogTool : IDisposable
 
         var history = Histories.Choose(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
         Note($"history {Histories.Describe(history)}");
-        if (Histories.In(store).Count - 1 is > 0 and var others)
+        if (histories > 1)
         {
-            Note($"other histories there, which --history chooses: {others}");
+            Note($"other histories there, which --history chooses: {histories - 1}");
         }
 
         var first = history.Segments.Find(segment => segment.LastMs >= _query.SinceMs)?.First ?? ulong.MaxValue;

@@ -1,4 +1,4 @@
-namespace KvNode.Storage.Snapshots;
+namespace KvNode;
 
 /// <summary>A stream that is only read, from its beginning to its end.</summary>
 public abstract class InputStream : Stream
