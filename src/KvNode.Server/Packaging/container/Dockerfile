@@ -1,6 +1,6 @@
 # A container image of KvNode, from the native program:
 #   ./build.sh release
-#   docker build --tag kvnode:1.1.0 --file src/KvNode.Server/Packaging/container/Dockerfile artifacts/release
+#   docker build --tag kvnode:1.2.0 --file src/KvNode.Server/Packaging/container/Dockerfile artifacts/release
 FROM debian:bookworm-slim
 # The authorities that sign the certificates of rediss:// sources and https:// mirrors.
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*

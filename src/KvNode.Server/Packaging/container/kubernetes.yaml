@@ -61,7 +61,7 @@ spec:
                   matchLabels: { app: kvnode }
       containers:
         - name: kvnode
-          image: kvnode:1.1.0
+          image: kvnode:1.2.0
           # The first pod begins the cluster when both others wait for one. If it has lost its disk, it finds out that they have a cluster,
           # and joins it.
           command:
