@@ -35,7 +35,9 @@ public sealed class S3Server : IDisposable
 
     public ChildProcess Process { get; }
 
-    public string Endpoint => $"http://127.0.0.1:{_ports[^1]}";
+    public int Port => _ports[^1];
+
+    public string Endpoint => $"http://127.0.0.1:{Port}";
 
     /// <summary>The variables with which a process reaches this endpoint and no other host, whatever the machine's own settings are.</summary>
     public static Dictionary<string, string> EnvironmentFor(string endpoint) => new(StringComparer.Ordinal)
