@@ -28,6 +28,7 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
             {
                 return _client ??= (connect ?? Connect)(new AmazonS3Config
                 {
+                    HttpClientFactory = new S3Http(),
                     MaxErrorRetry = 2,
 
                     // Many other servers refuse the SDK's trailing checksums. The signature covers the bytes, and each object has its own checksum.

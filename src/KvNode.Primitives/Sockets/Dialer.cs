@@ -14,12 +14,8 @@ public static class Dialer
 
     /// <exception cref="SocketException">The name does not resolve, or every address has failed.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    public static async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellation)
-    {
-        // The system's resolver does not look at the token once it has begun.
-        var addresses = IPAddress.TryParse(host, out var address) ? [address] : await Dns.GetHostAddressesAsync(host, cancellation).WaitAsync(cancellation);
-        return await ConnectAsync(addresses, port, isUnseen: false, cancellation);
-    }
+    public static async Task<Socket> ConnectAsync(string host, int port, CancellationToken cancellation) =>
+        await ConnectAsync(await Resolver.FindAsync(host, cancellation), port, isUnseen: false, cancellation);
 
     /// <param name="addresses">In the order of preference.</param>
     /// <param name="isUnseen">Keeps the socket from .NET's poller, for a <see cref="PolledSocket"/>. Each attempt then takes a thread.</param>

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
+using KvNode.Sockets;
 
 namespace KvNode.Transfer.Codis;
 
@@ -84,7 +85,7 @@ internal sealed class MoveConnection(string name, RespClient client) : IDisposab
     {
         try
         {
-            return (IPAddress.TryParse(host, out var address) ? [address] : await Dns.GetHostAddressesAsync(host, cancellation), NoSuchHost);
+            return (await Resolver.FindAsync(host, cancellation), NoSuchHost);
         }
         catch (Exception e) when (e is SocketException or ArgumentException)
         {

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Http.Headers;
-using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
 using KvNode.Raft.Transport;
@@ -77,21 +76,8 @@ internal sealed class MirrorHttpClient : IDisposable
     private HttpClient MakeClient()
     {
         _generation = _tls?.Generation ?? 0;
-        var handler = new SocketsHttpHandler
-        {
-            ConnectTimeout = TimeSpan.FromMilliseconds(ConnectMilliseconds),
-            ConnectCallback = static async (call, cancellation) =>
-                new NetworkStream(await Dialer.ConnectAsync(call.DnsEndPoint.Host, call.DnsEndPoint.Port, cancellation), ownsSocket: true),
-            AllowAutoRedirect = false,
-            UseCookies = false,
-            UseProxy = false,
-        };
-        if (_tls is not null)
-        {
-            // The handler names the host itself.
-            handler.SslOptions = _tls.ClientOptions("");
-        }
-
+        var handler = HttpDialer.NewHandler(TimeSpan.FromMilliseconds(ConnectMilliseconds), _tls is { } tls ? host => tls.ClientOptions(host) : null);
+        handler.UseProxy = false;
         var client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         client.DefaultRequestHeaders.Authorization = _address.Login.Length > 0 ? AuthenticationHeaderValue.Parse(_address.Login) : null;
         return client;

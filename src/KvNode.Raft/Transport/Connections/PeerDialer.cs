@@ -77,7 +77,7 @@ internal sealed class PeerDialer(TransportOptions options)
                 OperationCanceledException => new TransportException("it does not answer in time", failure),
                 SocketException or AuthenticationException => new TransportException(failure.Message, failure),
 
-                // An address that cannot be called, such as 0.0.0.0.
+                // A host that is no name.
                 ArgumentException => new TransportException($"'{address}' cannot be called: {failure.Message}", failure),
                 _ => failure,
             };
@@ -102,10 +102,14 @@ internal sealed class PeerDialer(TransportOptions options)
 
     private async Task<Socket> ConnectAsync(string address, string host, int port, CancellationToken cancellation)
     {
-        var found = await Dns.GetHostAddressesAsync(host, cancellation);
+        var found = await Resolver.FindAsync(host, cancellation);
+        if (found is [var only] && (only.Equals(IPAddress.Any) || only.Equals(IPAddress.IPv6Any)))
+        {
+            throw new TransportException($"'{address}' cannot be called: it stands for all addresses of a machine");
+        }
+
         var first = _mute.TryGetValue(address, out var mute) ? Array.IndexOf(found, mute) + 1 : 0;
-        var isUnseen = PolledSocket.HasLoop && options.Security.Tls is null;
-        var socket = await Dialer.ConnectAsync([.. found[first..], .. found[..first]], port, isUnseen, cancellation);
+        var socket = await Dialer.ConnectAsync([.. found[first..], .. found[..first]], port, isUnseen: PolledSocket.HasLoop, cancellation);
         try
         {
             // A machine that vanishes is noticed with something on the way to it as well as with nothing.
@@ -132,10 +136,12 @@ internal sealed class PeerDialer(TransportOptions options)
     {
         string? reason = null;
         var remote = socket.RemoteEndPoint;
-        var stream = new SslStream(new NetworkStream(socket, ownsSocket: true));
+        var plain = new PolledStream(new PolledSocket(socket));
+        var stream = new SslStream(plain);
         try
         {
             await stream.AuthenticateAsClientAsync(tls.ClientOptions(host, text => reason = text), cancellation);
+            plain.IsInHandshake = false;
             return new StreamChannel(stream, remote, isCertified: true);
         }
         catch (AuthenticationException e) when (reason is not null)

@@ -1,29 +1,27 @@
 namespace KvNode.Server.Hosting;
 
 /// <summary>
-/// How .NET polls the sockets that are left to it: those that listen, TLS to other nodes, and all of them on systems other than Linux.
-/// Both switches are read once, when the first socket of the process is made, so <see cref="Prepare"/> is the first line of the program.
+/// How .NET polls the sockets that are left to it: those that listen, those to servers other than nodes, and all of them on systems other than Linux.
+/// The switches are read once, when the first socket of the process is made, so <see cref="Prepare"/> is the first line of the program.
 /// </summary>
 internal static class SocketEngine
 {
     private const string InlineCompletions = "DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS";
     private const string ThreadCount = "DOTNET_SYSTEM_NET_SOCKETS_THREAD_COUNT";
 
-    /// <summary>
-    /// Completions run on the thread that polls, and one thread polls: no hand-over between a byte's arrival and its command. The price: a
-    /// handler must never block that thread. A switch that the user has set stays as it is.
-    /// </summary>
+    /// <summary>The AWS SDK renews the credentials of a machine or a container with blocking calls on the pool, which also accepts connections.</summary>
+    private const int SparePoolThreads = 2;
+
     public static void Prepare()
     {
-        SetUnlessSet(InlineCompletions, "1");
-        SetUnlessSet(ThreadCount, "1");
-    }
-
-    private static void SetUnlessSet(string variable, string value)
-    {
-        if (string.IsNullOrEmpty(Environment.GetEnvironmentVariable(variable)))
+        // .NET's poller only hands completions to the pool, whatever the user has set. A library that blocks on the poller would wait for itself.
+        Environment.SetEnvironmentVariable(InlineCompletions, "0");
+        if (string.IsNullOrEmpty(Environment.GetEnvironmentVariable(ThreadCount)))
         {
-            Environment.SetEnvironmentVariable(variable, value);
+            Environment.SetEnvironmentVariable(ThreadCount, "1");
         }
+
+        ThreadPool.GetMinThreads(out var workers, out var ports);
+        _ = ThreadPool.SetMinThreads(workers + SparePoolThreads, ports);
     }
 }

@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Security.Authentication;
 using KvNode.Raft.Transport;
 using KvNode.Server.Sessions;
+using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
 
 namespace KvNode.Server.Hosting;
@@ -30,12 +31,14 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
     public async Task OnConnectedAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var plain = connection.Transport;
-        await using var stream = new SslStream(new DuplexStream(plain));
+        var carrier = new DuplexStream(plain);
+        await using var stream = new SslStream(carrier);
         if (!await TryAuthenticateAsync(stream, connection))
         {
             return;
         }
 
+        carrier.IsInHandshake = false;
         var output = new Pipe(OutputOptions);
         var input = PipeReader.Create(stream, InputOptions);
         connection.Transport = new Duplex(input, output.Writer);
@@ -116,47 +119,13 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
     }
 
     /// <summary>Both directions of a connection as one stream, for the one that encrypts.</summary>
-    private sealed class DuplexStream(IDuplexPipe pipe) : Stream
+    private sealed class DuplexStream(IDuplexPipe pipe) : LoopStream
     {
         private readonly Stream _input = pipe.Input.AsStream(leaveOpen: true);
         private readonly Stream _output = pipe.Output.AsStream(leaveOpen: true);
 
-        public override bool CanRead => true;
+        protected override ValueTask<int> ReceiveAsync(Memory<byte> buffer, CancellationToken cancellation) => _input.ReadAsync(buffer, cancellation);
 
-        public override bool CanWrite => true;
-
-        public override bool CanSeek => false;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
-
-        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-            _input.ReadAsync(buffer, cancellationToken);
-
-        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-            _output.WriteAsync(buffer, cancellationToken);
-
-        public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-            ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-        public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-            WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-        public override Task FlushAsync(CancellationToken cancellationToken) => _output.FlushAsync(cancellationToken);
-
-        public override void Flush() => throw new NotSupportedException();
-
-        public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
+        protected override ValueTask SendAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation) => _output.WriteAsync(bytes, cancellation);
     }
 }

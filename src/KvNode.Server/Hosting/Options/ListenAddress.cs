@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Hosting;
 
@@ -85,12 +86,7 @@ internal sealed record ListenAddress(string Host, int Port)
             return new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, Port);
         }
 
-        if (IPAddress.TryParse(Host, out var literal))
-        {
-            return new IPEndPoint(literal, Port);
-        }
-
-        var found = await Dns.GetHostAddressesAsync(Host);
+        var found = await Resolver.FindAsync(Host, CancellationToken.None);
         var best = Array.Find(found, static a => a.AddressFamily == AddressFamily.InterNetwork) ?? found[0];
         return new IPEndPoint(best, Port);
     }
