@@ -5,12 +5,15 @@ public static class Shim
 {
     private static readonly TempDirectory Built = new("shim");
     private static readonly Lazy<string> FaultLibrary = new(() => Compile("kvfault"));
+    private static readonly Lazy<string> ResolverLibrary = new(() => Compile("resolver"));
     private static readonly Lazy<string> PowerLossLibrary = new(() => Compile("powerloss"));
     private static readonly Lazy<string> MachineLibrary = new(() => Compile("machine"));
 
     static Shim() => AppDomain.CurrentDomain.ProcessExit += static (_, _) => Built.Dispose();
 
     public static string Fault => FaultLibrary.Value;
+
+    public static string Resolver => ResolverLibrary.Value;
 
     public static string PowerLoss => PowerLossLibrary.Value;
 
