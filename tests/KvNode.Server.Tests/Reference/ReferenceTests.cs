@@ -1,7 +1,6 @@
-using System.IO.Compression;
-using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;
 
@@ -10,55 +9,103 @@ namespace KvNode.Server.Tests;
 /// <summary>A fixed log has one meaning at each cluster level, in every later program. See README.md in this folder.</summary>
 public sealed class ReferenceTests : IDisposable
 {
-    private static readonly string Folder = Path.Combine(Repository.Root, "tests", "KvNode.Server.Tests", "Reference");
-
     private readonly TempDirectory _directory = new("reference");
 
-    public static TheoryData<int> Levels { get; } = [.. Enumerable.Range(1, ClusterLevel.OfThisProgram)];
+    public static TheoryData<int> Levels { get; } = [.. LevelsFrom(ClusterLevel.First)];
+
+    /// <summary>Each log at its own level, and at all later ones.</summary>
+    public static TheoryData<int, int> LogsAndLevels { get; } =
+        [.. LevelsFrom(ClusterLevel.First).Where(static log => ReferenceFiles.Log(log).Length > 0).SelectMany(static log => LevelsFrom(log).Select(level => (log, level)))];
+
+    /// <summary>Those of nodes too.</summary>
+    private static IEnumerable<WriteCommand> Writes =>
+        CommandTable.Default.All.Concat(CommandTable.Default.Features.SelectMany(static feature => feature.NodeCommands)).OfType<WriteCommand>();
 
     public void Dispose() => _directory.Dispose();
 
     [Theory]
-    [MemberData(nameof(Levels))]
-    public void TheLogMeansWhatWasRecorded(int level)
+    [MemberData(nameof(LogsAndLevels))]
+    public void TheLogMeansWhatWasRecorded(int log, int level)
     {
-        var log = Read("log");
+        var lines = ReferenceFiles.Log(log);
         using var replay = new Replay(_directory.Sub("node"), level);
-        var found = replay.Run(log);
-        if (Environment.GetEnvironmentVariable("KVNODE_REWRITE") == "1" && !File.Exists(PathOf($"level-{level}")))
+        var found = replay.Run(lines);
+        if (Environment.GetEnvironmentVariable("KVNODE_REWRITE") == "1" && level > ReferenceFiles.ReleasedLevel)
         {
-            Write($"level-{level}", found);
+            ReferenceFiles.Record(log, level, found);
         }
 
-        var recorded = Read($"level-{level}");
-        Assert.Equal(log.Length, recorded.Length);
-        int[] differing = [.. Enumerable.Range(0, log.Length).Where(i => found[i] != recorded[i])];
+        var recorded = ReferenceFiles.Recording(log, level);
+        Assert.Equal(lines.Length, recorded.Length);
+        int[] differing = [.. Enumerable.Range(0, lines.Length).Where(i => found[i] != recorded[i])];
+        var remedy = level > ReferenceFiles.ReleasedLevel ? "KVNODE_REWRITE=1 records an intended change" : "a release has this level, so keep its results";
         Assert.True(
             differing.Length == 0,
-            $"{differing.Length} lines differ at level {level}:\n" + string.Concat(differing.Take(10).Select(
-                i => $"line {i + 1}: {log[i]}\n  recorded: {recorded[i]}\n  found:    {found[i]}\n")));
+            $"{differing.Length} lines of log {log} differ at level {level}; {remedy}:\n" + string.Concat(differing.Take(10).Select(
+                i => $"line {i + 1}: {lines[i]}\n  recorded: {recorded[i]}\n  found:    {found[i]}\n")));
     }
 
-    /// <summary>A write of a later level needs lines of its own, in a log of that level.</summary>
+    /// <summary>A line that only gets an error does not count. A released log never changes, so a later one has what it lacks.</summary>
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void TheLogsHaveEveryWriteOfALevel(int level)
+    {
+        var rows = LevelsFrom(level).SelectMany(Succeeded).Select(static command => RowOf(command, out _)).ToHashSet();
+        Assert.Empty(Writes.Where(row => row.Level == level && !rows.Contains(row)).Select(static row => row.Name));
+    }
+
     [Fact]
-    public void TheLogHasEveryWriteOfTheFirstLevel()
+    public void TheSecondLogHasEveryWriteThatGotAnOption()
     {
-        var names = Read("log").Select(static line => line.ToUpperInvariant().Split(' ')).Where(static words => words.Length > 3)
-            .SelectMany(static words => (string[])[words[3], $"{words[3]}|{words.ElementAtOrDefault(4)}"]).ToHashSet(StringComparer.Ordinal);
-        Assert.Empty(CommandTable.Default.All.Where(row => row is WriteCommand { Level: 1 } && !names.Contains(row.Name)).Select(static row => row.Name));
+        var rows = Succeeded(ClusterLevel.Second).Select(static command => RowOf(command, out var args) is { } row && row.HasSecondLevelOption?.Invoke(args) == true ? row : null).ToHashSet();
+        Assert.Empty(Writes.Where(row => row.HasSecondLevelOption is not null && !rows.Contains(row)).Select(static row => row.Name));
     }
 
-    private static string PathOf(string name) => Path.Combine(Folder, $"{name}.txt.gz");
+    [Theory]
+    [InlineData("write", "COPY")]
+    [InlineData("write", "EVAL")]
+    [InlineData("multi", "SORT")]
+    public void TheSecondLogHasARefusalByTheBudget(string form, string command) => Assert.Contains(
+        ReferenceFiles.Log(ClusterLevel.Second).Zip(ReferenceFiles.Recording(ClusterLevel.Second, ClusterLevel.Second)),
+        line => line.First.StartsWith($"{form} 1 0 {command} ", StringComparison.Ordinal) && line.Second.StartsWith('-') && line.Second.Contains("work-budget", StringComparison.Ordinal));
 
-    private static string[] Read(string name)
+    /// <summary>A write that gains or loses its budget is refused by one node and applied by another.</summary>
+    [Fact]
+    public void EachWriteKeepsItsBudgetOrItsFreedom()
     {
-        using var reader = new StreamReader(new GZipStream(File.OpenRead(PathOf(name)), CompressionMode.Decompress), Encoding.ASCII);
-        return reader.ReadToEnd()[..^1].Split('\n');
+        var recorded = File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "budgets.txt"));
+        string[] commands = [.. recorded.Select(static line => line.Split(' ', 3)[2])];
+        Assert.Equal(recorded, commands.Select(BudgetLineOf), StringComparer.Ordinal);
+
+        var rows = commands.Select(static command => RowOf(Replay.WordsOf(command), out _)).ToHashSet();
+        string[] missing = [.. Writes.Where(row => !rows.Contains(row)).SelectMany(SamplesOf).Select(BudgetLineOf)];
+        Assert.True(missing.Length == 0, $"budgets.txt lacks these lines:\n{string.Join('\n', missing)}");
     }
 
-    private static void Write(string name, string[] lines)
+    private static IEnumerable<int> LevelsFrom(int first) => Enumerable.Range(first, ClusterLevel.OfThisProgram - first + 1);
+
+    private static WriteCommand? RowOf(byte[][] command, out CommandArgs args)
     {
-        using var file = new GZipStream(File.Create(PathOf(name)), CompressionLevel.SmallestSize);
-        file.Write(Encoding.ASCII.GetBytes(string.Join('\n', lines) + "\n"));
+        args = CommandReader.Parse(CommandArgs.Encode(command));
+        return CommandTable.Default.TryFindRow(args, out var row) ? row as WriteCommand : null;
+    }
+
+    /// <summary>The commands of the writes and transactions that have no error in their reply.</summary>
+    private static IEnumerable<byte[][]> Succeeded(int log) => ReferenceFiles.Log(log).Zip(ReferenceFiles.Recording(log, level: log))
+        .Select(static line => (Words: line.First.Split(' ', 4), Reply: ReferenceFiles.PartsOf(line.Second)[0]))
+        .Where(static line => line.Words[0] is "write" or "multi" && !$" {line.Reply}".Contains(" -", StringComparison.Ordinal))
+        .SelectMany(static line => Replay.CommandsOf(line.Words[3]));
+
+    /// <summary>The shortest call, and one with an argument more.</summary>
+    private static IEnumerable<string> SamplesOf(WriteCommand row)
+    {
+        var name = row.Name.Split('|');
+        return Enumerable.Range(Math.Abs(row.Arity), 2).Where(row.ArityFits).Select(count => string.Join(' ', name.Concat(Enumerable.Repeat("1", count - name.Length))));
+    }
+
+    private static string BudgetLineOf(string command)
+    {
+        var row = RowOf(Replay.WordsOf(command), out var args) ?? throw new InvalidOperationException($"no write: {command}");
+        return $"{(row.NeedsBudget(args) ? "budget" : "free")} {(row.IsNeverRefused ? "free" : "budget")} {command}";
     }
 }

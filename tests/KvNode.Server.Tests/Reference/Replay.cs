@@ -49,6 +49,11 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
 
     private static ReadOnlySpan<byte> EndOfMessages => "end of the reference's entry"u8;
 
+    /// <param name="text">A line of the log behind its database.</param>
+    public static byte[][][] CommandsOf(string text) => Array.ConvertAll(text.Split(" ; "), WordsOf);
+
+    public static byte[][] WordsOf(string command) => Array.ConvertAll(command.Split(' '), Unescape);
+
     /// <returns>One line for each line of the log.</returns>
     public string[] Run(string[] log)
     {
@@ -100,7 +105,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     {
         _clockMs += long.Parse(words[1], CultureInfo.InvariantCulture);
         Database = int.Parse(words[2], CultureInfo.InvariantCulture);
-        byte[][][] commands = [.. string.Join(' ', words[3..]).Split(" ; ").Select(static command => command.Split(' ').Select(Unescape).ToArray())];
+        var commands = CommandsOf(string.Join(' ', words[3..]));
         Apply(words[0] switch
         {
             "tick" => null,
