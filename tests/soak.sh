@@ -81,7 +81,8 @@ for class in $classes; do
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
-            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0
+            KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;

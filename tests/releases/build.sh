@@ -6,7 +6,8 @@ cd "$(dirname "$0")/../.."
 case ${1:-} in
     0.1.0) commit=a8b2df2 ;;
     1.0.0) commit=12b3f78e ;;
-    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0" >&2 && exit 64 ;;
+    1.1.0) commit=3571d27f ;;
+    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0" >&2 && exit 64 ;;
 esac
 
 # Outside the checkout, because MSBuild takes settings from all folders above a project.

@@ -44,6 +44,8 @@ repeat() { head -c "$2" /dev/zero | tr '\0' "$1"; }
 write() { "$@" | cli 1 --no-raw | { ! grep -F '(error)' >&2; }; }
 has_voters() { [ "$(cat "$work"/[23].log | grep -c 'is a voter')" -ge "$1" ]; }
 expect() { cli 1 --csv <reads >"$1"; }
+shows() { cli "${@:2}" | grep -q "$1"; } # pattern node command...
+is_since() { [ "$(printf '%s\n' "$1" "$version" | sort -V | head -n 1)" = "$1" ]; }
 
 # The lengths are those around the limits of LMDB's keys, and the longest that a key may have.
 first_writes() {
@@ -99,9 +101,38 @@ typed_reads() {
         'PEXPIRETIME expiring' 'SELECT 3' 'GET other'
 }
 
+# The forms of cluster level 2: chunks, long names, collections beyond the inline size, TTLs of fields, and the newer state of streams.
+second_level_writes() {
+    echo 'SETRANGE chunks 300000 tail'
+    echo 'SETBIT chunks 7 1'
+    echo "HSET long-name $(repeat n 70000) v"
+    echo "RPUSH long-list $(seq -s ' ' 400)"
+    echo "SADD long-set $(seq -s ' ' -f 'm%g' 200)"
+    echo "ZADD long-zset $(seq -s ' ' 400)"
+    echo 'HSET timed kept 1 late 2 gone 3'
+    echo 'HPEXPIREAT timed 32503680000000 FIELDS 1 late'
+    echo 'HPEXPIRE timed 0 FIELDS 1 gone'
+    echo 'MSETEX 2 m1 1 m2 2 PXAT 32503680000000'
+    echo 'XADD released 1-1 f v'
+    echo 'XADD released 2-1 f w'
+    echo 'XCFGSET released IDMP-DURATION 86400 IDMP-MAXSIZE 7'
+    echo 'XIDMPRECORD released producer message 2-1'
+    echo 'XGROUP CREATE released group 0'
+    echo 'XREADGROUP GROUP group reader STREAMS released >'
+    echo 'XNACK released group FAIL IDS 1 1-1'
+    echo "FUNCTION LOAD \"#!lua name=library\\nserver.register_function('answer', function() return 42 end)\""
+}
+
+second_level_reads() {
+    printf '%s\n' 'BITCOUNT chunks' 'HGETALL long-name' 'LRANGE long-list 0 -1' 'SORT_RO long-set ALPHA' 'ZRANGE long-zset 0 -1 WITHSCORES' \
+        'HPEXPIRETIME timed FIELDS 3 kept late gone' 'PEXPIRETIME m2' 'XRANGE released - +' 'XPENDING released group' 'FCALL answer 0' \
+        "EVAL_RO \"return {unpack(redis.call('XINFO', 'STREAM', KEYS[1]), 15, 18)}\" 1 released"
+}
+
 later_writes() {
     second_writes
-    [ "$version" = 0.1.0 ] || typed_writes
+    ! is_since 1.1.0 || second_level_writes
+    ! is_since 1.0.0 || typed_writes
 }
 
 record_single_nodes() {
@@ -146,12 +177,61 @@ record_cluster() {
     grep -rqa uncommitted node1/wal
 }
 
+# The full backup has the first writes, and the segments have the later ones. The last entry deletes them all.
+record_archive() {
+    start 1 archived
+    write first_writes
+    stop 1 TERM
+    start 1 archived --backup-to archive --backup-keep-days 0
+    await shows '^archive_last_backup_time:[1-9]' 1 INFO persistence
+    write later_writes
+    await sh -c '"$0" log archive --key other | grep -q SET' "$earlier"
+    write echo FLUSHALL
+    stop 1 TERM
+}
+
+shard_writes() {
+    for i in $(seq 300); do
+        printf '%s\n' "SET user:$i $(repeat v 1000)$i" "HSETEX hash:$i PXAT 32503680000000 FIELDS 1 f $i"
+    done
+}
+
+shard_reads() {
+    for i in $(seq 300); do
+        printf '%s\n' "GETREV user:$i" "HPEXPIRETIME hash:$i FIELDS 1 f"
+    done
+}
+
+# Shard 1 has moved slots to shard 2. Both are killed within a second move, which the rate holds up.
+record_shards() {
+    start 1 shard1 --cluster-mode
+    start 2 shard2 --cluster-mode
+    write shard_writes
+    shard_reads >shard-reads
+    cli 1 --csv <shard-reads >shard-expected
+    await shows OK 2 CLUSTER MEET 127.27.0.1 $port
+    local target
+    target=$(cli 2 CLUSTER MYID)
+    await shows OK 1 CLUSTER MIGRATESLOTS SLOTSRANGE 0 4095 NODE "$target"
+    await shows success 1 CLUSTER GETSLOTMIGRATIONS
+    write echo 'CONFIG SET slot-move-rate 1'
+    write echo "CLUSTER MIGRATESLOTS SLOTSRANGE 4096 12287 NODE $target"
+    await grep -q '4096-12287 .* keys sent' "$work/1.log"
+    stop 1 KILL
+    stop 2 KILL
+}
+
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
-    [ "$version" = 0.1.0 ] || typed_reads
+    ! is_since 1.1.0 || second_level_reads
+    ! is_since 1.0.0 || typed_reads
 } >reads
 record_single_nodes
 record_cluster
+if is_since 1.1.0; then
+    record_archive
+    record_shards
+fi
 find . -name lock.mdb -delete
 tar --sort=name --owner=0 --group=0 --numeric-owner --sparse -c . | gzip -9n >"$here/$version.tar.gz"

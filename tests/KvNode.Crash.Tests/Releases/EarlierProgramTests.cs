@@ -12,6 +12,7 @@ public sealed class EarlierProgramTests
     [Theory(Explicit = true)]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite(string version)
     {
         using var release = new RecordedRelease(version);
@@ -35,6 +36,7 @@ public sealed class EarlierProgramTests
         third.Current.Kill9();
         third.Replace(release.StartMember(3));
         Write(third.Current, "three");
+        WaitForTodaysLevel(first.Current, second.Current, third.Current);
         foreach (var node in (NodeProcess[])[first.Current, second.Current, third.Current])
         {
             using var client = node.Connect(TimeSpan.FromSeconds(60));
@@ -44,16 +46,30 @@ public sealed class EarlierProgramTests
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
     }
 
-    /// <summary>A Redis gets the same commands for one database. In another one a cache is written all the time, and evicted.</summary>
+    /// <summary>A move needs a target whose level is at least the source's.</summary>
     [Fact(Explicit = true)]
-    public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad() => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
+    public void SlotsMoveFromAnEarlierShardToAnUpgradedOne()
+    {
+        using var release = new RecordedRelease(Third);
+        using var source = release.StartShard(1, ProgramOf(Third));
+        using var target = release.StartShard(2);
+        WaitForTodaysLevel(target);
+        RecordedShardTests.FinishMove(source);
+        release.AssertShardsHaveAll(source);
+    }
+
+    /// <summary>A Redis gets the same commands for one database. In another one a cache is written all the time, and evicted.</summary>
+    [Theory(Explicit = true)]
+    [InlineData(Second)]
+    [InlineData(Third)]
+    public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad(string version) => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
     {
         string[] flags = ["--write-buffer", "2mb"];
         using var oracle = RedisProcess.Start(Oracle.Redis7);
-        using var release = new RecordedRelease(Second);
-        using var first = new NodeSlot(release.StartMember(1, ProgramOf(Second), flags));
-        using var second = new NodeSlot(release.StartMember(2, ProgramOf(Second), flags));
-        using var third = new NodeSlot(release.StartMember(3, ProgramOf(Second), flags));
+        using var release = new RecordedRelease(version);
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version), flags));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version), flags));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version), flags));
         NodeSlot[] slots = [first, second, third];
         Write(first.Current, "none");
         using var redis = oracle.Connect(TimeSpan.FromSeconds(60));
@@ -65,14 +81,14 @@ public sealed class EarlierProgramTests
         {
             for (var i = 0; i < slots.Length; i++)
             {
-                Compare(slots[i].Current, redis, load, mayRefuse: true);
+                Compare(slots[i].Current, redis, load, mayRefuse: version == Second);
                 slots[i].Current.Kill9();
                 slots[i].Replace(release.StartMember(i + 1, program: null, flags));
                 Write(slots[i].Current, $"{i + 1}");
-                Compare(slots[i].Current, redis, load, mayRefuse: true);
+                Compare(slots[i].Current, redis, load, mayRefuse: version == Second);
             }
 
-            Waiting.Until(() => Array.TrueForAll(slots, static slot => Info(slot.Current, "raft_cluster_level") == 2), "the level does not rise");
+            WaitForTodaysLevel(first.Current, second.Current, third.Current);
             Compare(first.Current, redis, load, mayRefuse: false);
             Waiting.Until(() => slots.Sum(static slot => Info(slot.Current, "evicted_keys")) > 0, "no key is evicted", seconds: 300);
             Compare(second.Current, redis, load, mayRefuse: false);
@@ -160,6 +176,9 @@ public sealed class EarlierProgramTests
             Assert.Equal(isRefused ? $"{found}" : $"{ThresholdLoad.Call(redis, ThresholdLoad.ForRedis(command))}", $"{found}");
         }
     }
+
+    private static void WaitForTodaysLevel(params NodeProcess[] nodes) =>
+        Waiting.Until(() => Array.TrueForAll(nodes, static node => Info(node, "raft_cluster_level") == Info(node, "raft_program_level")), "the level does not rise");
 
     private static long Info(NodeProcess node, string field)
     {

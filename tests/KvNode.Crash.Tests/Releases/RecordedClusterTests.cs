@@ -11,6 +11,7 @@ public sealed class RecordedClusterTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);

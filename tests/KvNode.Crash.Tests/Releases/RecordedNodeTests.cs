@@ -15,6 +15,10 @@ public sealed class RecordedNodeTests
     [InlineData(Second, "killed")]
     [InlineData(Second, "unflushed")]
     [InlineData(Second, "apart")]
+    [InlineData(Third, "stopped")]
+    [InlineData(Third, "killed")]
+    [InlineData(Third, "unflushed")]
+    [InlineData(Third, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -38,6 +42,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -52,6 +57,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -65,6 +71,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -80,6 +87,7 @@ public sealed class RecordedNodeTests
     [Theory]
     [InlineData(First)]
     [InlineData(Second)]
+    [InlineData(Third)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);

@@ -8,6 +8,7 @@ internal sealed class RecordedRelease : IDisposable
 {
     public const string First = "0.1.0";
     public const string Second = "1.0.0";
+    public const string Third = "1.1.0";
 
     // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
     private const int MemberPort = 14927;
@@ -36,23 +37,10 @@ internal sealed class RecordedRelease : IDisposable
 
     /// <summary>Starts a member of the recorded cluster at its address.</summary>
     /// <param name="program">Null: today's.</param>
-    public NodeProcess StartMember(int number, string? program = null, params string[] flags)
-    {
-        // Other runs of the tests on this machine need the same addresses.
-        Waiting.Until(() => (_addresses ??= TryLockAddresses()) is not null, "the addresses of the recorded cluster stay in use", seconds: 600);
-        var options = Options($"node{number}", flags) with { Address = IPAddress.Parse($"127.27.0.{number}"), Program = program ?? Repository.NodeBinary };
-        var node = NodeProcess.Spawn(options, MemberPort);
-        try
-        {
-            node.WaitUntilReady(options.StartTimeout);
-            return node;
-        }
-        catch
-        {
-            node.Dispose();
-            throw;
-        }
-    }
+    public NodeProcess StartMember(int number, string? program = null, params string[] flags) => StartAtAddress(number, Options($"node{number}", flags), program);
+
+    /// <inheritdoc cref="StartMember"/>
+    public NodeProcess StartShard(int number, string? program = null) => StartAtAddress(number, Options($"shard{number}", "--cluster-mode"), program);
 
     public ToolResult Check(string name) => Tool.Run(Repository.NodeBinary, ["check", this[name], .. LogFlags(name)]);
 
@@ -74,6 +62,14 @@ internal sealed class RecordedRelease : IDisposable
         Assert.Equal(File.ReadAllText(this["expected"]), Tool.RunOk("redis-cli", [.. address, "--csv"], File.ReadAllBytes(this["reads"])).Text);
     }
 
+    /// <summary>The shards answer the recorded reads as the release did, to a client that follows them from this one.</summary>
+    public void AssertShardsHaveAll(NodeProcess shard)
+    {
+        string[] arguments = ["-c", "-h", shard.Options.Address.ToString(), "-p", shard.Port.ToString(), "--csv"];
+        var lines = Tool.RunOk("redis-cli", arguments, File.ReadAllBytes(this["shard-reads"])).Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Equal(File.ReadAllLines(this["shard-expected"]), lines.Where(static line => !line.StartsWith("-> Redirected", StringComparison.Ordinal)), StringComparer.Ordinal);
+    }
+
     /// <summary>Names and contents of all files but the locks.</summary>
     public string[] Listing(string name) =>
     [
@@ -82,6 +78,23 @@ internal sealed class RecordedRelease : IDisposable
             .Order(StringComparer.Ordinal)
             .Select(static path => $"{path} {Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(path)))}"),
     ];
+
+    private NodeProcess StartAtAddress(int number, NodeOptions options, string? program)
+    {
+        // Other runs of the tests on this machine need the same addresses.
+        Waiting.Until(() => (_addresses ??= TryLockAddresses()) is not null, "the addresses of the recorded cluster stay in use", seconds: 600);
+        var node = NodeProcess.Spawn(options with { Address = IPAddress.Parse($"127.27.0.{number}"), Program = program ?? Repository.NodeBinary }, MemberPort);
+        try
+        {
+            node.WaitUntilReady(options.StartTimeout);
+            return node;
+        }
+        catch
+        {
+            node.Dispose();
+            throw;
+        }
+    }
 
     private static FileStream? TryLockAddresses()
     {

@@ -1,0 +1,37 @@
+using KvNode.Testing;
+using static KvNode.Crash.Tests.RecordedRelease;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary>Today's program on two shards of a release, which were killed within a move of slots.</summary>
+public sealed class RecordedShardTests
+{
+    [Theory]
+    [InlineData(Third)]
+    public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
+    {
+        using var release = new RecordedRelease(version);
+        release.AssertSound("shard1");
+        release.AssertSound("shard2");
+        using var target = release.StartShard(2);
+        using var source = release.StartShard(1);
+        using var client = target.Connect(TimeSpan.FromSeconds(60));
+        Waiting.Until(() => client.Call("CLUSTER", "INFO").Text.Contains("cluster_state:ok", StringComparison.Ordinal), "the shards do not find each other");
+        Assert.Contains(" connected 0-4095\n", client.Call("CLUSTER", "NODES").Text, StringComparison.Ordinal);
+        release.AssertShardsHaveAll(source);
+
+        FinishMove(source);
+        Assert.Contains(" connected 0-12287\n", client.Call("CLUSTER", "NODES").Text, StringComparison.Ordinal);
+        release.AssertShardsHaveAll(target);
+    }
+
+    /// <summary>Lifts the rate that holds up the second move, and waits for its success.</summary>
+    internal static void FinishMove(NodeProcess source)
+    {
+        using var client = source.Connect(TimeSpan.FromSeconds(60));
+        Waiting.Until(() => client.Text("CONFIG", "SET", "slot-move-rate", "0") == "+OK", "the source takes no write");
+        Waiting.Until(() => client.Call("INFO", "moves").Text.Contains("move_jobs:0\r", StringComparison.Ordinal), "the move does not end");
+        var jobs = client.Text("CLUSTER", "GETSLOTMIGRATIONS");
+        Assert.True(jobs.Split("success").Length == 3, jobs);
+    }
+}
