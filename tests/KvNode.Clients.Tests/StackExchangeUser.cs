@@ -51,8 +51,10 @@ internal static class StackExchangeUser
         var database = connection.GetDatabase();
         var channel = RedisChannel.Literal("news:se");
         var heard = new ConcurrentQueue<int>();
-        await connection.GetSubscriber().SubscribeAsync(
-            channel, (_, message) => heard.Enqueue((int)message));
+
+        // The library keeps the order of messages only in a queue. It calls a plain handler from several threads.
+        var queue = await connection.GetSubscriber().SubscribeAsync(channel);
+        queue.OnMessage(message => heard.Enqueue((int)message.Message));
         var (acknowledged, unknown, left, last) = (0, 0, 20, 0);
         for (var i = 1; left > 0; i++)
         {
