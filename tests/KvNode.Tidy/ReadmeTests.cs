@@ -122,8 +122,11 @@ public sealed partial class ReadmeTests
             var link = Link().Match(headline[0]);
             Assert.Equal(Performance, link.Groups["target"].Value);
             var row = Assert.Single(Markdown.Rows(sections[link.Groups["anchor"].Value].Single()), row => row[0] == headline[1]);
-            Assert.Equal(row[1].Split(',')[0], headline[2]);
-            Assert.Equal(row[^1].Trim('*'), headline[3]);
+
+            // The row has the rates of one node and of three, the peer's rate, and the two ratios.
+            var (rate, ratio) = headline[0].StartsWith("[one]", StringComparison.Ordinal) ? (row[1], row[^2]) : (row[2], row[^1]);
+            Assert.Equal(rate.Split(',')[0], headline[2]);
+            Assert.Equal(ratio.Trim('*'), headline[3]);
         }
     }
 
