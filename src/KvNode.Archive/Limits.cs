@@ -12,13 +12,29 @@ internal static class ArchiveLimits
     /// <summary>The content of an object that is read as a whole: the log's largest entry, and its framing.</summary>
     public const int ContentBytesMax = 1025 * MiB;
 
-    /// <summary>The first parts of a multipart upload. One part is in memory.</summary>
+    /// <summary>The parts of a multipart upload. One part is in memory. An object of 100 GB has parts of 12 MiB.</summary>
     public const int PartBytesMin = 8 * MiB;
 
     public const int PartBytesMax = 1024 * MiB;
 
-    /// <summary>S3 takes 10,000 parts, so their size doubles after so many. An object of 100 GB ends with parts of 64 MiB.</summary>
-    public const int PartsOfOneSize = 1000;
+    public const int PartsMax = 10_000;
+
+    /// <summary>The request that joins the parts may take a second more for each so many bytes.</summary>
+    public const int JoinedBytesPerSecondMin = 32 * MiB;
+
+    /// <summary>Cloudflare R2 takes one write a second for each name, and answers 429 to more.</summary>
+    public static readonly TimeSpan RewritePause = TimeSpan.FromSeconds(1);
+
+    /// <summary>STS may take this long. It is less than <see cref="RequestTimeout"/>, so that the error names STS.</summary>
+    public static readonly TimeSpan CredentialsTimeout = TimeSpan.FromSeconds(15);
+
+    /// <summary>A reader of many objects has so many requests under way. At 30 ms each, they fetch a day's segments in 16 s.</summary>
+    public const int FetchesMax = 32;
+
+    /// <summary>The objects that are fetched before their turn, as they are stored.</summary>
+    public const int ReadAheadBytesMax = 32 * MiB;
+
+    public const int ReadAheadObjectsMax = 256;
 
     /// <summary>A download continues where it broke off, so many times in a row.</summary>
     public const int DownloadRetriesMax = 3;
@@ -28,7 +44,7 @@ internal static class ArchiveLimits
 
     public const int UploadBytesPerSecondMin = 128 * KiB;
 
-    /// <summary>A failed part of a multipart upload is sent again so many times, besides the SDK's own retries.</summary>
+    /// <summary>A failed part of a multipart upload, or an object that came too soon, is sent again so many times, besides the SDK's own retries.</summary>
     public const int PartRetriesMax = 3;
 
     /// <summary>The leader uploads this often, and whenever the log has grown by a segment.</summary>

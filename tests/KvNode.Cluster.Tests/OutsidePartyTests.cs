@@ -25,7 +25,7 @@ public sealed class OutsidePartyTests : IDisposable
     [InlineData("an error")]
     public void AnAnswerOfS3ThatStallsInItsBodyHoldsUpNoClient(string answer)
     {
-        using var s3 = new S3Mock { HasObjectLock = false };
+        using var s3 = new S3Mock();
         s3.Intercept = _ => answer == "an error" && !_released.IsSet ? S3Mock.Error(503, "SlowDown", "Wait.") : null;
         s3.Server.BeforePiece = _ => Stall();
         var environment = s3.Environment();
@@ -42,7 +42,7 @@ public sealed class OutsidePartyTests : IDisposable
         using var authority = new MockHttpServer(_ => new MockAnswer(200, intermediate)) { BeforePiece = _ => Stall() };
         using var chain = new CertificateChain(authority.Endpoint + "/intermediate.cer");
         intermediate = chain.Intermediate.RawData;
-        using var s3 = new S3Mock(chain.Leaf) { HasObjectLock = false };
+        using var s3 = new S3Mock(chain.Leaf);
         var environment = s3.Environment();
 
         // .NET keeps what it downloads under HOME.
@@ -75,7 +75,7 @@ public sealed class OutsidePartyTests : IDisposable
     public void ThreeNodesWithCertificatesWriteAndArchiveWhileEachBodyComesLate()
     {
         using var chain = new CertificateChain();
-        using var s3 = new S3Mock { HasObjectLock = false, PageSize = 2 };
+        using var s3 = new S3Mock { PageSize = 2 };
         s3.Server.BeforePiece = static _ => Thread.Sleep(5);
         int[] ports = [Ports.Free(), Ports.Free(), Ports.Free()];
         using var first = Spawn(0);

@@ -33,12 +33,13 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
 
     /// <param name="state">The bytes of the <c>state.bin</c>.</param>
     /// <returns>This backup with its seal and size.</returns>
-    public FullBackup Write(IObjectStore store, Stream state)
+    public FullBackup Write(IObjectStore store, Stream state, long expectedBytes = 0)
     {
         var buffer = new byte[CopyBytes];
         var count = state.ReadAtLeast(buffer.AsSpan(0, SealedBytes), SealedBytes, throwOnEndOfStream: false);
         var backup = this with { Seal = SealOf(buffer.AsSpan(0, count)) };
         using var writer = store.Create(backup.Name);
+        writer.Expect(expectedBytes);
         var bytes = 0L;
 
         // The reads of a large store go to the disk, which the log may share.

@@ -22,11 +22,13 @@ internal sealed class EntryWalk(IObjectStore store, List<Segment> segments, ulon
 
     public IEnumerable<LoggedEntry> Run()
     {
+        using var ahead = new ReadAhead(
+            store, segments.Where(segment => segment.Last >= first && segment.First <= last).Select(static segment => new StoredObject(segment.Name, segment.Bytes)));
         _open.Clear();
         (_next, _before) = (0, After is null ? null : (After.Position, After.Name));
         for (var index = first; index <= last; index++)
         {
-            MoveTo(index);
+            MoveTo(index, ahead);
             if (_open.Count > 0)
             {
                 yield return Agreed(index);
@@ -46,7 +48,7 @@ internal sealed class EntryWalk(IObjectStore store, List<Segment> segments, ulon
         }
     }
 
-    private void MoveTo(ulong index)
+    private void MoveTo(ulong index, ReadAhead ahead)
     {
         for (var i = _open.Count - 1; i >= 0; i--)
         {
@@ -60,7 +62,7 @@ internal sealed class EntryWalk(IObjectStore store, List<Segment> segments, ulon
         {
             if (segments[_next].Last >= index)
             {
-                _open.Add(segments[_next].Read(store));
+                _open.Add(segments[_next].Read(ahead));
                 if (_before is var (id, name) && _open[^1].TermAt(id.Index) != id.Term)
                 {
                     throw Disagreement(id.Index, name, _open[^1]);

@@ -30,6 +30,11 @@ internal interface IObjectStore : IDisposable
 /// <summary>One object in the making, in bounded memory. Disposing without a commit leaves nothing.</summary>
 internal interface IObjectWriter : IDisposable
 {
+    /// <summary>Tells about how large a large object will be, before the first write. S3 chooses the size of its parts by it.</summary>
+    void Expect(long bytes)
+    {
+    }
+
     void Write(ReadOnlySpan<byte> bytes);
 
     /// <summary>Makes the object durable and visible.</summary>

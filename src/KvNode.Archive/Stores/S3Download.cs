@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Net;
 using Amazon.S3.Model;
 
 namespace KvNode.Archive.Stores;
@@ -72,6 +73,14 @@ internal sealed class S3Download : InputStream
             EtagToMatch = _version,
             ByteRange = new ByteRange(_offset, _bytes - 1),
         };
-        return _store.Call(_name, (client, token) => client.GetObjectAsync(request, token));
+        var rest = _store.Call(_name, (client, token) => client.GetObjectAsync(request, token));
+        if (_offset > 0 && rest.HttpStatusCode != HttpStatusCode.PartialContent)
+        {
+            // Its bytes would look like damage.
+            rest.Dispose();
+            throw new IOException($"{_store.Location}/{_name}: the answer ends after {_offset} of {_bytes} bytes, and the server does not send the rest alone");
+        }
+
+        return rest;
     }
 }

@@ -1,7 +1,10 @@
 using System.Net;
+using Amazon;
 using Amazon.Runtime;
+using Amazon.Runtime.Credentials;
 using Amazon.S3;
 using Amazon.S3.Model;
+using Amazon.SecurityToken;
 
 namespace KvNode.Archive.Stores;
 
@@ -19,6 +22,9 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
 
     /// <summary>For tests: the names on one page of a listing. Null: as many as the server gives.</summary>
     public int? PageSize { get; init; }
+
+    /// <summary>Tests have fewer and smaller ones.</summary>
+    public S3Parts Parts { get; init; } = S3Parts.Default;
 
     private AmazonS3Client Client
     {
@@ -55,11 +61,13 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
             var page = Call(folder, (client, token) => client.ListObjectsV2Async(request, token));
             found.AddRange((page.S3Objects ?? []).Select(item => new StoredObject(item.Key[prefix.Length..], item.Size ?? 0)));
             found.AddRange((page.CommonPrefixes ?? []).Select(name => new StoredObject(name[prefix.Length..], 0)));
-            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
+            request.ContinuationToken = NextToken(folder, page, request.ContinuationToken);
         }
         while (request.ContinuationToken is not null);
 
-        return [.. found.Where(item => item.Name != folder).OrderBy(static item => item.Name, StringComparer.Ordinal)];
+        // Some servers ignore the start, or name a folder again on the next page.
+        var wanted = found.Where(item => item.Name != folder && string.CompareOrdinal(item.Name, after) > 0).DistinctBy(static item => item.Name, StringComparer.Ordinal);
+        return [.. wanted.OrderBy(static item => item.Name, StringComparer.Ordinal)];
     }
 
     public Stream Open(string name) => new S3Download(this, name);
@@ -87,10 +95,11 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
 
     /// <summary>Waits for one request, within its timeout.</summary>
     /// <param name="name">Of the object, for the error.</param>
+    /// <param name="extraSeconds">For a request that moves many bytes.</param>
     /// <exception cref="IOException">Any failure.</exception>
-    public T Call<T>(string name, Func<AmazonS3Client, CancellationToken, Task<T>> request, int sentBytes = 0)
+    public T Call<T>(string name, Func<AmazonS3Client, CancellationToken, Task<T>> request, long extraSeconds = 0)
     {
-        var patience = ArchiveLimits.RequestTimeout + TimeSpan.FromSeconds(sentBytes / ArchiveLimits.UploadBytesPerSecondMin);
+        var patience = ArchiveLimits.RequestTimeout + TimeSpan.FromSeconds(extraSeconds);
         using var timeout = new CancellationTokenSource(patience);
         try
         {
@@ -108,22 +117,58 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
         }
     }
 
+    /// <summary>A page without names is not the end: it may cover only deleted ones. A listing that is cut must not pass for a shorter archive.</summary>
+    /// <returns>Null after the last page.</returns>
+    private string? NextToken(string folder, ListObjectsV2Response page, string? token) => page switch
+    {
+        { IsTruncated: null, Name: null, KeyCount: null, S3Objects: null or [], CommonPrefixes: null or [] } =>
+            throw new IOException($"{Location}/{folder}: the answer is no listing of S3; check the endpoint"),
+        { IsTruncated: not true } => null,
+        { NextContinuationToken: { Length: > 0 } next } when next != token => next,
+        _ => throw new IOException($"{Location}/{folder}: the listing breaks off, and the server names no next page; it must support ListObjectsV2"),
+    };
+
     private static AmazonS3Client Connect(AmazonS3Config config)
+    {
+        var endpoint = KeepEndpoint(config);
+        if (endpoint is not null)
+        {
+            // Such a server seldom has a host name for each bucket.
+            config.ForcePathStyle = true;
+        }
+
+        var client = DefaultAWSCredentialsIdentityResolver.GetCredentials(config) is AssumeRoleWithWebIdentityCredentials found
+            ? new AmazonS3Client(new S3WebIdentity(found, ConfigOfSts(config)) { PreemptExpiryTime = found.PreemptExpiryTime }, config)
+            : new AmazonS3Client(config);
+        Invariant.Check(endpoint is null || client.Config.RegionEndpoint is null, "the endpoint wins over the region");
+        Invariant.Check(endpoint is null || client.Config.ServiceURL == endpoint, "the client keeps its endpoint");
+        return client;
+    }
+
+    private static AmazonSecurityTokenServiceConfig ConfigOfSts(AmazonS3Config s3)
+    {
+        var config = new AmazonSecurityTokenServiceConfig { HttpClientFactory = s3.HttpClientFactory, MaxErrorRetry = s3.MaxErrorRetry };
+        if (KeepEndpoint(config) is null)
+        {
+            config.RegionEndpoint = s3.RegionEndpoint ?? NamedRegion();
+        }
+
+        return config;
+    }
+
+    /// <summary>The SDK forgets an endpoint from the environment when it looks for the region, unless the endpoint was set by hand.</summary>
+    /// <returns>Null: the service is Amazon's.</returns>
+    private static string? KeepEndpoint(ClientConfig config)
     {
         if (config.ServiceURL is not { Length: > 0 } endpoint)
         {
-            return new AmazonS3Client(config);
+            return null;
         }
 
-        // The SDK forgets an endpoint from the environment when it looks for the region, unless the endpoint was set by hand.
         config.ServiceURL = endpoint;
-        config.AuthenticationRegion = FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName ?? "us-east-1";
-
-        // Such a server seldom has a host name for each bucket.
-        config.ForcePathStyle = true;
-        var client = new AmazonS3Client(config);
-        Invariant.Check(client.Config.RegionEndpoint is null, "the endpoint wins over the region");
-        Invariant.Check(client.Config.ServiceURL == endpoint, "the client keeps its endpoint");
-        return client;
+        config.AuthenticationRegion = NamedRegion().SystemName;
+        return endpoint;
     }
+
+    private static RegionEndpoint NamedRegion() => FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false) ?? RegionEndpoint.USEast1;
 }

@@ -1,4 +1,7 @@
 using System.Buffers;
+using System.Net;
+using System.Security.Cryptography;
+using Amazon.S3;
 using Amazon.S3.Model;
 
 namespace KvNode.Archive.Stores;
@@ -9,12 +12,19 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
     private readonly List<PartETag> _parts = [];
     private byte[] _part = [];
     private int _length;
+    private long _sentBytes;
     private string? _uploadId;
+    private S3Parts _sizes = store.Parts;
 
-    private int PartBytes => PartBytesAfter(_parts.Count);
+    private int PartBytes => _sizes.BytesAfter(_parts.Count);
 
-    public static int PartBytesAfter(int parts) =>
-        (int)Math.Min((long)ArchiveLimits.PartBytesMin << (parts / ArchiveLimits.PartsOfOneSize), ArchiveLimits.PartBytesMax);
+    private int SendSeconds => _length / ArchiveLimits.UploadBytesPerSecondMin;
+
+    public void Expect(long bytes)
+    {
+        Invariant.Check(_sentBytes + _length == 0);
+        _sizes = store.Parts.For(bytes);
+    }
 
     public void Write(ReadOnlySpan<byte> bytes)
     {
@@ -37,8 +47,7 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
     {
         if (_uploadId is null)
         {
-            var whole = new PutObjectRequest { BucketName = store.Bucket, Key = store.KeyOf(name), InputStream = Gathered(), UseChunkEncoding = false };
-            _ = store.Call(name, (client, token) => client.PutObjectAsync(whole, token), _length);
+            SendWhole();
             return;
         }
 
@@ -46,7 +55,8 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
         var request = new CompleteMultipartUploadRequest { BucketName = store.Bucket, Key = store.KeyOf(name), UploadId = _uploadId, PartETags = _parts };
 
         // The server may take minutes to join the parts.
-        _ = store.Call(name, (client, token) => client.CompleteMultipartUploadAsync(request, token), PartBytes);
+        var seconds = (PartBytes / ArchiveLimits.UploadBytesPerSecondMin) + (_sentBytes / ArchiveLimits.JoinedBytesPerSecondMin);
+        _ = store.Call(name, (client, token) => client.CompleteMultipartUploadAsync(request, token), seconds);
         _uploadId = null;
     }
 
@@ -67,8 +77,32 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
         }
     }
 
+    private void SendWhole()
+    {
+        var digest = Digest();
+        for (var retries = 0; ; retries++)
+        {
+            var request = new PutObjectRequest { BucketName = store.Bucket, Key = store.KeyOf(name), InputStream = Gathered(), MD5Digest = digest, UseChunkEncoding = false };
+            try
+            {
+                _ = store.Call(name, (client, token) => client.PutObjectAsync(request, token), SendSeconds);
+                return;
+            }
+            catch (IOException e) when (retries < ArchiveLimits.PartRetriesMax && e.InnerException is AmazonS3Exception { StatusCode: HttpStatusCode.TooManyRequests })
+            {
+                Thread.Sleep(ArchiveLimits.RewritePause);
+            }
+        }
+    }
+
     private void SendPart()
     {
+        if (_parts.Count == _sizes.CountMax)
+        {
+            throw new IOException($"{store.Location}/{name}: the object has more than {_sentBytes} bytes, and S3 takes only {_sizes.CountMax} parts");
+        }
+
+        var digest = Digest();
         _uploadId ??= store.Call(name, (client, token) => client.InitiateMultipartUploadAsync(store.Bucket, store.KeyOf(name), token)).UploadId;
         for (var retries = 0; ; retries++)
         {
@@ -79,12 +113,13 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
                 UploadId = _uploadId,
                 PartNumber = _parts.Count + 1,
                 InputStream = Gathered(),
+                MD5Digest = digest,
                 UseChunkEncoding = false,
             };
             try
             {
-                _parts.Add(new PartETag(_parts.Count + 1, store.Call(name, (client, token) => client.UploadPartAsync(request, token), _length).ETag));
-                _length = 0;
+                _parts.Add(new PartETag(_parts.Count + 1, store.Call(name, (client, token) => client.UploadPartAsync(request, token), SendSeconds).ETag));
+                (_sentBytes, _length) = (_sentBytes + _length, 0);
                 return;
             }
             catch (IOException) when (retries < ArchiveLimits.PartRetriesMax)
@@ -96,12 +131,17 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
 
     private MemoryStream Gathered() => new(_part, 0, _length, writable: false);
 
+    /// <summary>A bucket with Object Lock refuses an upload without a checksum header. Content-MD5 is the oldest one, which other servers know too.</summary>
+#pragma warning disable CA5351 // The checksum finds accidents, and protects no secret.
+    private string Digest() => Convert.ToBase64String(MD5.HashData(_part.AsSpan(0, _length)));
+#pragma warning restore CA5351
+
     private void Reserve(int bytes)
     {
         if (bytes > _part.Length)
         {
             // The pool would keep a large part for ever.
-            var larger = _parts.Count == 0 ? ArrayPool<byte>.Shared.Rent(bytes) : GC.AllocateUninitializedArray<byte>(PartBytes);
+            var larger = bytes <= ArchiveLimits.PartBytesMin ? ArrayPool<byte>.Shared.Rent(bytes) : GC.AllocateUninitializedArray<byte>(PartBytes);
             _part.AsSpan(0, _length).CopyTo(larger);
             Release();
             _part = larger;

@@ -103,7 +103,7 @@ internal sealed class BackupKeeper(IObjectStore store, IArchiveSource source, Ar
         }
 
         using var state = _lease;
-        var backup = new FullBackup(run.History, state.Meta.Position, clockMs, takenMs).Write(store, state);
+        var backup = new FullBackup(run.History, state.Meta.Position, clockMs, takenMs).Write(store, state, state.EstimatedBytes);
         ArchiveLog.BackupWritten(log, backup.Position.Index, state.Meta.Count, backup.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
     }
 

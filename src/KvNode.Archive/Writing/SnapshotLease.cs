@@ -28,12 +28,15 @@ internal sealed class SnapshotLease : InputStream
     {
         (_room, _time, _freeBytesMin, _readAt) = (room, time, room.FreeBytes / 2, time.GetTimestamp());
         _snapshot = open();
-        Meta = _snapshot.Meta;
+        (Meta, EstimatedBytes) = (_snapshot.Meta, _snapshot.EstimatedBytes);
         _watch = time.CreateTimer(_ => Watch(), state: null, WatchInterval, WatchInterval);
     }
 
     /// <summary>It has the number of keys once all bytes are read.</summary>
     public SnapshotMeta Meta { get; private set; }
+
+    /// <summary>The disk that the state takes. The snapshot is compressed, and mostly smaller.</summary>
+    public long EstimatedBytes { get; }
 
     /// <exception cref="IOException">The lease was revoked.</exception>
     public override int Read(Span<byte> buffer)

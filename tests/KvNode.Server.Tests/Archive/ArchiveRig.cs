@@ -89,6 +89,9 @@ internal sealed class ModelStore : IObjectStore
 
     public bool RefusesDeletes { get; set; }
 
+    /// <summary>The size that the last writer of a large object has announced.</summary>
+    public long ExpectedBytes { get; private set; }
+
     public string Location => "model";
 
     public List<StoredObject> List(string folder, string after = "")
@@ -145,6 +148,8 @@ internal sealed class ModelStore : IObjectStore
     private sealed class Writer(ModelStore store, string name) : IObjectWriter
     {
         private readonly MemoryStream _bytes = new();
+
+        public void Expect(long bytes) => store.ExpectedBytes = bytes;
 
         public void Write(ReadOnlySpan<byte> bytes) => _bytes.Write(bytes);
 

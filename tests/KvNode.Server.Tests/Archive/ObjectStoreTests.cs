@@ -43,14 +43,6 @@ public sealed class ObjectStoreTests
         };
     }
 
-    [Fact]
-    public void TenThousandPartsHoldTerabytesAndThoseOf100GigabytesAreSmall()
-    {
-        var sizes = Enumerable.Range(0, 10_000).Select(S3Upload.PartBytesAfter).ToList();
-        Assert.True(sizes.Sum(static bytes => (long)bytes) > 3_000_000_000_000);
-        Assert.True(sizes.Where(static bytes => bytes <= 64 << 20).Sum(static bytes => (long)bytes) > 100_000_000_000);
-    }
-
     private static void KeepsTheContract(IObjectStore store, Func<int> countDrafts)
     {
         Assert.Empty(store.List(""));

@@ -31,8 +31,6 @@ public sealed class S3Mock : IDisposable
     /// <summary>Sees each request first, and may block. Null: the bucket answers.</summary>
     public Func<MockRequest, MockAnswer?> Intercept { get; set; } = static _ => null;
 
-    public bool HasObjectLock { get; set; } = true;
-
     public bool NeedsEqualParts { get; set; } = true;
 
     public int PartBytesMin { get; set; } = 5 << 20;
@@ -74,10 +72,10 @@ public sealed class S3Mock : IDisposable
 
     private static byte[] Md5Of(byte[] bytes) => CryptographicOperations.HashData(HashAlgorithmName.MD5, bytes);
 
-    private MockAnswer? Refusal(MockRequest request) => request.Headers["Content-MD5"] switch
+    private static MockAnswer? Refusal(MockRequest request) => request.Headers["Content-MD5"] switch
     {
         _ when request.Headers["x-amz-trailer"] is not null => Error(501, "NotImplemented", "Trailing checksums are not supported."),
-        null => HasObjectLock ? Error(400, "InvalidRequest", "A bucket with Object Lock needs a checksum header.") : null,
+        null => Error(400, "InvalidRequest", "A bucket with Object Lock needs a checksum header."),
         var digest => digest == Convert.ToBase64String(Md5Of(request.Body)) ? null : Error(400, "BadDigest", "The checksum is wrong."),
     };
 
