@@ -72,6 +72,12 @@ internal static partial class Log
     [LoggerMessage(1012, LogLevel.Warning, "Nothing of log entry {Entry} is executed, as --skip-entry says. All nodes must have this flag")]
     public static partial void SkippingEntry(ILogger logger, string entry);
 
+    [LoggerMessage(5100, LogLevel.Information, "The archive is encrypted with the first of these keys of --backup-key-file: {Keys}")]
+    public static partial void BackupKeys(ILogger logger, string keys);
+
+    [LoggerMessage(5101, LogLevel.Error, "The node keeps the keys of its archive: {Problem}")]
+    public static partial void BackupKeysNotRenewed(ILogger logger, string problem);
+
     [LoggerMessage(5150, LogLevel.Error,
         "--skip-entry {Entry} has no effect: this node has executed and stored that entry. To undo it, build a new cluster from an archive: kvnode restore FROM --before-entry {Index}")]
     public static partial void SkippedTooLate(ILogger logger, string entry, ulong index);

@@ -24,7 +24,7 @@ internal static class Envelope
     private const int FixedBytes = 20;
     private const int NameBytesMax = 256;
 
-    private static ReadOnlySpan<byte> Magic => "KVNARCHV"u8;
+    public static ReadOnlySpan<byte> Magic => "KVNARCHV"u8;
 
     public static void Write(IObjectStore store, string name, ReadOnlySpan<byte> content)
     {

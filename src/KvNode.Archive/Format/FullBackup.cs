@@ -13,13 +13,15 @@ namespace KvNode.Archive.Format;
 /// <param name="Seal">XXH64 of the name before it and of the file's first 64 KiB. The file's own checksums bind the rest to these.</param>
 internal sealed record FullBackup(HistoryId History, EntryId Position, long ClockMs, long TakenMs, ulong Seal = 0)
 {
+    public const string Ending = ".bin";
+
     private const int SealedBytes = 64 << 10;
     private const int CopyBytes = 256 << 10;
 
     /// <summary>As stored; known from a listing, and after the write.</summary>
     public long Bytes { get; init; }
 
-    public string Name => $"{Stem}-{Seal:x16}.bin";
+    public string Name => $"{Stem}-{Seal:x16}{Ending}";
 
     private string Stem => $"{History.FullFolder}{Position.Index:D20}-{Position.Term}-{ClockMs}-{TakenMs}";
 
@@ -61,8 +63,7 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
         var source = store.Open(Name);
         try
         {
-            var front = new byte[SealedBytes];
-            Array.Resize(ref front, source.ReadAtLeast(front, front.Length, throwOnEndOfStream: false));
+            var front = Rejoined.TakeFront(source, SealedBytes);
             return SealOf(front) == Seal
                 ? new Rejoined(front, source)
                 : throw new InvalidDataException($"{store.Location}/{Name} is damaged, or was written under another name");
@@ -80,33 +81,5 @@ internal sealed record FullBackup(HistoryId History, EntryId Position, long Cloc
         hash.Append(Encoding.UTF8.GetBytes(Stem));
         hash.Append(front);
         return hash.GetCurrentHashAsUInt64();
-    }
-
-    /// <summary>A stream with the bytes that were already taken from it.</summary>
-    private sealed class Rejoined(byte[] front, Stream rest) : InputStream
-    {
-        private ReadOnlyMemory<byte> _front = front;
-
-        public override int Read(byte[] buffer, int offset, int count) =>
-            _front.IsEmpty ? rest.Read(buffer, offset, count) : Read(buffer.AsSpan(offset, count));
-
-        public override int Read(Span<byte> buffer)
-        {
-            if (_front.IsEmpty)
-            {
-                return rest.Read(buffer);
-            }
-
-            var count = Math.Min(buffer.Length, _front.Length);
-            _front.Span[..count].CopyTo(buffer);
-            _front = _front[count..];
-            return count;
-        }
-
-        protected override void Dispose(bool disposing)
-        {
-            rest.Dispose();
-            base.Dispose(disposing);
-        }
     }
 }

@@ -13,12 +13,14 @@ namespace KvNode.Archive.Format;
 /// </remarks>
 internal sealed record Segment(HistoryId History, ulong First, ulong Last, long LastMs, long UntilMs)
 {
+    public const string Ending = ".log";
+
     private const int EntryHeaderBytes = 21;
 
     /// <summary>As stored; known from a listing.</summary>
     public long Bytes { get; init; }
 
-    public string Name => $"{NameBefore(History, First)}-{Last}-{LastMs}-{UntilMs}.log";
+    public string Name => $"{NameBefore(History, First)}-{Last}-{LastMs}-{UntilMs}{Ending}";
 
     /// <summary>The segments that begin at this index or later have greater names.</summary>
     public static string NameBefore(HistoryId history, ulong first) => $"{history.LogFolder}{first:D20}";

@@ -19,6 +19,25 @@ internal static class Histories
     /// <exception cref="HistoryChoiceException">The person must choose. The message lists the histories.</exception>
     public static History Choose(IObjectStore store, string? name = null, long? timeMs = null)
     {
+        var named = Named(store, name);
+        if (named is [var only])
+        {
+            return History.Load(store, only);
+        }
+
+        var all = LoadAll(store);
+        var candidates = all.FindAll(history => named.Contains(history.Id));
+        var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
+        var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
+            && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs);
+        return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+    }
+
+    /// <param name="name">As for <see cref="Choose"/>, but it may fit several. Null: all.</param>
+    /// <returns>At least one.</returns>
+    /// <inheritdoc cref="Choose" path="/exception"/>
+    public static List<HistoryId> Named(IObjectStore store, string? name)
+    {
         var ids = In(store);
         if (ids.Count == 0)
         {
@@ -26,22 +45,21 @@ internal static class Histories
         }
 
         var named = ids.FindAll(id => $"{id}" == name) is [_] exact ? exact : ids.FindAll(id => $"{id}".StartsWith(name ?? "", StringComparison.Ordinal));
-        if (named is [var only])
-        {
-            return History.Load(store, only);
-        }
+        return named.Count > 0 ? named : throw new HistoryChoiceException($"{store.Location} has no history '{name}'", LoadAll(store));
+    }
 
-        var all = ids.Select(id => History.Load(store, id)).OrderBy(static history => history.BegunMs).ToList();
-        if (named.Count == 0)
+    /// <returns>Oldest first.</returns>
+    public static List<History> LoadAll(IObjectStore store)
+    {
+        var ids = In(store);
+        try
         {
-            throw new HistoryChoiceException($"{store.Location} has no history '{name}'", all);
+            return [.. ids.Select(id => History.Load(store, id)).OrderBy(static history => history.BegunMs)];
         }
-
-        var candidates = all.FindAll(history => named.Contains(history.Id));
-        var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
-        var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
-            && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs);
-        return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+        catch (ArchiveKeyException e) when (ids.Count > 1)
+        {
+            throw new ArchiveKeyException($"{e.Message}. --history reads only one of the histories {string.Join(", ", ids)}");
+        }
     }
 
     /// <summary>The end of a message for a person who has named a history's own folder; empty for any other location.</summary>

@@ -10,7 +10,7 @@ internal sealed class History
 {
     private History(IObjectStore store, HistoryId id, HistoryLabel? label, LogEnd? end)
     {
-        (Store, Id, Label) = (store, id, label);
+        (Store, Id, Label, End) = (store, id, label, end);
         Backups = ListBackups(store, id);
         Segments = ListSegments(store, id);
         Ranges = CoveredRange.Of(Backups, Segments, end);
@@ -30,6 +30,9 @@ internal sealed class History
 
     /// <summary>Null when it was deleted.</summary>
     public HistoryLabel? Label { get; }
+
+    /// <inheritdoc cref="Label"/>
+    public LogEnd? End { get; }
 
     /// <summary>By index.</summary>
     public List<FullBackup> Backups { get; }
@@ -56,16 +59,25 @@ internal sealed class History
         ? "no complete full backup"
         : string.Join("; ", Ranges.SelectMany((range, i) => i < Gaps.Count ? new[] { range.Text, Gaps[i].Text } : [range.Text]));
 
-    public static History Load(IObjectStore store, HistoryId id)
+    /// <param name="damaged">Hears of a damaged label or end, which then counts as missing. Null: such damage is an error.</param>
+    public static History Load(IObjectStore store, HistoryId id, Action<string>? damaged = null)
     {
-        try
+        // The end comes before the listing: an archiver that is at work must not make a gap appear.
+        return new History(store, id, Read(HistoryLabel.TryRead), Read(LogEnd.TryRead));
+
+        T? Read<T>(Func<IObjectStore, HistoryId, T?> read)
+            where T : class
         {
-            // The end comes before the listing: an archiver that is at work must not make a gap appear.
-            return new History(store, id, HistoryLabel.TryRead(store, id), LogEnd.TryRead(store, id));
-        }
-        catch (InvalidDataException e)
-        {
-            throw new InvalidDataException($"{e.Message}. It holds no data: delete it to read the rest", e);
+            try
+            {
+                return read(store, id);
+            }
+            catch (InvalidDataException e)
+            {
+                var problem = $"{e.Message}. It holds no data: delete it to read the rest";
+                (damaged ?? throw new InvalidDataException(problem, e))(problem);
+                return null;
+            }
         }
     }
 

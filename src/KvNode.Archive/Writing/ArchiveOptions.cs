@@ -1,3 +1,5 @@
+using KvNode.Archive.Format;
+
 namespace KvNode.Archive.Writing;
 
 /// <summary>The flags <c>--backup-*</c>.</summary>
@@ -5,6 +7,12 @@ internal sealed record ArchiveOptions
 {
     /// <summary>Empty: the node does not archive.</summary>
     public string Location { get; init; } = "";
+
+    /// <summary>Empty: the archive is not encrypted.</summary>
+    public string KeyFile { get; init; } = "";
+
+    /// <summary>The content of <see cref="KeyFile"/>, once the node has read it.</summary>
+    public ArchiveKeys? Keys { get; init; }
 
     public int EverySeconds { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Archive.Format;
 using KvNode.Archive.Stores;
 using KvNode.Native;
 using KvNode.Raft;
@@ -16,7 +17,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan IdleTick = TimeSpan.FromSeconds(1);
 
-    private readonly IObjectStore _store = ObjectStore.Open(options.Location);
+    private readonly KeyedStore _store = new(ObjectStore.Open(options.Location), options.Keys);
     private readonly ArchiveAlarm _alarm = new(log);
     private readonly Signal _logWake = new();
     private readonly Signal _backupWake = new();

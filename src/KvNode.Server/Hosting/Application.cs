@@ -32,6 +32,12 @@ internal static class Application
                     return ParseSnapshot.RunFile(parse.File, input, output, Console.Error, parse.Dialect, parse.Slots);
                 }
 
+            case Invocation.Check check when ArchiveCheck.IsMeant(check):
+                using (var tool = new ArchiveCheck(check, Console.Out))
+                {
+                    return tool.Run();
+                }
+
             case Invocation.Check check:
                 return CheckTool.Run(check.DataDirectory, check.LogDirectory, Console.Out);
             case Invocation.Recover recover:

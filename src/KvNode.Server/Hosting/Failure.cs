@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands;
 using KvNode.Native;
@@ -34,7 +35,7 @@ internal sealed record Failure(int ExitCode, string Message)
         LmdbException { IsDiskFailure: true } => new(ExitCodes.SyncFailed, exception.Message),
         LmdbException { IsDamage: true } or DiskFormatException => new(ExitCodes.BadData, exception.Message),
         SnapshotFormatException or SnapshotInvalidException => new(ExitCodes.BadData, exception.Message),
-        SecurityFileException or TextFileException or HistoryChoiceException => new(ExitCodes.Usage, exception.Message),
+        SecurityFileException or TextFileException or HistoryChoiceException or ArchiveKeyException => new(ExitCodes.Usage, exception.Message),
         LogCorruptException or InvalidDataException => new(ExitCodes.BadData, exception.Message),
         FileNotFoundException or DirectoryNotFoundException or MomentNotFoundException => new(ExitCodes.NoInput, exception.Message),
         UnauthorizedAccessException => new(ExitCodes.NoPermission, exception.Message),

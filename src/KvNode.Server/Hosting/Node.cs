@@ -117,9 +117,15 @@ internal sealed class Node : IAsyncDisposable
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
+        options = options with { Archive = options.Archive with { Keys = BackupKeyFile.Read(options.Archive.KeyFile) } };
         Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
         Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
         Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);
+        if (options.Archive.Keys is { } keys)
+        {
+            Log.BackupKeys(log, keys.Ids);
+        }
+
         foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp])
         {
             if (address is not null)
@@ -211,6 +217,7 @@ internal sealed class Node : IAsyncDisposable
     {
         _certificates?.Poll(DateTimeOffset.UtcNow, isAsked: true);
         _options.Security.RenewSecrets(_security.Secrets, _log);
+        BackupKeyFile.Renew(_options.Archive.KeyFile, _options.Archive.Keys, _log);
     }
 
     public async ValueTask DisposeAsync()

@@ -203,7 +203,7 @@ public sealed class CommandLineTests
             "--addr :1 --data other --log-dir other --join a:1 --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
-            "--backup-to there --backup-every 7 --backup-keep-days 0 " +
+            "--backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f " +
             "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--cluster-mode true --hang-up true --config f --unix-socket s --enable-debug-command true "
@@ -350,6 +350,9 @@ public sealed class CommandLineTests
         Assert.Equal(new Invocation.Restore(plain with { ToTimeMs = 1_798_192_800_000 }), With("--to-time 2026-12-25T11:00:00+01:00"));
         Assert.Equal(new Invocation.Restore(plain with { BeforeEntry = 7, SkippedEntry = new(2, 5) }), With("--before-entry 7 --skip-entry 5@2"));
         Assert.Contains("no time with a zone", Refusal("restore a --to-time 2026-12-25T10:00:00"), StringComparison.Ordinal);
+        Assert.Equal(new Invocation.Restore(plain with { KeyFile = "k", AllowsUnencrypted = true }), With("--backup-key-file k --allow-unencrypted"));
+        Assert.Contains("needs --backup-to", Refusal("--backup-key-file k"), StringComparison.Ordinal);
+        Assert.Contains("--backup-key-file", Refusal("backup h:1 f --backup-key-file k"), StringComparison.Ordinal);
         Assert.Contains("no index", Refusal("restore a --before-entry 0"), StringComparison.Ordinal);
         Assert.Contains("give one of them", Refusal("restore a --before-entry 1 --to-time 2026-12-25T10:00:00Z"), StringComparison.Ordinal);
     }

@@ -1,10 +1,8 @@
 using KvNode.Archive.Format;
-using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Core;
 using KvNode.Raft.Engine;
-using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
@@ -13,35 +11,14 @@ using ExitCodes = KvNode.Commands.ExitCodes;
 namespace KvNode.Server.Tests;
 
 /// <summary>The moment that <c>kvnode restore</c> finds in an archive, also in one with gaps and damage.</summary>
-/// <remarks>Entry N is of second N, and appends the Nth letter to the key <c>k</c>. So the value tells exactly which entries have run.</remarks>
-public sealed class RestoreArchiveTests : IDisposable
+public sealed class RestoreArchiveTests : LetterArchive
 {
-    private const long FirstMs = 1_800_000_000_000;
-    private const string Letters = "abcdefghijklmnopqrstuvwxyz";
-
-    private static readonly HistoryId Own = new(0xA1, 1);
-
-    private readonly TempDirectory _directory = new("restore");
-    private readonly DirectoryStore _store;
-    private int _directories;
-    private string _said = "";
-
-    public RestoreArchiveTests() => _store = new DirectoryStore(_directory.Sub("archive"));
-
-    private RestoreOptions ToEnd => new(_directory.Sub("archive"), _directory.Sub($"{++_directories}"), _directory.Sub($"{_directories}"), "127.0.0.1:1");
-
-    public void Dispose()
-    {
-        _store.Dispose();
-        _directory.Dispose();
-    }
-
     [Fact]
     public void ATimeOrAnIndexEndsTheReplayAtTheNearestBackup()
     {
         _ = (Backup(2), Log(3, 6), Backup(5), Log(7, 9));
         Assert.Equal("abcdefghi", Restore(ToEnd));
-        Assert.Contains("backup of entry 5@1 and 4 later", _said, StringComparison.Ordinal);
+        Assert.Contains("backup of entry 5@1 and 4 later", Said, StringComparison.Ordinal);
         Assert.Equal("abcd", Restore(ToEnd with { BeforeEntry = 5 }));
         Assert.Equal("abcde", Restore(ToEnd with { BeforeEntry = 6 }));
         Assert.Equal("ab", Restore(ToEnd with { BeforeEntry = 3 }));
@@ -49,7 +26,7 @@ public sealed class RestoreArchiveTests : IDisposable
         Assert.Equal("abcd", Restore(ToEnd with { ToTimeMs = TimeOf(5) - 1 }));
         Assert.Equal("abcdefg", Restore(ToEnd with { ToTimeMs = TimeOf(7) }));
         Assert.Equal("abcdefghi", Restore(ToEnd with { ToTimeMs = TimeOf(9) + 500 }));
-        Assert.Equal(Own.Cluster, Origin.ParentOf(_directory.Sub($"{_directories}"), Raft.Identity.NodeIdentity.TryRead(_directory.Sub($"{_directories}"))!.ClusterId));
+        Assert.Equal(Own.Cluster, Origin.ParentOf(LastDirectory, Raft.Identity.NodeIdentity.TryRead(LastDirectory)!.ClusterId));
     }
 
     [Fact]
@@ -81,7 +58,7 @@ public sealed class RestoreArchiveTests : IDisposable
         var (first, _, second) = (Backup(2), Log(3, 6), Backup(5));
         Flip(second.Name, ^5);
         Assert.Equal("abcdef", Restore(ToEnd));
-        Assert.Contains($"WARNING: {_store.Location}/{second.Name}", _said, StringComparison.Ordinal);
+        Assert.Contains($"WARNING: {Store.Location}/{second.Name}", Said, StringComparison.Ordinal);
         Flip(first.Name, ^5);
         Refuse(ExitCodes.BadData, first.Name, ToEnd);
     }
@@ -99,15 +76,15 @@ public sealed class RestoreArchiveTests : IDisposable
     public void DamagedDroppedSwappedAndRepeatedObjectsGiveAnErrorOrTheRightState() => Seeds.Run(nameof(RestoreArchiveTests), random =>
     {
         _ = (Backup(2), Log(3, 5), Log(6, 8), Backup(7), Log(9, 11), Log(10, 12), Log(13, 14));
-        new HistoryLabel(FirstMs, 0, "here:1").Write(_store, Own);
-        new LogEnd(new EntryId(1, 14), 0, TimeOf(15)).Write(_store, Own);
-        var files = Directory.GetFiles(_store.Location, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal).Select(path => (Path: path, Bytes: File.ReadAllBytes(path))).ToArray();
+        new HistoryLabel(FirstMs, 0, "here:1").Write(Store, Own);
+        new LogEnd(new EntryId(1, 14), 0, TimeOf(15)).Write(Store, Own);
+        var files = Directory.GetFiles(Store.Location, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal).Select(path => (Path: path, Bytes: File.ReadAllBytes(path))).ToArray();
         for (var round = 0; round < 60; round++)
         {
             var (one, other, at) = (files[random.Next(files.Length)], files[random.Next(files.Length)], random.Next(int.MaxValue));
             Action[] harms =
             [
-                () => Flip(Path.GetRelativePath(_store.Location, one.Path), at % one.Bytes.Length),
+                () => Flip(Path.GetRelativePath(Store.Location, one.Path), at % one.Bytes.Length),
                 () => File.WriteAllBytes(one.Path, one.Bytes[..(at % one.Bytes.Length)]),
                 () => File.Delete(one.Path),
                 () => File.WriteAllBytes(one.Path, [.. one.Bytes, .. one.Bytes]),
@@ -130,7 +107,7 @@ public sealed class RestoreArchiveTests : IDisposable
     [Fact]
     public void ACopyOfAWriteRunsOnce()
     {
-        _ = (Backup(1), Segment.Write(_store, Own, 1, [Entry(2), Entry(2) with { Id = new EntryId(1, 3) }, Entry(4)], 0));
+        _ = (Backup(1), Segment.Write(Store, Own, 1, [Entry(2), Entry(2) with { Id = new EntryId(1, 3) }, Entry(4)], 0));
         Assert.Equal("abd", Restore(ToEnd));
     }
 
@@ -146,8 +123,8 @@ public sealed class RestoreArchiveTests : IDisposable
     public void AnIndexThatTwoHistoriesHaveNeedsTheNameOfOne()
     {
         var later = new HistoryId(0xB2, 1);
-        new HistoryLabel(FirstMs, 0, "here:1").Write(_store, Own);
-        new HistoryLabel(TimeOf(20), Own.Cluster, "here:1").Write(_store, later);
+        new HistoryLabel(FirstMs, 0, "here:1").Write(Store, Own);
+        new HistoryLabel(TimeOf(20), Own.Cluster, "here:1").Write(Store, later);
         _ = (Backup(2), Log(3, 6), Backup(4, later), Log(5, 9, later));
         Refuse(ExitCodes.Usage, "--history", ToEnd with { BeforeEntry = 6 });
         Assert.Equal("abcde", Restore(ToEnd with { BeforeEntry = 6, History = $"{Own}" }));
@@ -158,67 +135,10 @@ public sealed class RestoreArchiveTests : IDisposable
     public void ALevelBeyondThisProgramsEndsTheRestoreAndLeavesNoNode()
     {
         var change = new ConfigurationChange(ChangeTransition.Auto, [new NodeChange(MembershipChangeKind.AddVoter, 7, "h:1", ClusterLevel.OfThisProgram + 1)]);
-        _ = (Backup(1), Segment.Write(_store, Own, 1, [new LoggedEntry(new EntryId(1, 2), EntryKind.Configuration, change.Encode()), Entry(3)], 0));
+        _ = (Backup(1), Segment.Write(Store, Own, 1, [new LoggedEntry(new EntryId(1, 2), EntryKind.Configuration, change.Encode()), Entry(3)], 0));
         var options = ToEnd;
         _ = Assert.Throws<LevelTooLowException>(() => Restore(options));
         _ = Assert.Throws<InvalidDataException>(() => RestoreTarget.RefuseUnfinished(options.DataDirectory));
         Assert.Equal("a", Restore(options with { BeforeEntry = 2 }));
-    }
-
-    private static long TimeOf(int index) => FirstMs + (1000L * index);
-
-    private static byte[] WriteOf(int index)
-    {
-        byte[] write = [.. new byte[EntryHeader.Bytes], .. Wire.Encode(Wire.Bytes("APPEND"), Wire.Bytes("k"), Wire.Bytes(Letters[(index - 1)..index])).Raw];
-        new EntryHeader(Count: 1, IsLong: false).Write(write);
-        return write;
-    }
-
-    private static LoggedEntry Entry(int index)
-    {
-        var part = new EntryPart(Origin: 7, Incarnation: 1, (ulong)index, WriteOf(index));
-        var payload = new byte[EntryStamp.Bytes + part.EncodedBytes];
-        new EntryStamp(ClusterLevel.First, TimeOf(index)).Encode(payload);
-        _ = part.Encode(payload.AsSpan(EntryStamp.Bytes));
-        return new LoggedEntry(new EntryId(1, (ulong)index), EntryKind.Normal, payload);
-    }
-
-    private static void Refuse(int exitCode, string message, RestoreOptions options)
-    {
-        var failure = Failure.Of(Assert.ThrowsAny<Exception>(() => new RestoreTool(options, TextWriter.Null).Run()));
-        Assert.Contains(message, failure.Message, StringComparison.Ordinal);
-        Assert.Equal(exitCode, failure.ExitCode);
-        Assert.False(Directory.Exists(options.DataDirectory));
-    }
-
-    private Segment Log(int first, int last, HistoryId? history = null) =>
-        Segment.Write(_store, history ?? Own, 1, [.. Enumerable.Range(first, last - first + 1).Select(Entry)], TimeOf(last) + 500);
-
-    private FullBackup Backup(int last, HistoryId? history = null, long? clockMs = null)
-    {
-        using var node = new MachineNode(_directory.Sub($"{++_directories}"));
-        for (var index = 1; index <= last; index++)
-        {
-            node.Machine.Apply([new CommittedEntry(new EntryId(1, (ulong)index), EntryKind.Normal, WriteOf(index), null, new EntryStamp(ClusterLevel.First, TimeOf(index)))], default);
-        }
-
-        return new FullBackup(history ?? Own, new EntryId(1, (ulong)last), clockMs ?? TimeOf(last), TimeOf(last) + 1).Write(_store, new MemoryStream(node.Backup()));
-    }
-
-    private void Flip(string name, Index at)
-    {
-        var bytes = File.ReadAllBytes(Path.Join(_store.Location, name));
-        bytes[at] ^= 0x04;
-        File.WriteAllBytes(Path.Join(_store.Location, name), bytes);
-    }
-
-    /// <returns>The value of <c>k</c>.</returns>
-    private string Restore(RestoreOptions options)
-    {
-        using var output = new StringWriter();
-        Assert.Equal(ExitCodes.Ok, new RestoreTool(options, output).Run());
-        _said = output.ToString();
-        using var node = new MachineNode(options.DataDirectory);
-        return node.Text()["k=".Length..];
     }
 }

@@ -20,8 +20,17 @@ internal abstract record Invocation
     /// <param name="Slots">Null: all.</param>
     public sealed record ParseSnapshot(string File, SnapshotDialect Dialect, SlotSet? Slots = null) : Invocation;
 
+    /// <param name="DataDirectory">Or an archive, to which the properties apply.</param>
     /// <param name="LogDirectory">Equal to the data directory unless set.</param>
-    public sealed record Check(string DataDirectory, string LogDirectory) : Invocation;
+    public sealed record Check(string DataDirectory, string LogDirectory) : Invocation
+    {
+        /// <summary>Null: all.</summary>
+        public string? History { get; init; }
+
+        public string KeyFile { get; init; } = "";
+
+        public bool AllowsUnencrypted { get; init; }
+    }
 
     /// <param name="LogDirectory">Equal to the data directory unless set.</param>
     /// <param name="Advertise">The node's address from then on.</param>
@@ -72,6 +81,7 @@ internal sealed class CommandLine
     private readonly Setting<int> _outputBuffer;
     private readonly Setting<MemoryLimit?> _memory;
     private readonly Setting<int> _writeBuffer;
+    private readonly Setting<string> _backupKeyFile;
     private readonly Setting<string> _parseSnapshot;
     private readonly Setting<SnapshotDialect> _snapshotFormat;
     private readonly Setting<SlotSet?> _slots;
@@ -125,7 +135,7 @@ internal sealed class CommandLine
             "Most unsent replies of one client before it is closed; 1mb more than `--max-value` at least.");
         (_memory, _writeBuffer) = AddMemory();
         AddStorage();
-        AddArchive();
+        _backupKeyFile = AddArchive();
         AddSecurity();
         AddSwitch("--enable-debug-command", "false", "Lets clients use `DEBUG`, which is for tests.",
             static (options, value) => options with { IsDebugAllowed = value });
@@ -280,7 +290,8 @@ internal sealed class CommandLine
             _ = Add<string>(flag, value, "", meaning, ValueParsers.NotEmpty, (options, text) => options with { Security = take(options.Security, text ?? "") });
     }
 
-    private void AddArchive()
+    /// <returns>The key file, which tools take too.</returns>
+    private Setting<string> AddArchive()
     {
         _ = Add<string>("--backup-to", "DIR", "",
             "Directory or `s3://bucket/prefix` for continuous backup: full backups and the log. All nodes get the same.", ValueParsers.ArchiveLocation,
@@ -289,6 +300,9 @@ internal sealed class CommandLine
             static (options, value) => options with { Archive = options.Archive with { EverySeconds = value } });
         _ = AddNumber("--backup-keep-days", Limits.BackupKeepDays, "Days for which `--backup-to` keeps each moment; 0 is for ever.",
             static (options, value) => options with { Archive = options.Archive with { KeepDays = value } });
+        return Add<string>(BackupKeyFile.Flag, "FILE", "",
+            "File with a key of 64 hex digits that encrypts `--backup-to`. Keys on further lines only decrypt; SIGHUP reads it again.", ValueParsers.NotEmpty,
+            static (options, value) => options with { Archive = options.Archive with { KeyFile = value ?? "" } });
     }
 
     private void AddStorage()
@@ -324,14 +338,15 @@ internal sealed class CommandLine
         _help.Recursive = true;
         _root.Options.Add(_help);
         _root.Options.Add(_version);
-        Subcommand(new Command("check") { new Argument<string>("DIR") }, Check);
+        var check = new CheckArguments(_backupKeyFile);
+        Subcommand(check.Command, result => check.Read(result, result.GetValue(_logDirectory)));
         var oneMaster = new Option<bool>("--one-master");
         Subcommand(new Command("compare") { new Argument<string>("A"), new Argument<string>("B"), oneMaster },
             result => TransferFeatures.Compare(result.GetRequiredValue<string>("A"), result.GetRequiredValue<string>("B"), result.GetValue(oneMaster)));
         Subcommand(new Command("recover") { _forceNewCluster }, Recover);
-        var restore = new RestoreArguments();
+        var restore = new RestoreArguments(_backupKeyFile);
         Subcommand(restore.Command, result => Restore(restore, result));
-        var log = new LogArguments();
+        var log = new LogArguments(_backupKeyFile);
         Subcommand(log.Command, log.Read);
         Subcommand(new Command("backup") { new Argument<string>("SERVER"), new Argument<string>("FILE") }, Backup);
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
@@ -343,12 +358,6 @@ internal sealed class CommandLine
     {
         _root.Subcommands.Add(command);
         _subcommands.Add(command, read);
-    }
-
-    private Invocation.Check Check(ParseResult result)
-    {
-        var directory = result.GetRequiredValue<string>("DIR");
-        return new Invocation.Check(directory, OrElse(result.GetValue(_logDirectory), directory));
     }
 
     private Invocation Recover(ParseResult result)

@@ -20,13 +20,17 @@ internal static class HelpText
               kvnode [flags]                    run a node until SHUTDOWN, SIGTERM or SIGINT
               kvnode --parse-snapshot FILE      write a snapshot as commands, for redis-cli --pipe
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
+              kvnode check ARCHIVE [--history NAME] [--backup-key-file FILE [--allow-unencrypted]]
+                                                verify each object in the archive of --backup-to
               kvnode compare A B [--one-master] find keys that differ between two running servers, KvNode or Redis;
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
+                          [--backup-key-file FILE [--allow-unencrypted]]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md
               kvnode log FROM [--since TIME] [--until TIME] [--command NAME] [--key PATTERN] [--values] [--history NAME]
+                          [--backup-key-file FILE]
                                                 list the writes in an archive or in a node's directory
               kvnode backup HOST:PORT FILE      fetch a running node's state as a state.bin; the address may be
                                                 as for compare, and REDISCLI_AUTH is the password

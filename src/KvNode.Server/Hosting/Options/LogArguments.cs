@@ -16,8 +16,13 @@ internal sealed class LogArguments
     private readonly Option<string[]> _commands = new("--command");
     private readonly Option<string> _key = new("--key");
     private readonly Option<bool> _values = new("--values");
+    private readonly Option<string> _keyFile;
 
-    public LogArguments() => Command = new Command("log") { _from, _history, _since, _until, _commands, _key, _values };
+    public LogArguments(Option<string> keyFile)
+    {
+        _keyFile = keyFile;
+        Command = new Command("log") { _from, _history, _since, _until, _commands, _key, _values, keyFile };
+    }
 
     public Command Command { get; }
 
@@ -27,8 +32,8 @@ internal sealed class LogArguments
         var (sinceMs, untilMs) = (long.MinValue, long.MaxValue);
         string[] commands = [.. (result.GetValue(_commands) ?? []).SelectMany(static names => names.Split(',', StringSplitOptions.TrimEntries))];
         var problem = ObjectStore.Problem(from) is { } noPlace ? $"'{from}': {noPlace}"
-            : result.GetValue(_since) is { } since && ValueParsers.Time(since, out sinceMs) is { } noStart ? $"--since: {noStart}"
-            : result.GetValue(_until) is { } until && ValueParsers.Time(until, out untilMs) is { } noEnd ? $"--until: {noEnd}"
+            : result.GetValue(_since) is { } since && TimeParser.Parse(since, out sinceMs) is { } noStart ? $"--since: {noStart}"
+            : result.GetValue(_until) is { } until && TimeParser.Parse(until, out untilMs) is { } noEnd ? $"--until: {noEnd}"
             : sinceMs > untilMs ? "--since is later than --until"
             : Array.Find(commands, static name => !IsCommand(name)) is { } unknown ? $"--command: there is no command '{unknown}'"
             : null;
@@ -40,6 +45,7 @@ internal sealed class LogArguments
         var query = new LogQuery(from)
         {
             History = result.GetValue(_history),
+            KeyFile = result.GetValue(_keyFile) ?? "",
             SinceMs = sinceMs,
             UntilMs = untilMs,
             Commands = commands,

@@ -7,6 +7,9 @@ internal sealed record LogQuery(string From)
     /// <summary><c>--history</c>.</summary>
     public string? History { get; init; }
 
+    /// <summary><c>--backup-key-file</c>; empty for none.</summary>
+    public string KeyFile { get; init; } = "";
+
     public long SinceMs { get; init; } = long.MinValue;
 
     public long UntilMs { get; init; } = long.MaxValue;

@@ -208,6 +208,11 @@ internal sealed record NodeOptions
             return $"--client-output-buffer must be at least --max-value and 1mb more ({commandBytes} bytes)";
         }
 
+        if (Archive is { Location: "", KeyFile.Length: > 0 })
+        {
+            return "--backup-key-file needs --backup-to: it encrypts only that archive, and there is none";
+        }
+
         if (JoinsItself)
         {
             return $"--join {Join} is this node's own address: name another node that is a member, or leave --join away to begin a new cluster";

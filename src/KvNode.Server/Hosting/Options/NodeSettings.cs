@@ -44,6 +44,7 @@ internal static class NodeSettings
         Setting("backup-to", options.Archive.Location),
         Setting("backup-every", options.Archive.EverySeconds),
         Setting("backup-keep-days", options.Archive.KeepDays),
+        Setting("backup-key-file", options.Archive.KeyFile),
         Setting("write-buffer", options.WriteBufferBytes),
         Setting("wal-segment-size", options.WalSegmentBytes),
 

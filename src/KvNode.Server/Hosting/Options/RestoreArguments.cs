@@ -12,8 +12,14 @@ internal sealed class RestoreArguments
     private readonly Option<string> _beforeEntry = new("--before-entry");
     private readonly Option<string> _skipEntry = new("--skip-entry");
     private readonly Option<string> _history = new("--history");
+    private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
+    private readonly Option<string> _keyFile;
 
-    public RestoreArguments() => Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history };
+    public RestoreArguments(Option<string> keyFile)
+    {
+        _keyFile = keyFile;
+        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, keyFile };
+    }
 
     public Command Command { get; }
 
@@ -25,7 +31,7 @@ internal sealed class RestoreArguments
         var problem = ValueParsers.Entry(result.GetValue(_skipEntry) ?? "", out var skipped) is { } noEntry ? $"--skip-entry: {noEntry}"
             : ObjectStore.Problem(result.GetRequiredValue(_from)) is { } noSource ? $"restore: {noSource}"
             : toTime is not null && beforeEntry is not null ? "--to-time and --before-entry each name the end of the restore: give one of them"
-            : toTime is not null && ValueParsers.Time(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
+            : toTime is not null && TimeParser.Parse(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
             : beforeEntry is not null && !(ulong.TryParse(beforeEntry, NumberStyles.None, CultureInfo.InvariantCulture, out index) && index > 0)
                 ? $"--before-entry: '{beforeEntry}' is no index of an entry, such as 120"
             : null;
@@ -35,6 +41,8 @@ internal sealed class RestoreArguments
             BeforeEntry = beforeEntry is null ? null : index,
             History = result.GetValue(_history),
             SkippedEntry = skipped,
+            KeyFile = result.GetValue(_keyFile) ?? "",
+            AllowsUnencrypted = result.GetValue(_allowUnencrypted),
         });
     }
 }

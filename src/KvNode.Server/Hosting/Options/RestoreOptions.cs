@@ -19,5 +19,10 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
     /// <summary><c>--skip-entry</c>; default: none.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary><c>--backup-key-file</c>; empty for none.</summary>
+    public string KeyFile { get; init; } = "";
+
+    public bool AllowsUnencrypted { get; init; }
+
     public int WriteBufferBytes { get; init; } = (int)Limits.WriteBufferBytes.Default;
 }

@@ -52,15 +52,6 @@ internal static class ValueParsers
     public static string? TrueOrFalse(string text, out bool value) =>
         OneOf(text, out value, [("true", true), ("false", false), ("yes", true), ("no", false)]);
 
-    /// <summary>A time of ISO 8601 with its zone, as milliseconds since 1970. Without the zone it would depend on the machine.</summary>
-    public static string? Time(string text, out long value)
-    {
-        var isTime = DateTimeOffset.TryParseExact(
-            text, ["yyyy-MM-dd'T'HH:mm:ss.FFFFFFF'Z'", "yyyy-MM-dd'T'HH:mm:ss.FFFFFFFzzz"], CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time);
-        value = time.ToUnixTimeMilliseconds();
-        return isTime ? null : $"'{text}' is no time with a zone, such as 2026-12-25T10:00:00.5Z or 2026-12-25T11:00:00+01:00";
-    }
-
     /// <summary>Empty, or an entry of the log as messages name it.</summary>
     public static string? Entry(string text, out EntryId value)
     {

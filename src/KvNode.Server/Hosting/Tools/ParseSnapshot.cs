@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
@@ -133,6 +134,7 @@ internal static class ParseSnapshot
 
         throw new SnapshotFormatException(length == 0
             ? "the input is empty"
+            : length == 4 && Cipher.Magic.StartsWith(front) ? "this is an encrypted object of an archive. Give kvnode restore the whole archive, and --backup-key-file"
             : "not a snapshot: neither an LZ4 frame (KvNode) nor gzip (kvnode, bitraft)");
     }
 

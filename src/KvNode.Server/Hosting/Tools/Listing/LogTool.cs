@@ -1,3 +1,4 @@
+using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
@@ -22,6 +23,7 @@ internal sealed class LogTool : IDisposable
     private readonly BatchLines _lines;
     private readonly LogBrowser _browser = new();
     private (ulong First, ulong Last) _read;
+    private bool _hasListed;
     private long _flushedMs;
 
     public LogTool(LogQuery query, Stream output, TextWriter notes)
@@ -31,8 +33,10 @@ internal sealed class LogTool : IDisposable
     }
 
     /// <returns>The process's exit code.</returns>
+    /// <exception cref="MomentNotFoundException">The archive lacks entries of the wanted time. All that it has is listed.</exception>
     public int Run()
     {
+        string? lack = null;
         try
         {
             if (!ObjectStore.IsS3(_query.From) && LogBrowser.HasLog(_query.From))
@@ -41,7 +45,7 @@ internal sealed class LogTool : IDisposable
             }
             else
             {
-                ListArchive();
+                lack = ListArchive();
             }
         }
         catch (OperationCanceledException) when (ToolOutput.HasLostReader())
@@ -54,7 +58,7 @@ internal sealed class LogTool : IDisposable
         }
 
         _notes.WriteLine(_read.Last == 0 ? "no entries" : $"commands listed: {_lines.Count}, of entries {_read.First} to {_read.Last}");
-        return ExitCodes.Ok;
+        return lack is null ? ExitCodes.Ok : throw new MomentNotFoundException(lack);
     }
 
     public void Dispose() => _text.Dispose();
@@ -68,11 +72,17 @@ internal sealed class LogTool : IDisposable
         }
     }
 
-    private void ListArchive()
+    /// <returns>Null, or why the list is not whole.</returns>
+    private string? ListArchive()
     {
-        using var store = ObjectStore.Open(_query.From);
-        var histories = Histories.In(store).Count;
-        if (histories == 0)
+        var unencrypted = 0;
+        using var store = new KeyedStore(ObjectStore.Open(_query.From), BackupKeyFile.Read(_query.KeyFile))
+        {
+            AllowsUnencrypted = true,
+            Opened = (_, key) => Interlocked.Add(ref unencrypted, key is null ? 1 : 0),
+        };
+        var ids = Histories.In(store);
+        if (ids.Count == 0)
         {
             throw new FileNotFoundException(
                 $"{store.Location} has neither an archive nor a node's log; a node with --log-dir has its log there{Histories.HintForHistory(store)}");
@@ -80,16 +90,25 @@ internal sealed class LogTool : IDisposable
 
         var history = Histories.Choose(store, _query.History, _query.UntilMs == long.MaxValue ? null : _query.UntilMs);
         Note($"history {Histories.Describe(history)}");
-        if (histories > 1)
+        if (ids.Count > 1)
         {
-            Note($"other histories there, which --history chooses: {histories - 1}");
+            Note($"other histories there, which --history chooses: {string.Join(", ", ids.Where(id => id != history.Id))}");
         }
 
+        var window = new ArchiveWindow(history, _query);
         var first = history.Segments.Find(segment => segment.LastMs >= _query.SinceMs)?.First ?? ulong.MaxValue;
         foreach (var entry in history.Entries(first).TakeWhile(_ => _browser.ClockMs <= _query.UntilMs))
         {
             Take(entry);
         }
+
+        window.Warnings().ToList().ForEach(Note);
+        if (unencrypted > 0 && store.KeyId is not null)
+        {
+            Note("WARNING: some segments are not encrypted, so --backup-key-file cannot show that they are authentic");
+        }
+
+        return window.Lack(_hasListed);
     }
 
     private void Take(LoggedEntry entry)
@@ -103,6 +122,7 @@ internal sealed class LogTool : IDisposable
         var proposals = _browser.ProposalsOf(entry);
         if (_browser.ClockMs >= _query.SinceMs && _browser.ClockMs <= _query.UntilMs)
         {
+            _hasListed = true;
             proposals.ForEach(payload => _lines.Write(entry.Id.Index, _browser.ClockMs, payload.Span));
         }
 

@@ -2,20 +2,24 @@ using KvNode.Archive;
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
-using KvNode.Storage.Snapshots;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>An archive as the source of a restore: finds the backup and the entries that lead to the wanted moment, and verifies them.</summary>
 internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) : IRestoreSource
 {
-    private readonly IObjectStore _store = ObjectStore.Open(options.From);
+    private readonly KeyedStore _store = new(ObjectStore.Open(options.From), BackupKeyFile.Read(options.KeyFile)) { AllowsUnencrypted = options.AllowsUnencrypted };
 
     public RestorePlan Verify()
     {
         var history = Choose();
         output.WriteLine($"history {history.Id} has {history.Coverage}");
         var range = RangeOf(history);
+        if (history.End is null && options is { ToTimeMs: null, BeforeEntry: null })
+        {
+            output.WriteLine($"WARNING: {_store.Location}/{LogEnd.NameIn(history.Id)} is missing, so the last segments may be missing too");
+        }
+
         var (backup, verified) = FirstSound(BackupsOf(range));
         var last = VerifyEntries(history, backup, options.BeforeEntry - 1 ?? range.Last);
         output.WriteLine($"verified the backup of entry {backup.Position} and {last - backup.Position.Index} later entries");
@@ -34,16 +38,23 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
     {
         var chosen = Histories.Choose(_store, options.History, options.ToTimeMs);
         var index = options.BeforeEntry ?? options.SkippedEntry.Index;
-        if (options.History is null && options.ToTimeMs is null && index > 0)
+        if (options.History is not null || Histories.In(_store).Count == 1)
+        {
+            return chosen;
+        }
+
+        var all = Histories.LoadAll(_store);
+        var others = all.FindAll(history => history.Id != chosen.Id);
+        if (options.ToTimeMs is null && index > 0)
         {
             // A restored cluster gives the indexes behind the restored entry to other writes.
-            List<History> all = [.. Histories.In(_store).Select(id => id == chosen.Id ? chosen : History.Load(_store, id)).OrderBy(static history => history.BegunMs)];
-            if (all.Exists(other => other != chosen && other.Ranges.Exists(range => range.First < index && index <= range.Last)))
+            if (others.Exists(other => other.Ranges.Exists(range => range.First < index && index <= range.Last)))
             {
                 throw new HistoryChoiceException($"an earlier history in {_store.Location} has an entry {index}", all);
             }
         }
 
+        others.ForEach(other => output.WriteLine($"not chosen, see --history: {Histories.Describe(other)}"));
         return chosen;
     }
 
@@ -82,16 +93,13 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
     {
         for (var i = 0; ; i++)
         {
-            var backup = backups[i];
             try
             {
-                var verified = new VerifiedBackup(() => backup.Open(_store), backup.Bytes, output);
-                return verified.Position == backup.Position ? (backup, verified) : throw new SnapshotFormatException($"it holds entry {verified.Position}");
+                return (backups[i], VerifiedBackup.In(_store, backups[i], output));
             }
-            catch (Exception e) when (e is SnapshotFormatException or InvalidDataException)
+            catch (InvalidDataException e) when (i + 1 < backups.Count)
             {
-                var problem = e is InvalidDataException ? e.Message : $"{_store.Location}/{backup.Name} is damaged: {e.Message}";
-                output.WriteLine(i + 1 < backups.Count ? $"WARNING: {problem}. The backup before it is used" : throw new InvalidDataException(problem, e));
+                output.WriteLine($"WARNING: {e.Message}. The backup before it is used");
             }
         }
     }

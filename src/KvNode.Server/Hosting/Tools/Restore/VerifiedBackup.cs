@@ -1,3 +1,5 @@
+using KvNode.Archive.Format;
+using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Types;
 using KvNode.Raft;
@@ -53,6 +55,20 @@ internal sealed class VerifiedBackup
 
     /// <summary>The cluster's time at that entry.</summary>
     public long ClockMs { get; }
+
+    /// <exception cref="InvalidDataException">The object is damaged. The message names it.</exception>
+    public static VerifiedBackup In(IObjectStore store, FullBackup backup, TextWriter output)
+    {
+        try
+        {
+            var verified = new VerifiedBackup(() => backup.Open(store), backup.Bytes, output);
+            return verified.Position == backup.Position ? verified : throw new SnapshotFormatException($"it holds entry {verified.Position}");
+        }
+        catch (SnapshotFormatException e)
+        {
+            throw new InvalidDataException($"{store.Location}/{backup.Name} is damaged: {e.Message}", e);
+        }
+    }
 
     /// <summary>Makes it the store's state, as a node does with a snapshot of its leader.</summary>
     public void Install(Store store, TextWriter output)
