@@ -69,7 +69,14 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The target of --backup-to fails at {{ $labels.instance }}. INFO persistence has the reason."
+          summary: "The archive of {{ $labels.instance }} fails, is damaged, or is not the cluster's. archive_error in INFO persistence has the reason."
+
+      # The second part is for a node that finds the loss before its first scrape.
+      - alert: KvNodeArchiveHasLostObjects
+        expr: increase(kvnode_archive_losses_total[1h]) > 0 or (kvnode_archive_losses_total > 0 and kvnode_uptime_seconds < 3600)
+        labels: { severity: critical }
+        annotations:
+          summary: "A part of the archive of {{ $labels.instance }} is damaged or gone. See archive_last_loss in INFO persistence, and run kvnode check."
 
       - alert: KvNodeArchiveIsLate
         expr: kvnode_archive_age_seconds > 60

@@ -7,7 +7,7 @@ namespace KvNode.Archive;
 /// <param name="FullBackupMs">When the newest complete full backup began, in milliseconds since 1970; 0: none is known.</param>
 /// <param name="Index">The last archived entry; 0: none is known.</param>
 /// <param name="UntilMs">The archive has each write that was acknowledged before this time; 0: not known.</param>
-/// <param name="Error">Why the archive is late or has a gap; null while all is well.</param>
+/// <param name="Error">Why the archive is late, damaged, or not the one that people believe in; null while all is well.</param>
 internal sealed record ArchiveStatus(long FullBackupMs, ulong Index, long UntilMs, string? Error)
 {
     private const int FixedBytes = 24;
@@ -42,4 +42,10 @@ internal sealed record ArchiveStatus(long FullBackupMs, ulong Index, long UntilM
 internal interface IArchiveReport
 {
     ArchiveStatus Status { get; }
+
+    /// <summary>How often this node has found a part of the archive damaged or gone since it started, and the last such part.</summary>
+    (long Count, string Last) Losses { get; }
+
+    /// <summary>For another member's archiver.</summary>
+    byte[] Answer(ReadOnlySpan<byte> question);
 }

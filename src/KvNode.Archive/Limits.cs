@@ -72,6 +72,29 @@ internal static class ArchiveLimits
     /// <summary>The leader lists its whole history this often, to find gaps and expired objects.</summary>
     public static readonly TimeSpan SurveyInterval = TimeSpan.FromHours(1);
 
+    /// <summary>The leader compares the sizes of the newest state's objects this often, and less often if they need several requests to list.</summary>
+    public static readonly TimeSpan SizeCheckInterval = TimeSpan.FromSeconds(10);
+
+    /// <summary>The leader reads those objects through again after a second for each object and for so many bytes. Traffic from S3 costs money.</summary>
+    public const int ReadThroughBytesPerSecond = 64 * KiB;
+
+    public const int ReadThroughSecondsMin = 60;
+
+    public const int ReadThroughSecondsMax = 24 * 3600;
+
+    /// <summary>The first pause before a full backup that replaces one which was itself a replacement.</summary>
+    public static readonly TimeSpan RepairPauseMin = TimeSpan.FromSeconds(10);
+
+    public static readonly TimeSpan RepairPauseMax = TimeSpan.FromHours(6);
+
+    /// <summary>Each node looks this often whether its target is the cluster's archive.</summary>
+    public static readonly TimeSpan TargetCheckInterval = TimeSpan.FromMinutes(1);
+
+    public static readonly TimeSpan MemberSurveyInterval = TimeSpan.FromSeconds(3);
+
+    /// <summary>A new cluster beside another one's history has an error for so long.</summary>
+    public static readonly TimeSpan PredecessorWarningTime = TimeSpan.FromDays(1);
+
     /// <summary>The error that a leader tells its followers is cut to so many characters.</summary>
     public const int ErrorLengthMax = 1000;
 

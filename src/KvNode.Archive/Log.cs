@@ -31,4 +31,19 @@ internal static partial class ArchiveLog
 
     [LoggerMessage(5008, LogLevel.Warning, "{Name} has vanished or is damaged. Is its disk mounted? The archive goes on from the objects that are there")]
     public static partial void Vanished(ILogger logger, string name);
+
+    [LoggerMessage(5020, LogLevel.Error, "A part of the archive is damaged or gone: {Loss}")]
+    public static partial void Lost(ILogger logger, string loss);
+
+    [LoggerMessage(5021, LogLevel.Error, "The archive needs attention: {Problem}")]
+    public static partial void NeedsAttention(ILogger logger, string problem);
+
+    [LoggerMessage(5022, LogLevel.Information, "Read back the full backup of entry {Index} and {Segments} later segments: {Bytes} bytes, all sound")]
+    public static partial void Verified(ILogger logger, ulong index, int segments, long bytes);
+
+    [LoggerMessage(5023, LogLevel.Warning, "{Location} is on the file system of --data, so one failure takes both. Is its own disk mounted?")]
+    public static partial void SameDisk(ILogger logger, string location);
+
+    [LoggerMessage(5024, LogLevel.Warning, "{History} has {Gap}. These moments cannot be restored")]
+    public static partial void HasGap(ILogger logger, string history, string gap);
 }

@@ -84,6 +84,22 @@ tests:
           - exp_labels: { instance: ill, kind: write, severity: warning }
             exp_annotations: { summary: The p99 of writes at ill is above 250 ms. LATENCY DOCTOR names the cause. }
 
+  # A loss is news for an hour, also if the node has found it before its first scrape.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_archive_losses_total{instance="well"}', values: 0x30 1x70 }
+      - { series: 'kvnode_uptime_seconds{instance="well"}', values: 0+60x100 }
+      - { series: 'kvnode_archive_losses_total{instance="ill"}', values: 0x50 1x50 }
+      - { series: 'kvnode_uptime_seconds{instance="ill"}', values: 0+60x100 }
+      - { series: 'kvnode_archive_losses_total{instance="restarted"}', values: 1x100 }
+      - { series: 'kvnode_uptime_seconds{instance="restarted"}', values: 0+60x89 0+60x10 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="KvNodeArchiveHasLostObjects", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeArchiveHasLostObjects", instance="restarted"}', value: 1 }
+
   # An archive that has never had a full backup has no age.
   - interval: 1m
     input_series:

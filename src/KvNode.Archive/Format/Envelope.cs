@@ -39,19 +39,12 @@ internal static class Envelope
     public static byte[] Read(IObjectStore store, string name)
     {
         using var source = store.Open(name);
-        try
-        {
-            var content = GC.AllocateUninitializedArray<byte>(ReadHeader(source, name));
-            ReadBlocks(source, content);
-            return ReadNumber(source) != Crc32C.Of(Encoding.UTF8.GetBytes(name), content) ? throw new FormatException("is damaged: its checksum is wrong")
-                : source.ReadByte() >= 0 ? throw new FormatException("is damaged: bytes follow its end")
-                : content;
-        }
-        catch (Exception e) when (e is FormatException or EndOfStreamException)
-        {
-            throw new InvalidDataException($"{store.Location}/{name} {(e is FormatException ? e.Message : "is damaged: it is cut short")}", e);
-        }
+        return Unpack(source, store, name, keeps: true);
     }
+
+    /// <summary>Reads an object to its end, in the memory of one block.</summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public static void Verify(Stream source, IObjectStore store, string name) => _ = Unpack(source, store, name, keeps: false);
 
     /// <summary>For a small object that may be missing.</summary>
     /// <inheritdoc cref="Read" path="/exception"/>
@@ -80,6 +73,36 @@ internal static class Envelope
         return header;
     }
 
+    private static byte[] Unpack(Stream source, IObjectStore store, string name, bool keeps)
+    {
+        var scratch = ArrayPool<byte>.Shared.Rent(2 * BlockBytes);
+        try
+        {
+            var contentBytes = ReadHeader(source, name);
+            var content = GC.AllocateUninitializedArray<byte>(keeps ? contentBytes : 0);
+            var checksum = Crc32C.Begin();
+            checksum.Append(Encoding.UTF8.GetBytes(name));
+            for (var at = 0; at < contentBytes; at += BlockBytes)
+            {
+                var block = (keeps ? content.AsSpan(at) : scratch.AsSpan(BlockBytes))[..Math.Min(BlockBytes, contentBytes - at)];
+                ReadBlock(source, block, scratch);
+                checksum.Append(block);
+            }
+
+            return ReadNumber(source) != checksum.GetCurrentHashAsUInt32() ? throw new FormatException("is damaged: its checksum is wrong")
+                : source.ReadByte() >= 0 ? throw new FormatException("is damaged: bytes follow its end")
+                : content;
+        }
+        catch (Exception e) when (e is FormatException or EndOfStreamException)
+        {
+            throw new InvalidDataException($"{store.Location}/{name} {(e is FormatException ? e.Message : "is damaged: it is cut short")}", e);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(scratch);
+        }
+    }
+
     private static int ReadHeader(Stream source, string name)
     {
         var front = new byte[FixedBytes];
@@ -101,35 +124,18 @@ internal static class Envelope
             : (int)contentBytes;
     }
 
-    private static void ReadBlocks(Stream source, Span<byte> content)
+    private static void ReadBlock(Stream source, Span<byte> block, Span<byte> packed)
     {
-        var packed = ArrayPool<byte>.Shared.Rent(BlockBytes);
-        try
+        var bytes = ReadNumber(source);
+        if (bytes > block.Length)
         {
-            for (var at = 0; at < content.Length; at += BlockBytes)
-            {
-                var block = content.Slice(at, Math.Min(BlockBytes, content.Length - at));
-                var bytes = ReadNumber(source);
-                if (bytes == block.Length)
-                {
-                    source.ReadExactly(block);
-                    continue;
-                }
-
-                if (bytes < block.Length)
-                {
-                    source.ReadExactly(packed, 0, (int)bytes);
-                }
-
-                if (bytes > block.Length || LZ4Codec.Decode(packed.AsSpan(0, (int)bytes), block) != block.Length)
-                {
-                    throw new FormatException("is damaged: a block cannot be decompressed");
-                }
-            }
+            throw new FormatException("is damaged: a block cannot be decompressed");
         }
-        finally
+
+        source.ReadExactly(bytes == block.Length ? block : packed[..(int)bytes]);
+        if (bytes < block.Length && LZ4Codec.Decode(packed[..(int)bytes], block) != block.Length)
         {
-            ArrayPool<byte>.Shared.Return(packed);
+            throw new FormatException("is damaged: a block cannot be decompressed");
         }
     }
 

@@ -22,6 +22,19 @@ internal sealed record HistoryLabel(long BegunMs, ulong Parent, string Members)
             BinaryPrimitives.ReadInt64LittleEndian(bytes), BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(8)), Encoding.UTF8.GetString(bytes.AsSpan(FixedBytes)))
         : null;
 
+    /// <returns>Null also when it is damaged.</returns>
+    public static HistoryLabel? TryReadSound(IObjectStore store, HistoryId history)
+    {
+        try
+        {
+            return TryRead(store, history);
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
+
     public void Write(IObjectStore store, HistoryId history)
     {
         byte[] bytes = [.. new byte[FixedBytes], .. Encoding.UTF8.GetBytes(Members)];

@@ -9,6 +9,10 @@ internal static class Histories
     public static List<HistoryId> In(IObjectStore store) =>
         [.. store.List("").Where(static item => item.Name.EndsWith('/')).Select(static item => HistoryId.TryParse(item.Name)).OfType<HistoryId>()];
 
+    /// <summary>The history that a cluster writes to. It may not exist yet.</summary>
+    public static HistoryId NewestOf(IObjectStore store, ulong cluster) =>
+        new(cluster, In(store).Where(id => id.Cluster == cluster).Select(static id => id.Branch).DefaultIfEmpty(1).Max());
+
     /// <summary>
     /// Finds the history that a person means. Without a name, all histories must descend from one cluster. The choice is the last one that began
     /// before the moment, unless another one was still running then.

@@ -3,7 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace KvNode.Archive.Writing;
 
 /// <summary>Logs that the archive has a problem, again each minute, and that it is over. Any thread.</summary>
-internal sealed class ArchiveAlarm(ILogger log)
+/// <param name="warn">Writes the line.</param>
+internal sealed class ArchiveAlarm(ILogger log, Action<ILogger, string> warn)
 {
     private readonly Lock _gate = new();
     private long? _warnedMs;
@@ -24,7 +25,7 @@ internal sealed class ArchiveAlarm(ILogger log)
             }
             else if (_warnedMs is not { } at || Environment.TickCount64 - at >= ArchiveLimits.WarningInterval.TotalMilliseconds)
             {
-                ArchiveLog.Troubled(log, problem);
+                warn(log, problem);
                 _warnedMs = Environment.TickCount64;
             }
         }

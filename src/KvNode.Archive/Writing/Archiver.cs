@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text;
 using KvNode.Archive.Format;
 using KvNode.Archive.Stores;
 using KvNode.Native;
@@ -10,32 +11,59 @@ namespace KvNode.Archive.Writing;
 
 /// <summary>
 /// A node's part in continuous backup. While it leads, one thread uploads the log and another one the full backups. Otherwise it asks the leader
-/// how far the archive is. Nothing else ever waits for the target.
+/// how far the archive is. A third thread checks the target. Nothing else ever waits for the target.
 /// </summary>
 internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveReport, IAsyncDisposable
 {
     private static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan IdleTick = TimeSpan.FromSeconds(1);
 
-    private readonly KeyedStore _store = new(ObjectStore.Open(options.Location), options.Keys);
-    private readonly ArchiveAlarm _alarm = new(log);
+    private readonly IObjectStore _target = ObjectStore.Open(options.Location);
+    private readonly ArchiveAlarm _alarm = new(log, ArchiveLog.Troubled);
+    private readonly ArchiveAlarm _attention = new(log, ArchiveLog.NeedsAttention);
+    private readonly ArchiveLosses _losses = new(log);
+    private readonly MemberSurvey _members = new();
     private readonly Signal _logWake = new();
     private readonly Signal _backupWake = new();
+    private readonly Signal _checkWake = new();
     private Parts? _parts;
     private Task _uploading = Task.CompletedTask;
     private Task _keeping = Task.CompletedTask;
+    private Task _checking = Task.CompletedTask;
     private volatile ArchiveStatus _known = new(0, 0, 0, null);
     private volatile string? _logError;
     private volatile string? _backupError;
+    private volatile string? _checkError;
     private volatile bool _isStopping;
     private long _leadsSince;
 
-    private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper);
+    private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks);
 
     /// <summary>A follower's question to the leader's host. Other questions have other lengths.</summary>
     public static ReadOnlySpan<byte> Question => "archive"u8;
 
     public ArchiveStatus Status
+    {
+        get
+        {
+            var status = Progress;
+            return status with { Error = status.Error ?? Concern };
+        }
+    }
+
+    public (long Count, string Last) Losses => (_losses.Count, _losses.Last);
+
+    /// <inheritdoc cref="IArchiveSource.VerifyState"/>
+    /// <remarks>This project knows no keys, so by itself it only reads the bytes.</remarks>
+    public Action<Stream, string> VerifyState { get; init; } = static (state, _) => state.CopyTo(Stream.Null);
+
+    /// <summary>A problem that no upload shows.</summary>
+    private string? Concern => Volatile.Read(ref _leadsSince) == 0 ? _parts?.Checks.Target.Problem
+        : _parts?.Checks.Auditor.Finding is { } finding ? $"{finding.Text}. A new full backup follows"
+        : _parts?.Checks.Target.Problem ?? _members.Problem ?? (_checkError is { } failure ? $"the archive could not be checked: {failure}" : null);
+
+    /// <summary>The status without the <see cref="Concern"/>.</summary>
+    private ArchiveStatus Progress
     {
         get
         {
@@ -51,7 +79,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             return known with
             {
                 Error = _logError
-                    ?? (late > ArchiveLimits.LateAfter ? $"{_store.Location} is {(long)late.TotalSeconds} s behind: it is slow or does not answer" : null)
+                    ?? (late > ArchiveLimits.LateAfter ? $"{_target.Location} is {(long)late.TotalSeconds} s behind: it is slow or does not answer" : null)
                     ?? (_backupError is { } failure ? $"the full backup failed: {failure}" : null)
                     ?? (run is not null && parts.Keeper.HasGap(run) ? "the archive has a gap, and a full backup is under way to close it" : null),
             };
@@ -64,14 +92,30 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <param name="engine">Has started.</param>
     public void Start(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory)
     {
-        var source = new EngineSource(engine, machine, dataDirectory);
-        var uploader = new LogUploader(_store, source, log);
+        var source = new EngineSource(engine, machine, dataDirectory, VerifyState);
+
+        // The uploader goes on from the last segment in clear when the cluster gets its first key.
+        var lenient = new KeyedStore(_target, options.Keys) { AllowsUnencrypted = true };
+        var strict = new KeyedStore(_target, options.Keys);
+        var uploader = new LogUploader(lenient, source, _losses, log);
+        var auditor = new BackupAuditor(strict, source, _losses, Leads, log);
         var parts = _parts = new Parts(
-            engine, uploader, new BackupKeeper(_store, source, options, () => _isStopping || LeadingTerm(engine) == 0 ? null : uploader.Run, log));
+            engine,
+            uploader,
+            new BackupKeeper(strict, source, options, () => Leads() ? uploader.Run : null, () => auditor.Finding, _losses, log),
+            new ArchiveChecks(strict, auditor, new TargetWatch(strict, source, dataDirectory, _losses, log)));
         engine.LeaderChanged += _ => _logWake.Set();
         _uploading = RunOnThread("archive-log", () => UploadLog(parts));
         _keeping = RunOnThread("archive-full", () => KeepBackups(parts));
+        _checking = RunOnThread("archive-check", () => Check(parts));
+
+        bool Leads() => !_isStopping && LeadingTerm(engine) != 0;
     }
+
+    public static bool IsQuestion(ReadOnlySpan<byte> question) => question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question);
+
+    public byte[] Answer(ReadOnlySpan<byte> question) =>
+        question.SequenceEqual(Question) ? Status.Encode() : Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "");
 
     /// <summary>Once a second. It does not wait for the target.</summary>
     public void Poll(NodeStatus node)
@@ -81,15 +125,18 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             return;
         }
 
+        _attention.Note(Concern, isOwn: Progress.Error is null);
         if (node.Role == RaftRole.Leader)
         {
-            _alarm.Note(Status.Error);
+            _alarm.Note(Progress.Error, isOwn: Concern is null);
+            _members.Poll(parts.Engine, node);
             return;
         }
 
         // Both threads may hang in the target.
         Volatile.Write(ref _leadsSince, 0);
         parts.Keeper.Interrupt();
+        _members.Forget();
         if (node.LeaderId != 0)
         {
             _ = AskLeaderAsync(parts.Engine, node.LeaderId);
@@ -103,13 +150,14 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         _parts?.Keeper.Interrupt();
         _logWake.Set();
         _backupWake.Set();
-        _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping), Task.Delay(ArchiveLimits.StopTimeout));
+        _checkWake.Set();
+        _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
         if (!_uploading.IsCompleted)
         {
-            ArchiveLog.LastSegmentMissing(log, $"{_store.Location} did not take them within {ArchiveLimits.StopTimeout.TotalSeconds} s");
+            ArchiveLog.LastSegmentMissing(log, $"{_target.Location} did not take them within {ArchiveLimits.StopTimeout.TotalSeconds} s");
         }
 
-        _store.Dispose();
+        _target.Dispose();
     }
 
     /// <returns>0 when the node does not lead.</returns>
@@ -166,7 +214,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     private void Lead(Parts parts, ulong term)
     {
-        var (engine, uploader, keeper) = parts;
+        var (engine, uploader, keeper, _) = parts;
         var (dueMs, dueBytes, pauses) = (0L, 0L, new Backoff(Tick, ArchiveLimits.Interval));
         (_logError, _backupError) = (null, null);
         for (; !_isStopping && LeadingTerm(engine) == term; Sleep(_logWake, Tick))
@@ -192,6 +240,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             if (uploader.Run != run)
             {
                 _backupWake.Set();
+                _checkWake.Set();
             }
         }
 
@@ -219,13 +268,30 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             }
             else if (Environment.TickCount64 >= dueMs)
             {
-                _backupError = Attempt(parts.Keeper.Step);
+                _backupError = Attempt(() =>
+                {
+                    if (parts.Keeper.Step())
+                    {
+                        parts.Checks.Ask();
+                        _checkWake.Set();
+                    }
+                });
                 dueMs = _backupError is null ? 0 : Environment.TickCount64 + (long)pauses.Next().TotalMilliseconds;
                 if (_backupError is null)
                 {
                     pauses.Reset();
                 }
             }
+        }
+    }
+
+    private void Check(Parts parts)
+    {
+        for (; !_isStopping; Sleep(_checkWake, _checkError is null ? IdleTick : ArchiveLimits.Interval))
+        {
+            var node = parts.Engine.Status;
+            var leads = node.Role == RaftRole.Leader;
+            _checkError = Attempt(() => parts.Checks.Step(node.Term, leads ? parts.Uploader.Run : null, leads || node.LeaderId == 0 ? 0 : _known.Index));
         }
     }
 

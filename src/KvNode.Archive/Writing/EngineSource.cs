@@ -6,7 +6,7 @@ using KvNode.Raft.Snapshots;
 namespace KvNode.Archive.Writing;
 
 /// <param name="engine">Has started.</param>
-internal sealed class EngineSource(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory) : IArchiveSource
+internal sealed class EngineSource(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory, Action<Stream, string> verifyState) : IArchiveSource
 {
     private readonly CommittedLog _log = engine.OpenLog();
 
@@ -50,6 +50,8 @@ internal sealed class EngineSource(RaftEngine engine, IReplicatedStateMachine ma
             throw;
         }
     }
+
+    public void VerifyState(Stream state, string path) => verifyState(state, path);
 
     public HistoryLabel MakeLabel() => new(
         TimeMs, Origin.ParentOf(dataDirectory, Cluster), string.Join(' ', engine.Status.Members.Select(static member => member.Address).Order(StringComparer.Ordinal)));

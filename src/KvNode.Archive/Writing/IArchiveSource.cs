@@ -33,4 +33,12 @@ internal interface IArchiveSource
 
     /// <summary>For a history that begins now.</summary>
     HistoryLabel MakeLabel();
+
+    /// <summary>Reads a <c>state.bin</c> to its last checksum.</summary>
+    /// <param name="path">For the message.</param>
+    /// <exception cref="InvalidDataException">It is damaged.</exception>
+    void VerifyState(Stream state, string path);
+
+    /// <summary>A time that is as far ahead counts too: the clock was wrong then.</summary>
+    bool HasPassed(long sinceMs, TimeSpan time) => Math.Abs(TimeMs - sinceMs) >= time.TotalMilliseconds;
 }

@@ -16,6 +16,9 @@ internal sealed class SegmentRun(HistoryId history, LogEnd end, bool followsGap)
 
     public bool FollowsGap => followsGap;
 
+    /// <summary>The entry before its first segment.</summary>
+    public ulong Start { get; } = end.Last.Index;
+
     /// <summary>Any thread.</summary>
     public LogEnd End
     {
@@ -26,7 +29,7 @@ internal sealed class SegmentRun(HistoryId history, LogEnd end, bool followsGap)
 
 /// <summary>Brings committed entries to the archive. It keeps nothing that the next leader could not find there.</summary>
 /// <remarks>One thread, which may block for as long as the target likes.</remarks>
-internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILogger log)
+internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ArchiveLosses losses, ILogger log)
 {
     // A target that can be read and not written would have the same lines logged at each retry.
     private readonly HashSet<string> _logged = new(StringComparer.Ordinal);
@@ -85,6 +88,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
         if (end is null)
         {
             ArchiveLog.Vanished(log, $"{store.Location}/{LogEnd.NameIn(run.History)}");
+            losses.Add($"{store.Location}/{LogEnd.NameIn(run.History)} has vanished or is damaged");
         }
 
         return end == run.End;
@@ -103,6 +107,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             if (_logged.Add(nameof(ArchiveLog.GapOpened)))
             {
                 ArchiveLog.GapOpened(log, before.Index + 1, store.Location);
+                losses.Add($"the log gave up entry {before.Index + 1} before it was archived");
             }
 
             return new SegmentRun(run.History, new LogEnd(last, Digest: 0, knownUntilMs), followsGap: true);
@@ -117,8 +122,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
 
     private SegmentRun? TryResume(bool leads)
     {
-        var cluster = source.Cluster;
-        var history = new HistoryId(cluster, Histories.In(store).Where(id => id.Cluster == cluster).Select(static id => id.Branch).DefaultIfEmpty(1).Max());
+        var history = Histories.NewestOf(store, source.Cluster);
         var backup = History.ListBackups(store, history).LastOrDefault();
         var end = FindEnd(history, out var problem) ?? (backup is null ? null : new LogEnd(backup.Position, Digest: 0, UntilMs: 0));
 
@@ -135,12 +139,13 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             if (_logged.Add(nameof(ArchiveLog.Branched)))
             {
                 ArchiveLog.Branched(log, $"{store.Location}/{history}", problem);
+                losses.Add($"{store.Location}/{history} cannot be continued: {problem}");
             }
 
             (history, end) = (history with { Branch = history.Branch + 1 }, null);
         }
 
-        if (!HasLabel(history))
+        if (HistoryLabel.TryReadSound(store, history) is null)
         {
             source.MakeLabel().Write(store, history);
         }
@@ -200,8 +205,6 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, ILo
             // They are small, and the keeper of the backups warns of a target that refuses to delete.
         }
     }
-
-    private bool HasLabel(HistoryId history) => UnlessDamaged(() => HistoryLabel.TryRead(store, history)) is not null;
 
     private static T? UnlessDamaged<T>(Func<T?> read)
         where T : class

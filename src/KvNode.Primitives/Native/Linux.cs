@@ -53,6 +53,8 @@ public static class Linux
     public const int offsetof_statx__stx_uid = 20;
     public const int offsetof_statx__stx_gid = 24;
     public const int offsetof_statx__stx_mode = 28;
+    public const int offsetof_statx__stx_dev_major = 136;
+    public const int offsetof_statx__stx_dev_minor = 140;
 
     public const int PROT_READ = 1;
     public const int PROT_WRITE = 2;

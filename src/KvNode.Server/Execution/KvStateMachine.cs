@@ -172,7 +172,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(Archiver.Question) ? Archive?.Status.Encode() ?? []
+        Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
         : executor.Cursors.Answer(question);

@@ -83,7 +83,7 @@ internal sealed class Node : IAsyncDisposable
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
-        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log);
+        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log) { VerifyState = VerifiedBackup.Verify };
         _machine = new KvStateMachine(_store, _executor) { Archive = _archiver, SkippedEntry = options.SkippedEntry };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(log, client.User, client.RemoteAddress, what, _machine.PresentIndex);
         _machine.LoadState();

@@ -160,12 +160,13 @@ internal static class Metrics
             text.Gauge("kvnode_snapshot_age_seconds", "Age of the newest backup on this node's disk, as SAVE writes them.", ageMs / 1000.0);
         }
 
-        if (node.Part<IArchiveReport>()?.Status is not { } status)
+        if (node.Part<IArchiveReport>() is not { Status: var status, Losses: var losses })
         {
             return;
         }
 
-        text.Gauge("kvnode_archive_failed", "1 while the target of --backup-to fails.", status.Error is null ? 0 : 1);
+        text.Gauge("kvnode_archive_failed", "1 while archive_error of INFO names a problem with --backup-to.", status.Error is null ? 0 : 1);
+        text.Counter("kvnode_archive_losses_total", "Times that this node has found a part of the archive damaged or gone.", losses.Count);
         if (status.FullBackupAge(node.TimeMs) is { } backup)
         {
             text.Gauge("kvnode_backup_age_seconds", "Age of the last full backup in the archive.", backup.TotalSeconds);

@@ -22,6 +22,13 @@ internal sealed class ModelSource : IArchiveSource
 
     public bool HasMajority { get; set; } = true;
 
+    public string Address { get; init; } = "here:1";
+
+    /// <summary>A snapshot begins with these bytes.</summary>
+    public byte[] Front { get; init; } = [];
+
+    public int Verified { get; private set; }
+
     public int OpenSnapshots { get; private set; }
 
     public static byte[] StateOf(IEnumerable<LoggedEntry> entries, byte[]? before = null) =>
@@ -52,7 +59,18 @@ internal sealed class ModelSource : IArchiveSource
 
     public SnapshotLease Lease(DiskRoom room, TimeProvider time) => new(() => new Snapshot(this), room, time);
 
-    public HistoryLabel MakeLabel() => new(TimeMs, Parent: 0, "here:1");
+    public HistoryLabel MakeLabel() => new(TimeMs, Parent: 0, Address);
+
+    public void VerifyState(Stream state, string path)
+    {
+        using var bytes = new MemoryStream();
+        state.CopyTo(bytes);
+        Verified++;
+        if (!Enumerable.Range(1, Log.Count).Any(count => StateOf(Log.Take(count)).AsSpan().SequenceEqual(bytes.ToArray().AsSpan(Math.Min(Front.Length, (int)bytes.Length)))))
+        {
+            throw new InvalidDataException($"{path} is damaged");
+        }
+    }
 
     private sealed class Snapshot : ISnapshotReader
     {
@@ -61,7 +79,7 @@ internal sealed class ModelSource : IArchiveSource
 
         public Snapshot(ModelSource source)
         {
-            (_source, _bytes, Meta) = (source, new MemoryStream(StateOf(source.Log)), new SnapshotMeta(source.Log[^1].Id, 0, [], default));
+            (_source, _bytes, Meta) = (source, new MemoryStream([.. source.Front, .. StateOf(source.Log)]), new SnapshotMeta(source.Log[^1].Id, 0, [], default));
             source.OpenSnapshots++;
         }
 

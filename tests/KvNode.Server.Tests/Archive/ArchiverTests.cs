@@ -17,6 +17,7 @@ public sealed class ArchiverTests
 
     private readonly ModelStore _store = new();
     private readonly ModelSource _node = new();
+    private readonly ArchiveLosses _losses = new(NullLogger.Instance);
 
     private History Archived => Histories.Choose(_store);
 
@@ -141,7 +142,7 @@ public sealed class ArchiverTests
         _ = leader.Uploader.Upload();
         Assert.True(leader.Keeper.HasGap(leader.Uploader.Run!));
         Assert.Null(Assert.Single(Archived.Gaps).BeforeMs);
-        leader.Keeper.Step();
+        _ = leader.Keeper.Step();
         Assert.False(leader.Keeper.HasGap(leader.Uploader.Run!));
         _node.Write(2);
         leader.Work();
@@ -253,6 +254,7 @@ public sealed class ArchiverTests
         _ = RequireRightStates(history);
         Assert.True(history.Segments[0].Last >= history.Ranges[0].First);
         Assert.All(foreign, name => Assert.Contains(name, _store.Objects.Keys));
+        Assert.Equal("", _losses.Last);
     }
 
     [Theory]
@@ -306,9 +308,9 @@ public sealed class ArchiverTests
 
     private Leader Lead(int keepDays = 7, int everyHours = 24, ModelSource? source = null)
     {
-        var uploader = new LogUploader(_store, source ?? _node, NullLogger.Instance);
+        var uploader = new LogUploader(_store, source ?? _node, _losses, NullLogger.Instance);
         var options = new ArchiveOptions { EverySeconds = everyHours * 3600, KeepDays = keepDays };
-        return new Leader(uploader, new BackupKeeper(_store, source ?? _node, options, () => uploader.Run, NullLogger.Instance));
+        return new Leader(uploader, new BackupKeeper(_store, source ?? _node, options, () => uploader.Run, static () => null, _losses, NullLogger.Instance));
     }
 
     private sealed record Leader(LogUploader Uploader, BackupKeeper Keeper)
@@ -316,7 +318,7 @@ public sealed class ArchiverTests
         public void Work()
         {
             _ = Uploader.Upload();
-            Keeper.Step();
+            _ = Keeper.Step();
         }
     }
 }

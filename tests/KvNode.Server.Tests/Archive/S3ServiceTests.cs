@@ -90,9 +90,10 @@ public sealed class S3ServiceTests : IDisposable
     {
         using var store = new ModelStore();
         var source = new ModelSource();
-        var uploader = new LogUploader(store, source, NullLogger.Instance);
+        var losses = new ArchiveLosses(NullLogger.Instance);
+        var uploader = new LogUploader(store, source, losses, NullLogger.Instance);
         Assert.True(uploader.Upload());
-        new BackupKeeper(store, source, new ArchiveOptions(), () => uploader.Run, NullLogger.Instance).Step();
+        _ = new BackupKeeper(store, source, new ArchiveOptions(), () => uploader.Run, static () => null, losses, NullLogger.Instance).Step();
         Assert.Equal(ModelSource.StateOf(source.Log).Length, store.ExpectedBytes);
     }
 

@@ -126,14 +126,17 @@ public sealed class ArchiveToolTests : LetterArchive
     }
 
     [Fact]
-    public void AForgedSegmentInClearIsNotRestored()
+    public void AForgedObjectInClearIsNotRestored()
     {
-        _ = Log(3, 4);
+        var (_, clear) = (Log(2, 4), Backup(1));
         UseKey("1");
-        _ = Backup(2);
+        var encrypted = Backup(2);
         End(4);
         Refuse(ExitCodes.Usage, "is not encrypted", ToEnd with { KeyFile = KeyFile("1") });
         Check(ExitCodes.Usage, "is not encrypted", KeyFile("1"));
+        Refuse(ExitCodes.BadData, "an encrypted object of an archive", ToEnd with { From = Path.Join(Store.Location, encrypted.Name) });
+        File.Copy(Path.Join(Store.Location, clear.Name), Path.Join(Store.Location, "state.bin"));
+        Refuse(ExitCodes.Usage, "is not encrypted", ToEnd with { KeyFile = KeyFile("1") });
     }
 
     [Fact]

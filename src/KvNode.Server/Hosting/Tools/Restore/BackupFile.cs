@@ -1,3 +1,4 @@
+using KvNode.Archive.Format;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage.Snapshots;
 
@@ -46,6 +47,12 @@ internal sealed class BackupFile(FileStream file, RestoreOptions options, TextWr
         {
             throw new SnapshotFormatException(
                 $"'{options.From}' is a gzip file. Unpack a backup of KvNode first; load a snapshot of the original kvnode or of bitraft with --parse-snapshot");
+        }
+
+        // Somebody may have put the file into the directory of an encrypted archive.
+        if (options is { KeyFile.Length: > 0, AllowsUnencrypted: false })
+        {
+            throw new ArchiveKeyException($"'{options.From}' is a state.bin that is not encrypted. Leave out --backup-key-file, or add --allow-unencrypted");
         }
 
         var backup = new VerifiedBackup(Rewind, file.Length, output);

@@ -44,10 +44,7 @@ internal sealed class VerifiedBackup
             TakesFirstFormat = true,
         };
         ClockMs = header.ClockMs;
-        while (reader.MoveNext())
-        {
-            // The last step verifies all.
-        }
+        ReadToEnd(reader);
     }
 
     /// <summary>The last entry in it.</summary>
@@ -70,6 +67,20 @@ internal sealed class VerifiedBackup
         }
     }
 
+    /// <inheritdoc cref="Archive.Writing.IArchiveSource.VerifyState"/>
+    public static void Verify(Stream state, string path)
+    {
+        try
+        {
+            using var reader = new SnapshotReader(state, DataTypes.Layouts);
+            ReadToEnd(reader);
+        }
+        catch (SnapshotFormatException e)
+        {
+            throw new InvalidDataException($"{path} is damaged: {e.Message}", e);
+        }
+    }
+
     /// <summary>Makes it the store's state, as a node does with a snapshot of its leader.</summary>
     public void Install(Store store, TextWriter output)
     {
@@ -83,6 +94,14 @@ internal sealed class VerifiedBackup
         }
 
         install.Commit();
+    }
+
+    private static void ReadToEnd(SnapshotReader reader)
+    {
+        while (reader.MoveNext())
+        {
+            // The last step verifies all.
+        }
     }
 
     private sealed class CountedInput(Stream input, RestoreProgress progress) : InputStream

@@ -1,0 +1,125 @@
+using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
+using KvNode.Archive.Stores;
+using KvNode.Native;
+using Microsoft.Extensions.Logging;
+
+namespace KvNode.Archive.Writing;
+
+/// <summary>Each node's look at its target, for states in which each upload succeeds and the archive is still not the one that the operator believes in.</summary>
+/// <remarks>One thread, which may block for as long as the target likes. Any thread may read the problem.</remarks>
+internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, string dataDirectory, ArchiveLosses losses, ILogger log)
+{
+    private volatile string? _ofFollower;
+    private volatile string? _ofMount;
+    private volatile string? _ofPredecessor;
+    private (SegmentRun? Run, long AtMs, TimeSpan Pause)? _looked;
+
+    // The leader's index at the first look that failed.
+    private ulong _missedIndex;
+    private bool _hasJudgedDisk;
+
+    /// <summary>Null while all is well.</summary>
+    public string? Problem => _ofMount ?? _ofFollower ?? _ofPredecessor;
+
+    /// <summary>The leader or the key has changed, so the next step looks at once.</summary>
+    public void Forget() => (_looked, _ofFollower, _missedIndex) = (null, null, 0);
+
+    public void StepAsLeader(SegmentRun run)
+    {
+        if (!IsDue(run))
+        {
+            return;
+        }
+
+        var pause = ArchiveLimits.TargetCheckInterval;
+        if (HistoryLabel.TryReadSound(store, run.History) is { } label)
+        {
+            var isNew = label.Parent == 0 && run.History.Branch == 1 && !source.HasPassed(label.BegunMs, ArchiveLimits.PredecessorWarningTime);
+            _ofPredecessor = isNew ? Predecessor.Find(store, run.History, label, source.TimeMs) : null;
+
+            // The other history must have been silent for a while.
+            pause = source.HasPassed(label.BegunMs, pause) ? pause : ArchiveLimits.Interval;
+            Compare(run.History, label);
+        }
+
+        _looked = (run, source.TimeMs, pause);
+    }
+
+    /// <summary>Finds out whether this node could go on where the leader is.</summary>
+    /// <param name="archived">The index that the leader has told.</param>
+    public void StepAsFollower(ulong archived)
+    {
+        _ofPredecessor = null;
+        if (archived == 0 || !IsDue(run: null))
+        {
+            return;
+        }
+
+        string? problem;
+        try
+        {
+            problem = FollowerProblem(_missedIndex > 0 ? Math.Min(_missedIndex, archived) : archived);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            problem = e.Message;
+        }
+
+        // One failure may come from the cache of a file system, or from a change of leader.
+        _ofFollower = problem is not null && _missedIndex > 0 ? problem : null;
+        _missedIndex = problem is null ? 0 : _missedIndex > 0 ? _missedIndex : archived;
+        _looked = (null, source.TimeMs, problem is null ? ArchiveLimits.TargetCheckInterval : ArchiveLimits.Interval);
+    }
+
+    private bool IsDue(SegmentRun? run) => _looked is not var (lookedRun, atMs, pause) || lookedRun != run || source.HasPassed(atMs, pause);
+
+    private string? FollowerProblem(ulong archived)
+    {
+        var history = Histories.NewestOf(store, source.Cluster);
+        if (LogEnd.TryRead(store, history) is not { } end || end.Last.Index < archived)
+        {
+            return $"{store.Location} does not have what the leader has archived. All nodes need the same --backup-to, and a directory must be one that they share";
+        }
+
+        if (store.KeyIdOf(LogEnd.NameIn(history)) is var key && key != store.KeyId)
+        {
+            return $"the leader's objects are {ArchiveKey.Describe(key)}, and this node's would be {ArchiveKey.Describe(store.KeyId)}. All nodes need the same --backup-key-file";
+        }
+
+        if (HistoryLabel.TryReadSound(store, history) is { } label)
+        {
+            Compare(history, label);
+        }
+
+        return null;
+    }
+
+    /// <summary>Compares the target with the node's note of it.</summary>
+    private void Compare(HistoryId history, HistoryLabel label)
+    {
+        var isDirectory = !ObjectStore.IsS3(store.Location);
+        var seen = new TargetNote(history, label.BegunMs, store.Location, isDirectory ? MountPoint.Of(store.Location) : "");
+        var read = TargetNote.TryRead(dataDirectory);
+        var noted = read is not null && read.Location == seen.Location && read.History.Cluster == history.Cluster ? read : seen;
+        _ofMount = noted.Mount.Length > seen.Mount.Length
+            ? $"{noted.Mount} is not mounted any more, so the archive goes to the disk of {seen.Mount}. If that is meant, delete {Path.Join(dataDirectory, TargetNote.FileName)}"
+            : null;
+        if (isDirectory && !_hasJudgedDisk && MountPoint.IsShared(store.Location, dataDirectory))
+        {
+            ArchiveLog.SameDisk(log, store.Location);
+        }
+
+        _hasJudgedDisk = true;
+        if ((_ofMount is null ? seen : seen with { Mount = noted.Mount }) is var note && note != read)
+        {
+            note.Write(dataDirectory);
+        }
+
+        if (history.Branch <= noted.History.Branch && label.BegunMs > noted.BegunMs)
+        {
+            losses.Report($"{store.Location} had a history of this cluster from {Moment.Text(noted.BegunMs)} on, and now has one from {Moment.Text(label.BegunMs)} on. "
+                + "Was it emptied, or is its disk not mounted?");
+        }
+    }
+}
