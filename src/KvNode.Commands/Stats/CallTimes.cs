@@ -7,6 +7,9 @@ namespace KvNode.Commands.Stats;
 /// <remarks>Any thread. Only timed calls are added, each with the number of calls that it stands for.</remarks>
 internal sealed class CallTimes
 {
+    /// <summary>The room that <see cref="AddByPowers"/> needs.</summary>
+    public const int Powers = 35;
+
     private const int FractionBits = 4;
     private const int FirstPower = 8;
     private const int LastPower = 42;
@@ -41,27 +44,13 @@ internal sealed class CallTimes
         return 0;
     }
 
-    /// <summary>For each power of two in microseconds, the calls that took at most so long. Powers without calls of their own are left
-    /// out.</summary>
-    /// <param name="callsInAll">The number of all calls, to which the timed ones are scaled.</param>
-    public List<(long Microseconds, long Calls)> Cumulate(long callsInAll)
+    /// <summary>Adds the calls to their power of two in microseconds: element i gets those that took at most 2^i, and more than half of that.</summary>
+    public void AddByPowers(Span<long> powers)
     {
-        var total = Math.Max(1, Total());
-        var result = new List<(long, long)>();
-        var (calls, told) = (0L, 0L);
         for (var i = 0; i < _buckets.Length; i++)
         {
-            calls += Volatile.Read(ref _buckets[i]);
-            var end = (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, EndOf(i) / 1000));
-            var isLast = i == _buckets.Length - 1 || (long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, EndOf(i + 1) / 1000)) > end;
-            if (isLast && calls > told)
-            {
-                result.Add((end, (long)((double)calls / total * callsInAll)));
-                told = calls;
-            }
+            powers[BitOperations.Log2(BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, EndOf(i) / 1000)))] += Volatile.Read(ref _buckets[i]);
         }
-
-        return result;
     }
 
     /// <summary>The calls of the buckets that end at this time or before it.</summary>

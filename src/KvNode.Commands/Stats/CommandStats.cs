@@ -30,6 +30,7 @@ internal sealed class CommandStats
     // The newest calls weigh more.
     private const int AverageOf = 16;
     private static readonly long FastTicksMax = Stopwatch.Frequency / 100_000;
+    private readonly CallHistogram _histogram = new();
     private long _averageTicks;
 
     /// <summary>While it is set, every call of every command is timed.</summary>
@@ -55,6 +56,9 @@ internal sealed class CommandStats
         return time;
     }
 
+    /// <inheritdoc cref="CallHistogram.Cumulate"/>
+    public List<(long Microseconds, long Calls)> Cumulate(out long calls) => _histogram.Cumulate(this, out calls);
+
     /// <summary>Times the next calls, however fast the ones before were.</summary>
     public void LookCloser()
     {
@@ -69,5 +73,6 @@ internal sealed class CommandStats
         _ = Interlocked.Exchange(ref Rejected, 0);
         _ = Interlocked.Exchange(ref Failed, 0);
         Times?.Clear();
+        _histogram.Clear();
     }
 }

@@ -18,7 +18,7 @@ internal sealed class Durations
     public void Add(TimeSpan time, int count = 1)
     {
         Times.Add(time.Ticks * TimeSpan.NanosecondsPerTick, count);
-        _ = Interlocked.Add(ref _ticks, time.Ticks * count);
+        _ = Interlocked.Add(ref _ticks, Math.Max(0, time.Ticks) * count);
     }
 
     public void Clear()

@@ -14,11 +14,33 @@ internal readonly record struct ProcessMemory(long Resident, long ResidentPeak, 
     {
         try
         {
-            return Parse(File.ReadAllText("/proc/self/status"));
+            var memory = Parse(File.ReadAllText("/proc/self/status"));
+            if (memory.Anonymous > 0)
+            {
+                return memory;
+            }
+
+            // gVisor tells only the sum.
+            var anonymous = Math.Min(AnonymousOfMappings(), memory.Resident);
+            return new ProcessMemory(memory.Resident, Math.Max(memory.ResidentPeak, memory.Resident), anonymous, memory.Resident - anonymous);
         }
         catch (IOException)
         {
             return default;
+        }
+    }
+
+    /// <summary>Adds up the anonymous memory of all mappings in <c>/proc/self/smaps</c>; 0 where there is none.</summary>
+    public static long AnonymousOfMappings()
+    {
+        const string Field = "Anonymous:";
+        try
+        {
+            return File.ReadLines("/proc/self/smaps").Sum(static line => line.StartsWith(Field, StringComparison.Ordinal) ? Kilobytes(line.AsSpan(Field.Length)) : 0);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return 0;
         }
     }
 

@@ -1,4 +1,5 @@
 using KvNode.Native;
+using KvNode.Server.Admin;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;

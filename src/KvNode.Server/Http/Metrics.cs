@@ -233,8 +233,7 @@ internal static class Metrics
 
     private static void WriteTimes(MetricsText text, CommandStats stats, string labels)
     {
-        var calls = Interlocked.Read(ref stats.Calls);
-        var times = stats.Times?.Cumulate(calls) ?? [];
+        var times = stats.Cumulate(out var calls);
         for (var (i, bound) = (0, 1L); i < HistogramBounds; i++, bound *= 4)
         {
             // Powers without calls of their own are missing.

@@ -61,8 +61,10 @@ public sealed class DiagnosticsTests
 
         Assert.InRange(times.Percentile(50), 500, 535);
         Assert.InRange(times.Percentile(99), 990, 1060);
-        Assert.Equal([(1, 1), (2, 2), (4, 4), (8, 8)], times.Cumulate(1000).Take(4).Select(static each => ((int)each.Microseconds, (int)each.Calls)));
-        Assert.Equal((1024, 2000), times.Cumulate(2000)[^1]);
+        var powers = new long[CallTimes.Powers];
+        times.AddByPowers(powers);
+        Assert.Equal([1, 1, 2, 4], powers[..4]);
+        Assert.Equal(1000, powers[..11].Sum());
         times.Clear();
         Assert.Equal(0, times.Percentile(50));
     }

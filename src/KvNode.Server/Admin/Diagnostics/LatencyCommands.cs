@@ -218,8 +218,7 @@ internal static class LatencyCommands
         cx.Reply.MapHeader(rows.Count);
         foreach (var row in rows)
         {
-            var calls = Interlocked.Read(ref row.Stats.Calls);
-            var buckets = row.Stats.Times!.Cumulate(calls);
+            var buckets = row.Stats.Cumulate(out var calls);
             cx.Reply.Bulk(Encoding.ASCII.GetBytes(row.DisplayName));
             cx.Reply.MapHeader(2);
             cx.Reply.Pair("calls"u8, calls);
