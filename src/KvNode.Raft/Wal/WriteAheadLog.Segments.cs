@@ -163,7 +163,9 @@ internal sealed partial class WriteAheadLog
         }
 
         var start = _blank ? 0 : _offset;
-        WriteZeros(start, FindEnd(start, _dirtyEnd));
+
+        // At least one sector: only a write shows whether a copy-on-write file system has room for an overwrite.
+        WriteZeros(start, Math.Max(FindEnd(start, _dirtyEnd), start + WalFormat.SectorBytes));
         _dirtyEnd = 0;
     }
 

@@ -142,6 +142,45 @@ public sealed class WalFaultTests
         rig.Close();
     }
 
+    /// <summary>A copy-on-write file system needs room for an overwrite. The node must go on saying that it refuses writes.</summary>
+    [Fact]
+    public void RoomInASegmentIsNoRoomWhileOverwritesFail()
+    {
+        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        rig.Open();
+        rig.AppendEntry(new byte[100]);
+        RefuseWrites(rig.Disk, static () => true);
+        _ = Assert.Throws<DiskFullException>(() => rig.AppendEntry(new byte[100]));
+        _ = Assert.Throws<DiskFullException>(() => rig.Log!.Reserve(WalFormat.SectorBytes));
+        rig.Disk.Fault = null;
+        rig.Log!.Reserve(WalFormat.SectorBytes);
+        rig.AppendEntry(new byte[100]);
+        rig.Close();
+    }
+
+    [Fact]
+    public void OnAFullCopyOnWriteDiskTheLogOpensInTheRoomOfItsUnusedSegments()
+    {
+        var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
+        rig.Open();
+        for (var i = 0; i < 10; i++)
+        {
+            rig.AppendEntry(new byte[3000]);
+            rig.Sync();
+        }
+
+        rig.Retire(rig.Last.Index);
+        rig.Restart(rig.Disk.AfterKill());
+        var files = rig.Disk.Names();
+        RefuseWrites(rig.Disk, () => !files.Except(rig.Disk.Names(), StringComparer.Ordinal).Any());
+        rig.Open();
+        rig.AppendEntry(new byte[100]);
+        rig.Sync();
+        rig.Restart(rig.Disk.AfterPowerLoss(new Random(1)));
+        rig.Open();
+        rig.Close();
+    }
+
     /// <summary>A segment that was made longer for a large frame has a hole there, and the disk is full.</summary>
     [Fact]
     public void AfterALargeFrameThatFoundNoRoomSmallOnesStillDo()
@@ -347,6 +386,14 @@ public sealed class WalFaultTests
             rig.Close();
         }
     }
+
+    private static void RefuseWrites(SimDisk disk, Func<bool> isFull) => disk.Fault = (operation, _) =>
+    {
+        if (operation == DiskOperation.Write && isFull())
+        {
+            Throw(operation, SimDisk.Enospc);
+        }
+    };
 
     private static void Throw(DiskOperation operation, int errno) =>
         throw (operation is DiskOperation.SyncData or DiskOperation.SyncDirectory

@@ -8,6 +8,35 @@ internal static class WalRepair
     /// </summary>
     public static void Run(IDisk disk, WalOptions options, WalImage image)
     {
+        try
+        {
+            Repair(disk, options, image);
+        }
+        catch (IOException e) when (DiskFullException.Explains(e) && image.Used.Count > 0 && image.Blank.Count + image.Spares.Count > 0)
+        {
+            RemoveUnused(disk, image);
+            Repair(disk, options, image);
+        }
+    }
+
+    /// <summary>A copy-on-write file system needs room for each overwrite. The segments that hold nothing yet give it some.</summary>
+    private static void RemoveUnused(IDisk disk, WalImage image)
+    {
+        image.Spares.ForEach(id => disk.Delete(WalFormat.SpareName(id)));
+        image.Spares.Clear();
+        disk.SyncDirectory();
+
+        // From the last one on, so that a crash leaves no gap.
+        for (var i = image.Blank.Count - 1; i >= 0; i--)
+        {
+            disk.Delete(WalFormat.SegmentName(image.Blank[i].Id));
+            image.Blank.RemoveAt(i);
+            disk.SyncDirectory();
+        }
+    }
+
+    private static void Repair(IDisk disk, WalOptions options, WalImage image)
+    {
         if (image.Used.Count > 0)
         {
             var last = image.Used[^1];
