@@ -12,7 +12,13 @@ internal abstract unsafe class BufferCursor
 
     public ReadOnlySpan<byte> Key => BufferKey.Bytes(_key);
 
-    public bool IsTombstone => _version->Length == BufferVersion.Tombstone;
+    /// <summary>The cursor also stops at keys whose writes were all taken back. A walk can then note them as dead, and jump over them next time.</summary>
+    public bool ShowsUndone { get; set; }
+
+    /// <summary>The buffer says nothing about this key, so the layers below decide.</summary>
+    public bool IsUndone => _version == null;
+
+    public bool IsTombstone => IsUndone || _version->Length == BufferVersion.Tombstone;
 
     public ulong Sequence => _version->Sequence;
 
@@ -36,7 +42,7 @@ internal abstract unsafe class BufferCursor
     {
         _key = key;
         _version = BufferKey.VisibleAt(key, sequence);
-        return _version != null;
+        return _version != null || (ShowsUndone && key->Newest == 0);
     }
 
     protected BufferKey* Current => _key;

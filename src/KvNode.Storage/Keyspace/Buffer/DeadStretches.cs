@@ -9,9 +9,6 @@ namespace KvNode.Storage;
 /// </remarks>
 internal sealed unsafe class DeadStretches(KeyLog log)
 {
-    /// <summary>Longer names are cut, and the stretch becomes a little shorter.</summary>
-    public const int NameBytesMax = 1024;
-
     private const int StretchesMax = 16 * 1024;
     private const int BytesMax = 4 * 1024 * 1024;
 
@@ -54,15 +51,11 @@ internal sealed unsafe class DeadStretches(KeyLog log)
     }
 
     /// <summary>Notes that a view has no live record from one name to another, both included.</summary>
-    /// <param name="first">With the table in front. It may be cut behind <see cref="NameBytesMax"/> + 1 bytes.</param>
-    /// <param name="last">The same.</param>
     /// <param name="moment">The view's, with the time at which the last of the records expired.</param>
     /// <param name="steps">The walk has taken so many.</param>
-    public void Learn(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last, in WalkMoment moment, long steps)
+    public void Learn(in DeadName first, in DeadName last, in WalkMoment moment, long steps)
     {
-        var learned = new Stretch(
-            first.Length > NameBytesMax ? Above(first) : first.ToArray(), last.Length > NameBytesMax ? AtOrBelow(last) : Above(last),
-            moment.Sequence, moment.ClockMs);
+        var learned = new Stretch(first.AtOrAbove(), last.End(), moment.Sequence, moment.ClockMs);
         lock (_gate)
         {
             if (learned.IsEmpty || (_hasAny && _checked - moment.Logged > RechecksMax))
@@ -86,22 +79,6 @@ internal sealed unsafe class DeadStretches(KeyLog log)
             Clear();
         }
     }
-
-    /// <summary>A short name behind this one: the next one, unless this one is long.</summary>
-    private static byte[] Above(ReadOnlySpan<byte> name)
-    {
-        if (name.Length <= NameBytesMax)
-        {
-            return [.. name, 0];
-        }
-
-        // The number of the table stands in front, and is never 255.
-        var above = name[..NameBytesMax].TrimEnd(byte.MaxValue).ToArray();
-        above[^1]++;
-        return above;
-    }
-
-    private static byte[] AtOrBelow(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, NameBytesMax)].ToArray();
 
     private static int Compare(byte[] bound, byte table, ReadOnlySpan<byte> name) =>
         bound[0] != table ? bound[0] - table : bound.AsSpan(1).SequenceCompareTo(name);
@@ -141,8 +118,11 @@ internal sealed unsafe class DeadStretches(KeyLog log)
         }
 
         RemoveAt(index, 1);
-        Insert(index, stretch with { Start = Above(BufferKey.Sorted(key)) });
-        Insert(index, stretch with { End = AtOrBelow(BufferKey.Sorted(key)) });
+        var name = default(DeadName);
+        name.Set(key->Table, BufferKey.Bytes(key));
+        Insert(index, stretch with { Start = name.Above() });
+        Insert(index, stretch with { End = name.AtOrBelow() });
+        name.Clear();
         ClearIfFull();
     }
 

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace KvNode.Storage;
 
 /// <summary>The deleted and expired records that a walk has met since its last live one. It looks for a known stretch to jump over, and notes a
@@ -14,19 +12,16 @@ internal struct DeadRun(DeadStretches? stretches, byte table, WalkMoment moment,
     // Few records are passed without the price of a search.
     private const int StepsPerSearch = 4;
 
-    // The table, and enough of a name to know that it is long.
-    private const int NameBytes = DeadStretches.NameBytesMax + 1;
-
-    // The first name, and behind it the last one.
-    private byte[]? _names;
-    private int _firstLength;
-    private int _lastLength;
+    private DeadName _first;
+    private DeadName _last;
     private long _steps;
     private int _jumps;
     private long _expiredAtMs;
 
     /// <summary>The walk stands on a dead record.</summary>
     public readonly bool IsOpen => _steps > 0;
+
+    public readonly bool Jumps => stretches is not null;
 
     public readonly long ClockMs => moment.ClockMs;
 
@@ -40,11 +35,10 @@ internal struct DeadRun(DeadStretches? stretches, byte table, WalkMoment moment,
             return;
         }
 
-        _names ??= ArrayPool<byte>.Shared.Rent(2 * NameBytes);
-        _lastLength = Copy(name, _names.AsSpan(NameBytes));
+        _last.Set(table, name);
         if (_steps == StepsPerSearch)
         {
-            _firstLength = Copy(name, _names);
+            _first.Set(table, name);
         }
     }
 
@@ -66,26 +60,13 @@ internal struct DeadRun(DeadStretches? stretches, byte table, WalkMoment moment,
     /// <summary>The walk has come to a live record, or ends.</summary>
     public void Close()
     {
-        if (_names is not null)
+        if (_steps >= StepsMin || _jumps > 1)
         {
-            if (_steps >= StepsMin || _jumps > 1)
-            {
-                var first = _names.AsSpan(0, _firstLength);
-                var last = _names.AsSpan(NameBytes, _lastLength);
-                stretches?.Learn(isDescending ? last : first, isDescending ? first : last, moment with { ClockMs = _expiredAtMs }, _steps);
-            }
-
-            ArrayPool<byte>.Shared.Return(_names);
+            stretches?.Learn(isDescending ? _last : _first, isDescending ? _first : _last, moment with { ClockMs = _expiredAtMs }, _steps);
         }
 
-        (_names, _steps, _jumps, _expiredAtMs) = (null, 0, 0, 0);
-    }
-
-    private readonly int Copy(ReadOnlySpan<byte> name, Span<byte> target)
-    {
-        var length = Math.Min(name.Length, NameBytes - 1);
-        target[0] = table;
-        name[..length].CopyTo(target[1..]);
-        return 1 + length;
+        _first.Clear();
+        _last.Clear();
+        (_steps, _jumps, _expiredAtMs) = (0, 0, 0);
     }
 }

@@ -202,6 +202,8 @@ internal sealed class MergedCursor(
 
     private void SeekAll()
     {
+        _top?.ShowsUndone = _dead.Jumps;
+        _flushing?.ShowsUndone = _dead.Jumps;
         if (_descending)
         {
             _topLive = _top is not null && (_hasEnd ? _top.SeekBefore(_end) : _top.SeekLast());
@@ -223,12 +225,12 @@ internal sealed class MergedCursor(
     private Layer Nearest()
     {
         var nearest = _topLive ? Layer.Top : Layer.None;
-        if (_flushingLive && (nearest == Layer.None || ComesBefore(_flushing!.Key, KeyOf(nearest))))
+        if (_flushingLive && (nearest == Layer.None || ComesBefore(_flushing!.Key, nearest)))
         {
             nearest = Layer.Flushing;
         }
 
-        if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.Key, KeyOf(nearest))))
+        if (_diskLive && (nearest == Layer.None || ComesBefore(_disk!.Key, nearest)))
         {
             nearest = Layer.Disk;
         }
@@ -236,10 +238,11 @@ internal sealed class MergedCursor(
         return nearest;
     }
 
-    private bool ComesBefore(ReadOnlySpan<byte> left, ReadOnlySpan<byte> right)
+    private bool ComesBefore(ReadOnlySpan<byte> key, Layer above)
     {
-        var order = left.SequenceCompareTo(right);
-        return _descending ? order > 0 : order < 0;
+        var buffer = above == Layer.Top ? _top! : _flushing!;
+        var order = key.SequenceCompareTo(buffer.Key);
+        return order == 0 ? buffer.IsUndone : order > 0 == _descending;
     }
 
     private bool PastEnd(ReadOnlySpan<byte> key)
