@@ -68,6 +68,10 @@ public sealed class DirectoryLock : IDisposable
             RandomAccess.Write(file, text, 0);
             RandomAccess.SetLength(file, text.Length);
         }
+        catch (IOException e) when (e.HResult is ENOSPC or EDQUOT)
+        {
+            // A copy-on-write file system needs space for an overwrite too. The id only serves a message, and the node can still serve reads.
+        }
         catch (IOException e)
         {
             // The system's message has no path.

@@ -12,6 +12,7 @@
  *   fsync=delay:N                they take N ms longer
  *   write=EIO write=ENOSPC       every kind of write fails
  *   write=short                  write and pwrite take half of what they are given
+ *   meta=ENOSPC                  only writes through a descriptor with O_DSYNC fail, as LMDB writes its meta page
  *   allocate=ENOSPC              fallocate and posix_fallocate fail
  *   ftruncate=EIO                ftruncate fails
  *   open=EMFILE                  open fails
@@ -168,6 +169,7 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
 ssize_t pwrite(int fd, const void *data, size_t count, off_t offset)
 {
     REAL(ssize_t, "pwrite", int, const void *, size_t, off_t);
+    if (strstr(read_control(), "meta=") && (fcntl(fd, F_GETFL) & O_DSYNC) && decide_for(fd, "meta=", "meta") == FAIL) return -1;
     enum outcome outcome = decide_for(fd, "write=", "pwrite");
     return outcome == FAIL ? -1 : real(fd, data, shortened(outcome, count), offset);
 }

@@ -162,6 +162,10 @@ public static unsafe class Libc
         return memory;
     }
 
+    /// <summary>Puts fresh zeroed memory in the place of a mapping.</summary>
+    /// <exception cref="Win32Exception">The kernel refused.</exception>
+    public static void ReplaceByMemory(byte* start, nuint bytes) => _ = Map(bytes, start);
+
     /// <summary>Removes the page table entries of a part of a mapped file. The pages stay in the cache, so an error changes nothing.</summary>
     public static void DropMappings(byte* start, nuint bytes) => _ = MadvisePointer(start, bytes, MADV_DONTNEED);
 
@@ -177,9 +181,9 @@ public static unsafe class Libc
         }
     }
 
-    private static byte* Map(nuint bytes)
+    private static byte* Map(nuint bytes, byte* at = null)
     {
-        var memory = MmapPointer(null, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        var memory = MmapPointer(at, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), -1, 0);
         return (nint)memory == -1 ? throw new Win32Exception(*ErrnoPointer(), $"mmap of {bytes} bytes failed") : (byte*)memory;
     }
 

@@ -13,8 +13,7 @@ internal sealed class EarlierStore
     private const int StateBytes = 64;
     private const int CopyBytes = 256 * 1024;
 
-    // LMDB's pages, and the bytes that LMDB and today's format add to a key and its value.
-    private const int PageBytes = 4096;
+    // The bytes that LMDB and today's format add to a page, and to a key and its value.
     private const int PageHeadBytes = 16;
     private const int RecordExtraBytes = 24;
 
@@ -113,11 +112,12 @@ internal sealed class EarlierStore
     /// <summary>A page holds whole records. A value that takes more than half of a page gets pages of its own.</summary>
     private static long BytesOnDisk(int keyBytes, long valueBytes)
     {
-        const int Room = PageBytes - PageHeadBytes;
+        var pageBytes = StoreLimits.NewPageBytes;
+        var room = pageBytes - PageHeadBytes;
         var recordBytes = keyBytes + valueBytes + RecordExtraBytes;
-        return recordBytes <= Room / 2
-            ? PageBytes / (Room / recordBytes)
-            : (2 * (keyBytes + RecordExtraBytes)) + ((valueBytes + RecordExtraBytes + PageBytes + PageHeadBytes) / PageBytes * PageBytes);
+        return recordBytes <= room / 2
+            ? pageBytes / (room / recordBytes)
+            : (2 * (keyBytes + RecordExtraBytes)) + ((valueBytes + RecordExtraBytes + pageBytes + PageHeadBytes) / pageBytes * pageBytes);
     }
 
     private static EntryId PositionAt(ReadOnlySpan<byte> state) =>

@@ -43,4 +43,7 @@ public static class StoreLimits
 
     /// <summary>Most bytes of the engine's own state: a snapshot carries them in its header.</summary>
     public const int EngineStateBytesMax = 48 * 1024;
+
+    /// <summary>The pages of a store that this machine creates. LMDB takes the kernel's size, up to 32 KiB.</summary>
+    public static int NewPageBytes { get; } = Math.Min(Environment.SystemPageSize, 32 * 1024);
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Native;
 
 namespace KvNode.Storage.Lmdb;
 
@@ -14,6 +15,11 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     // The place of "me_map" in MDB_env.
     private const int MapAt = 56;
 
+    // The place of "me_flags", and its bit MDB_FATAL_ERROR.
+    private const int FlagsAt = 12;
+    private const uint FatalError = 0x8000_0000;
+
+    private readonly Lock _committing = new();
     private readonly string _directory;
     private nint _handle;
     private MappedFile? _map;
@@ -39,15 +45,18 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     /// <param name="mapBytesMin">Smallest size tried.</param>
     /// <param name="readersMax">Reader slots.</param>
     /// <param name="damaged">See <see cref="Damaged"/>.</param>
+    /// <exception cref="DiskFullException">There is no room for the lock file.</exception>
     /// <exception cref="LmdbException">ENOMEM when not even the smallest fits; else what LMDB says of the files.</exception>
     public static LmdbEnvironment Open(string directory, uint flags, long mapBytes, long mapBytesMin, int readersMax, Action<Exception>? damaged = null)
     {
+        using var locks = (flags & LmdbNative.MDB_NOLOCK) == 0 ? LockTable.Prepare(directory, readersMax) : null;
         for (var bytes = Math.Max(mapBytes, mapBytesMin); ; bytes = Math.Max(bytes / 2, mapBytesMin))
         {
-            var error = TryOpen(directory, flags, bytes, readersMax, damaged, out var environment);
+            var error = TryOpen(locks?.Folder ?? directory, flags, bytes, readersMax, out var handle);
             if (error == LmdbNative.MDB_SUCCESS)
             {
-                return environment!;
+                locks?.MoveIntoMemory(handle);
+                return new LmdbEnvironment(handle, directory) { Damaged = damaged };
             }
 
             if (error != NoMemory || bytes == mapBytesMin)
@@ -88,6 +97,33 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         }
     }
 
+    /// <summary>Commits a transaction of this environment.</summary>
+    /// <remarks>On a copy-on-write file system even the meta page needs space. LMDB refuses all further transactions when it could not write that
+    /// page. But the state before is still whole, so a lack of space takes that refusal back.</remarks>
+    /// <returns>0, or the error for which nothing was committed.</returns>
+    internal int Commit(nint transaction)
+    {
+        lock (_committing)
+        {
+            var error = LmdbNative.mdb_txn_commit(transaction);
+            if (error is Linux.ENOSPC or Linux.EDQUOT)
+            {
+                *(uint*)(_handle + FlagsAt) &= ~FatalError;
+            }
+
+            return error;
+        }
+    }
+
+    /// <summary>For a caller that has met MDB_PANIC: waits for the end of <see cref="Commit"/>, and tells whether to try again.</summary>
+    internal bool HasRecovered()
+    {
+        lock (_committing)
+        {
+            return (*(uint*)(_handle + FlagsAt) & FatalError) == 0;
+        }
+    }
+
     /// <summary>LMDB has no function that tells the address. A record of the main database shows whether the field is the right one.</summary>
     private MappedFile FindMap()
     {
@@ -106,9 +142,9 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
         return new MappedFile(Path.Combine(_directory, "data.mdb"), start, (int)Statistics().PageSize);
     }
 
-    private static int TryOpen(string directory, uint flags, long mapBytes, int readersMax, Action<Exception>? damaged, out LmdbEnvironment? opened)
+    private static int TryOpen(string directory, uint flags, long mapBytes, int readersMax, out nint opened)
     {
-        opened = null;
+        opened = 0;
         nint handle;
         var error = LmdbNative.mdb_env_create(&handle);
         if (error != LmdbNative.MDB_SUCCESS)
@@ -132,7 +168,7 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
             return error;
         }
 
-        opened = new LmdbEnvironment(handle, directory) { Damaged = damaged };
+        opened = handle;
         return error;
     }
 
@@ -140,8 +176,13 @@ internal sealed unsafe class LmdbEnvironment : IDisposable
     {
         ObjectDisposedException.ThrowIf(_handle == 0, this);
         nint transaction;
-        LmdbException.ThrowIfError(LmdbNative.mdb_txn_begin(_handle, 0, flags, &transaction), operation);
-        var writes = (flags & LmdbNative.MDB_RDONLY) == 0;
-        return new LmdbTransaction(transaction, writes, writes ? null : Damaged);
+        var error = LmdbNative.mdb_txn_begin(_handle, 0, flags, &transaction);
+        while (error == LmdbNative.MDB_PANIC && HasRecovered())
+        {
+            error = LmdbNative.mdb_txn_begin(_handle, 0, flags, &transaction);
+        }
+
+        LmdbException.ThrowIfError(error, operation);
+        return new LmdbTransaction(transaction, this, writes: (flags & LmdbNative.MDB_RDONLY) == 0);
     }
 }

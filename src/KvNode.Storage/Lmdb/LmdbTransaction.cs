@@ -7,10 +7,9 @@ namespace KvNode.Storage.Lmdb;
 /// serves one thread at a time. Spans handed out live until the transaction is reset or ends, and in the write
 /// transaction until its next change. Use after the end is not checked on the reading path: LMDB would follow a freed
 /// handle. The owners (<c>DiskReader</c>, <c>DiskWriter</c>) check.</remarks>
-/// <param name="damaged">See <see cref="LmdbEnvironment.Damaged"/>.</param>
-internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Exception>? damaged) : IDisposable
+internal sealed unsafe class LmdbTransaction(nint handle, LmdbEnvironment environment, bool writes) : IDisposable
 {
-    private readonly Action<Exception>? _damaged = damaged;
+    private readonly Action<Exception>? _damaged = writes ? null : environment.Damaged;
     private readonly bool _writes = writes;
     private nint _handle = handle;
 
@@ -31,7 +30,7 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
         var error = LmdbNative.mdb_txn_renew(_handle);
         if (error != LmdbNative.MDB_SUCCESS)
         {
-            LmdbException.Throw(error, "renew of a read transaction");
+            RenewAfter(error);
         }
     }
 
@@ -124,7 +123,7 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
     public int Commit()
     {
         ObjectDisposedException.ThrowIf(_handle == 0, this);
-        var error = LmdbNative.mdb_txn_commit(_handle);
+        var error = environment.Commit(_handle);
         End();
         return error;
     }
@@ -136,6 +135,16 @@ internal sealed unsafe class LmdbTransaction(nint handle, bool writes, Action<Ex
             LmdbNative.mdb_txn_abort(_handle);
             End();
         }
+    }
+
+    private void RenewAfter(int error)
+    {
+        while (error == LmdbNative.MDB_PANIC && environment.HasRecovered())
+        {
+            error = LmdbNative.mdb_txn_renew(_handle);
+        }
+
+        LmdbException.ThrowIfError(error, "renew of a read transaction");
     }
 
     private void End()

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using KvNode.Storage.Lmdb;
 using Xunit;
@@ -63,22 +62,15 @@ public sealed class DiskKeyspaceTests
         Assert.Empty(DiskVerifier.Verify(directory.Path, TestLayouts.All).Findings);
     }
 
-    /// <summary>LMDB maps them: with a full disk, the first use of one without a place there would end the process.</summary>
+    /// <summary>On a full copy-on-write file system, a store into a mapped file ends the process.</summary>
     [Fact]
-    public void EachReaderSlotHasItsPlaceOnTheDisk()
+    public void NoFileIsMappedForWriting()
     {
         using var directory = new DiskTestDirectory();
-        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions());
-        var slots = Path.Combine(directory.Path, "lock.mdb");
-        var written = Path.Combine(directory.Path, "written");
-        File.WriteAllBytes(written, new byte[new FileInfo(slots).Length]);
-        Assert.Equal(BlocksOf(written), BlocksOf(slots));
-
-        static string BlocksOf(string path)
-        {
-            using var stat = Process.Start(new ProcessStartInfo("stat", ["-c", "%b", path]) { RedirectStandardOutput = true, UseShellExecute = false })!;
-            return stat.StandardOutput.ReadToEnd();
-        }
+        using var disk = DiskKeyspace.Open(directory.Path, Tiny);
+        disk.GrowMap();
+        var rights = File.ReadLines("/proc/self/maps").Where(line => line.Contains(directory.Path + "/", StringComparison.Ordinal)).Select(static line => line.Split(' ')[1]);
+        Assert.Equal(["r--s"], rights);
     }
 
     [Fact]

@@ -70,6 +70,48 @@ public sealed class LargeTransactionTests
         Assert.True(PageCheck.Run(Path.Combine(directory.Path, "data.mdb"), findings, CancellationToken.None), string.Join('\n', findings.Lines));
     }
 
+    /// <summary>LMDB takes the size of its pages from the kernel that created the file. Many arm64 kernels have large ones.</summary>
+    [Fact]
+    public void AWriterCountsLargePagesInFull()
+    {
+        const int PageBytes = 32 << 10;
+        const int Keys = 16_000;
+        using var directory = new DiskTestDirectory();
+        CreateEmpty(directory.Path, PageBytes);
+        using var disk = DiskKeyspace.Open(directory.Path, new DiskOptions { StepBytes = 4 << 20 });
+        Assert.Equal(PageBytes, disk.Map.PageBytes);
+        var key = new byte[4];
+        foreach (var (stride, valueBytes) in ((int, int)[])[(1, 2000), (16, 1)])
+        {
+            var before = StoreInstallMemoryTests.AnonymousBytes();
+            using var writer = disk.BeginWrite();
+            for (var i = 0; i < Keys; i += stride)
+            {
+                BinaryPrimitives.WriteInt32BigEndian(key, i);
+                writer.Put(0, key, new byte[valueBytes]);
+            }
+
+            Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, stride == 1 ? long.MaxValue : 12 << 20);
+            writer.Commit();
+        }
+    }
+
+    /// <summary>An empty file of LMDB has two meta pages, and each names the size.</summary>
+    private static void CreateEmpty(string directory, int pageBytes)
+    {
+        const int SizeAt = 40;
+        LmdbEnvironment.Open(directory, LmdbNative.MDB_NOTLS, 1 << 20, 1 << 20, 8).Dispose();
+        var path = Path.Combine(directory, "data.mdb");
+        var (small, large) = (File.ReadAllBytes(path), new byte[2 * pageBytes]);
+        for (var page = 0; page < 2; page++)
+        {
+            small.AsSpan(page * small.Length / 2, PageFile.MetaBytes).CopyTo(large.AsSpan(page * pageBytes));
+            BinaryPrimitives.WriteInt32LittleEndian(large.AsSpan((page * pageBytes) + SizeAt), pageBytes);
+        }
+
+        File.WriteAllBytes(path, large);
+    }
+
     private static void Fill(LmdbEnvironment environment)
     {
         using var transaction = environment.BeginWrite();

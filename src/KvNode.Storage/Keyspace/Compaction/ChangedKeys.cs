@@ -20,8 +20,6 @@ internal sealed class ChangedKeys(string path) : IDisposable
     // Not yet a large object for the garbage collector. A longer name of an item is a block by itself.
     private const int BlockBytes = 80_000;
 
-    // A change writes at least one page, unless its neighbour has written that one.
-    private const int PageBytes = 4096;
     private const long WrittenBytesOfBlock = 4L << 20;
 
     private readonly List<(int Length, long Bytes)> _blocksInFile = [];
@@ -67,7 +65,9 @@ internal sealed class ChangedKeys(string path) : IDisposable
         BinaryPrimitives.WriteInt32LittleEndian(_block.AsSpan(_length + 1), key.Length);
         key.CopyTo(_block.AsSpan(_length + HeadBytes));
         _length += HeadBytes + key.Length;
-        _writtenBytes += Math.Max(PageBytes, valueBytes);
+
+        // A change writes at least one page, unless its neighbour has written that one.
+        _writtenBytes += Math.Max(StoreLimits.NewPageBytes, valueBytes);
         Bytes += KeyspaceCopy.SizeOf(key, valueBytes);
     }
 

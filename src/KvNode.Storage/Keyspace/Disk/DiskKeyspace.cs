@@ -20,7 +20,6 @@ namespace KvNode.Storage;
 internal sealed class DiskKeyspace : IDisposable
 {
     private const string DataFile = "data.mdb";
-    private const string LockFile = "lock.mdb";
 
     // LMDB writes at most 64 pages at once, or one long value: after a short write less than that is free. The margin
     // is for what others free or take meanwhile.
@@ -87,7 +86,6 @@ internal sealed class DiskKeyspace : IDisposable
         }
     }
 
-    /// <summary>For tests.</summary>
     internal MappedFile Map => _map;
 
     /// <summary>The data file is a symbolic link.</summary>
@@ -353,7 +351,7 @@ internal sealed class DiskKeyspace : IDisposable
     /// <item>A failed sync is fatal, whatever its errno: on a full loop device fdatasync answers ENOSPC too. The kernel
     /// reports a failed writeback once to every open file description, so a sync of our own on a descriptor opened
     /// beforehand still hears of the one LMDB was told.</item>
-    /// <item>A failed meta page is fatal: LMDB answers MDB_PANIC to every later begin.</item>
+    /// <item>A meta page that failed for another reason than space is fatal: LMDB answers MDB_PANIC to every later begin.</item>
     /// </list>
     /// The remaining case is EIO with space on the disk. A disk that gets space again cuts the write under way short, and
     /// the space is there when we look. So the first such error is tried again. The next one is fatal if no commit came
@@ -403,27 +401,9 @@ internal sealed class DiskKeyspace : IDisposable
 
     private static LmdbEnvironment OpenEnvironment(string directory, DiskOptions options, long mapBytes)
     {
-        FillLockFile(Path.Combine(directory, LockFile), options.ReadersMax);
         var file = new FileInfo(Path.Combine(directory, DataFile));
         var floor = Math.Max(options.MapBytesFloor, file.Exists ? file.Length * 2 : 0);
         return LmdbEnvironment.Open(directory, OpenFlags, mapBytes, floor, options.ReadersMax + 1, options.Damaged);
-    }
-
-    /// <summary>LMDB makes this file with holes, and maps it. The first use of a reader slot in a hole would end the process if the disk
-    /// is full.</summary>
-    private static void FillLockFile(string path, int readers)
-    {
-        // Two records stand before those of the readers, of whom the writer's thread is one.
-        const int RecordBytes = 64;
-        try
-        {
-            using var file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite);
-            RandomAccess.Write(file, new byte[(2 + readers + 1) * RecordBytes], 0);
-        }
-        catch (IOException)
-        {
-            // The disk is full already. The node can still serve readers in the slots that have their place.
-        }
     }
 
     private bool IsDiskFull(int error) => error is Linux.ENOSPC or Linux.EDQUOT ||

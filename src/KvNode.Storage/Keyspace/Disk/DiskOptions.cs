@@ -9,7 +9,7 @@ internal sealed record DiskOptions
     /// <summary>Below this, or below twice the file, opening fails rather than starting with a map soon full.</summary>
     public long MapBytesFloor { get; init; } = 16L << 30;
 
-    /// <summary>Most readers that may be rented at one time. One slot of lock.mdb (64 bytes) each.</summary>
+    /// <summary>Most readers that may be rented at one time. Each takes 64 bytes of the <c>LockTable</c>.</summary>
     public int ReadersMax { get; init; } = 4096;
 
     /// <summary>How long growing the map waits for readers to come back before it gives up for this time.</summary>

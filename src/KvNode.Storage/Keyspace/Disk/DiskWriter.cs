@@ -323,10 +323,9 @@ internal sealed partial class DiskWriter : IDisposable
     /// and its commit has little left to sync.</summary>
     private void WriteIfDue(int valueBytes)
     {
-        const int PageBytes = 4096;
         _valueBytes += valueBytes;
         var dirty = _transaction!.Dirty;
-        var bytes = Math.Max(_valueBytes, (long)(dirty.Count - _pagesKept) * PageBytes);
+        var bytes = Math.Max(_valueBytes, (long)(dirty.Count - _pagesKept) * _owner.Map.PageBytes);
         if (bytes < _stepBytes)
         {
             return;

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using KvNode.Native;
@@ -27,6 +28,7 @@ internal sealed unsafe class MappedFile : IDisposable
 
     private readonly SafeFileHandle _file;
     private readonly ulong[] _slots = new ulong[1 << SlotBits];
+    private readonly bool _isKernelRight;
     private ulong _epoch = 1UL << 48;
     private long _coldUntilMs;
 
@@ -37,6 +39,12 @@ internal sealed unsafe class MappedFile : IDisposable
         PageCache.StopReadahead(_file);
         Start = start;
         PageBytes = pageBytes;
+
+        // A page that was just touched is in memory. A kernel that denies it would send every read to the disk's queue.
+        Span<byte> first = stackalloc byte[1];
+        _ = Volatile.Read(ref *start);
+        PageCache.FindCached(start, first);
+        _isKernelRight = (first[0] & 1) != 0;
     }
 
     public byte* Start { get; }
@@ -120,7 +128,12 @@ internal sealed unsafe class MappedFile : IDisposable
         {
             for (var done = 0L; done < bytes; done += RequestBytesMax)
             {
-                _ = RandomAccess.Read(_file, last, offset + Math.Min(bytes, done + RequestBytesMax) - 1);
+                var length = (int)Math.Min(bytes - done, RequestBytesMax);
+                _ = RandomAccess.Read(_file, last, offset + done + length - 1);
+                if (!IsCached(Start + offset + done, length))
+                {
+                    ReadIntoOwnCache(offset + done, length);
+                }
             }
         }
         catch (Exception e) when (e is ObjectDisposedException or IOException)
@@ -156,6 +169,35 @@ internal sealed unsafe class MappedFile : IDisposable
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ulong TagOf(ulong page) => _epoch | ((ulong)(ushort)((page / GroupPages) >> SlotBits) << 32);
 
+    /// <summary>ZFS reads into a cache of its own, and only a page fault fills the page cache. After the read that fault does not wait for
+    /// the disk, so the pages count as cached.</summary>
+    private void ReadIntoOwnCache(long offset, int bytes)
+    {
+        var buffer = ArrayPool<byte>.Shared.Rent(bytes);
+        try
+        {
+            _ = RandomAccess.Read(_file, buffer.AsSpan(0, bytes), offset);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+
+        for (var page = (ulong)offset >> PageShift; page <= (ulong)(offset + bytes - 1) >> PageShift; page++)
+        {
+            Remember(page, 1);
+        }
+    }
+
+    /// <param name="bits">One for each cached page from <paramref name="first"/> to the end of its group.</param>
+    private void Remember(ulong first, ulong bits)
+    {
+        // Two threads may overwrite each other's bits. The next reader asks again.
+        var tag = TagOf(first);
+        var slot = SlotOf(first) is var old && (old & ~(ulong)uint.MaxValue) == tag ? old : tag;
+        SlotOf(first) = slot | (bits << (int)(first % GroupPages));
+    }
+
     /// <param name="isAlone">Nobody is about to ask for the next pages.</param>
     private bool Ask(ulong page, bool isAlone)
     {
@@ -168,20 +210,22 @@ internal sealed unsafe class MappedFile : IDisposable
         {
             disk.FindCached((long)first << PageShift, cached);
         }
-        else
+        else if (_isKernelRight)
         {
             PageCache.FindCached(Start + (first << PageShift), cached);
         }
-
-        // Two threads may overwrite each other's bits. The next reader asks again.
-        var tag = TagOf(page);
-        var slot = SlotOf(page) is var old && (old & ~(ulong)uint.MaxValue) == tag ? old : tag;
-        for (var i = 0; i < cached.Length; i++)
+        else
         {
-            slot |= (ulong)(cached[i] & 1) << ((int)(first % GroupPages) + i);
+            cached.Fill(1);
         }
 
-        SlotOf(page) = slot;
+        var bits = 0UL;
+        for (var i = 0; i < cached.Length; i++)
+        {
+            bits |= (ulong)(cached[i] & 1) << i;
+        }
+
+        Remember(first, bits);
         if ((cached[(int)(page - first)] & 1) != 0)
         {
             return true;
