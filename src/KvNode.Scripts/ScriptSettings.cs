@@ -12,6 +12,9 @@ public readonly record struct ScriptSettings
     /// <summary>False, as at cluster level 1: garbage counts until the run ends.</summary>
     public bool FindsGarbage { get; init; }
 
+    /// <summary>False, as up to cluster level 2: some work costs no steps.</summary>
+    public bool HasFullPrices { get; init; }
+
     /// <summary>The seed of <c>math.random</c>, unless the script chooses one itself.</summary>
     public int RandomSeed { get; init; }
 

@@ -84,7 +84,7 @@ public sealed class GarbageTests
         var scripts = new ScriptGenerator(seed: 2);
         for (var i = 0; i < 1000; i++)
         {
-            var outcome = Run($"for i = 1, 20 do pcall(function(...) {scripts.Next()}\nend) end", Small with { StepsMax = 200_000, BytesMax = 20_000 });
+            var outcome = Run($"for i = 1, 20 do pcall(function(...) {scripts.Next()}\nend) end", Small with { StepsMax = 200_000, BytesMax = 20_000, HasFullPrices = false });
             digest.AppendData(Encoding.ASCII.GetBytes($"{outcome.End} {outcome.Steps} {outcome.Bytes}\n"));
         }
 

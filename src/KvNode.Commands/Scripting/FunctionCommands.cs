@@ -176,7 +176,7 @@ internal static class FunctionCommands
     /// <summary>The limits of what a write loads.</summary>
     public static ScriptSettings BudgetOf(in WriteContext cx)
     {
-        var settings = ClusterSettings.In(cx.Db).ForScripts with { FollowsRedis70 = cx.Level < ClusterLevel.Second };
+        var settings = ClusterSettings.In(cx.Db).ForScripts with { FollowsRedis70 = cx.Level < ClusterLevel.Second, HasFullPrices = cx.Level >= ClusterLevel.Third };
         return cx.ScriptBudget?.Writes.Limit(settings) ?? settings;
     }
 

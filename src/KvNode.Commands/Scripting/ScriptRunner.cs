@@ -158,7 +158,7 @@ internal sealed class ScriptRunner : IFeature
         var caching = TrackedReads.CallerOf(reply);
         caching?.BeginScript(view, keys);
         var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes + (writes?.ConvertedBytes ?? 0));
-        var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next() });
+        var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next(), HasFullPrices = level >= ClusterLevel.Third });
         if (writes is not null)
         {
             var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes + writes.ConvertedBytes - written);

@@ -20,6 +20,11 @@ internal sealed partial class Machine
     /// <summary>To change to another thread and back takes about as long as so many steps.</summary>
     private const int FiberSteps = 10_000;
 
+    /// <summary>The price of an exception, beside the levels that it leaves.</summary>
+    public const int ErrorSteps = 1000;
+
+    private const int NestingLevels = 2;
+
     private Fiber? _deepFiber;
     private LuaValue[]? _deepSlots;
     private int _levelsMax = ShallowLevelsMax;
@@ -62,10 +67,12 @@ internal sealed partial class Machine
         return result;
     }
 
+    /// <summary>A library function goes into a nested value (1), or comes out of it (-1). An error pays for the levels that it leaves.</summary>
+    public void Nest(int direction) => Levels += HasFullPrices ? direction * NestingLevels : 0;
+
     /// <summary>An exception costs a script more, the more levels it leaves.</summary>
     public void SpendOnError(int levels)
     {
-        const int ErrorSteps = 1000;
         const int StepsPerLevel = 50;
         Spend(ErrorSteps + ((long)levels * StepsPerLevel));
     }

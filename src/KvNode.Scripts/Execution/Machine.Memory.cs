@@ -96,6 +96,7 @@ internal sealed partial class Machine
     {
         // The runtime must be able to free what the count does not see.
         _stack.AsSpan(Top).Clear();
+        _deepSlots.AsSpan(0, _deepSlots is null ? 0 : _topMax).Clear();
         _held.AsSpan(Held).Clear();
         SpendOnScan((long)_stack.Length * LuaTable.ValueBytes);
         var reachable = new ReachableMemory(this);

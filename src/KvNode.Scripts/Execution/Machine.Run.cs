@@ -88,6 +88,7 @@ internal sealed partial class Machine
         CallerLine = 0;
         IsInHost = false;
         (_hasUnguardedMath, FollowsRedis70) = (settings.HasUnguardedMath, settings.FollowsRedis70);
+        HasFullPrices = settings.HasFullPrices;
         Random.Seed(settings.RandomSeed);
         Refill(settings.StepsMax, settings.BytesMax);
         BeginCounting(settings.FindsGarbage);

@@ -261,6 +261,7 @@ internal static class BaseLibrary
         }
         catch (SyntaxException e)
         {
+            machine.SpendInFull(Machine.ErrorSteps);
             return machine.Return([default, machine.NewString(e.Message)]);
         }
     }

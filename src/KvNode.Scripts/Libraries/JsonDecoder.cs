@@ -80,7 +80,7 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
             token = separator.Kind == TokenKind.Comma ? Next() : throw Unexpected("comma or object end", separator);
         }
 
-        _depth--;
+        Ascend();
         return table;
     }
 
@@ -102,12 +102,19 @@ internal ref struct JsonDecoder(Machine machine, JsonSettings settings, ReadOnly
             token = separator.Kind == TokenKind.Comma ? Next() : throw Unexpected("comma or array end", separator);
         }
 
-        _depth--;
+        Ascend();
         return table;
+    }
+
+    private void Ascend()
+    {
+        _depth--;
+        machine.Nest(-1);
     }
 
     private void Descend()
     {
+        machine.Nest(1);
         if (++_depth > Math.Min(settings.DecodeDepthMax, JsonSettings.DepthMax))
         {
             throw machine.Error($"Found too many nested data structures ({_depth}) at character {_at}");

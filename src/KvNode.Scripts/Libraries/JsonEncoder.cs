@@ -121,6 +121,7 @@ internal ref struct JsonEncoder(Machine machine, JsonSettings settings)
             throw machine.Error($"Cannot serialise, excessive nesting ({_depth})");
         }
 
+        machine.Nest(1);
         var length = MeasureArray(table);
         if (length > 0)
         {
@@ -131,6 +132,7 @@ internal ref struct JsonEncoder(Machine machine, JsonSettings settings)
             AppendObject(table);
         }
 
+        machine.Nest(-1);
         _depth--;
     }
 

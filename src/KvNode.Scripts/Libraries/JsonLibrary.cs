@@ -38,6 +38,8 @@ internal static class JsonLibrary
     private static LuaTable New(Machine machine)
     {
         const int ModuleBytes = 2000;
+        const int ModuleSteps = 100;
+        machine.SpendInFull(ModuleSteps);
         machine.Allocate(ModuleBytes);
         var settings = new JsonSettings();
         return Make(_ => settings);

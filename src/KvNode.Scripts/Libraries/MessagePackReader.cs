@@ -57,19 +57,20 @@ internal ref struct MessagePackReader(Machine machine, ReadOnlySpan<byte> data, 
 
     private LuaTable ReadArray(long count, int depth)
     {
-        CheckDepth(depth);
+        Descend(depth);
         var table = LuaTable.WithArray(machine, 0);
         for (var i = 1; i <= count; i++)
         {
             table.Set(machine, i, Read(depth + 1));
         }
 
+        machine.Nest(-1);
         return table;
     }
 
     private LuaTable ReadMap(long count, int depth)
     {
-        CheckDepth(depth);
+        Descend(depth);
         var table = LuaTable.WithArray(machine, 0);
         for (; count > 0; count--)
         {
@@ -79,11 +80,13 @@ internal ref struct MessagePackReader(Machine machine, ReadOnlySpan<byte> data, 
             table.Set(machine, key, value);
         }
 
+        machine.Nest(-1);
         return table;
     }
 
-    private readonly void CheckDepth(int depth)
+    private readonly void Descend(int depth)
     {
+        machine.Nest(1);
         if (depth >= DepthMax)
         {
             throw machine.Error("stack overflow (in function mp_decode_to_lua_array)");

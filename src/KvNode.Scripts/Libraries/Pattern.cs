@@ -150,6 +150,8 @@ internal ref struct Pattern
     /// <summary><c>%b()</c>, <c>%f[set]</c> or <c>%1</c></summary>
     private bool TryMatchSpecial(ref int at, ref int item)
     {
+        // These may match without a byte of the text.
+        _machine.SpendInFull(1);
         switch (_pattern[item + 1])
         {
             case (byte)'b':

@@ -196,6 +196,7 @@ internal static class PatternFunctions
     {
         while (template.IndexOf((byte)'%') is >= 0 and var mark)
         {
+            machine.SpendInFull(1);
             result.Append(template[..mark]);
 
             // For C a zero byte follows the last one.

@@ -20,6 +20,9 @@ internal class Budget
     /// <inheritdoc cref="ScriptSettings.FindsGarbage"/>
     public bool FindsGarbage { get; protected set; }
 
+    /// <inheritdoc cref="ScriptSettings.HasFullPrices"/>
+    public bool HasFullPrices { get; protected set; }
+
     protected long BytesLeft => _bytes;
 
     /// <exception cref="BudgetException">The run has no steps left.</exception>
@@ -31,6 +34,9 @@ internal class Budget
             ThrowOutOfSteps();
         }
     }
+
+    /// <summary>Pays for work that is free up to cluster level 2.</summary>
+    public void SpendInFull(long steps) => Spend(HasFullPrices ? steps : 0);
 
     /// <summary>Call it before the allocation.</summary>
     /// <exception cref="BudgetException">The run has no memory left.</exception>

@@ -7,7 +7,8 @@ namespace KvNode.Commands.Types.SortedSets.Geo;
 internal sealed class FoundPlaces
 {
     // The geometry of one member. The C library sorts out those that are far away, and nodes may differ in that: so all cost the same.
-    private const int MemberSteps = 60;
+    private const int MemberSteps = 200;
+    private const int Level2MemberSteps = 60;
 
     private readonly MemberList _members;
     private readonly List<double> _distances = [];
@@ -17,13 +18,13 @@ internal sealed class FoundPlaces
     {
         _members = new MemberList(bytesMax, meter);
         meter.Compute((long)request.Vertices * GeoPolygon.VertexSteps);
-        var area = request.Area;
+        var (area, memberSteps) = (request.Area, request.Level >= ClusterLevel.Third ? MemberSteps : Level2MemberSteps);
         foreach (var cell in set.Exists ? area.FindCells() : [])
         {
             using var members = set.Scan(cell.Scores);
             while (!(request.IsAny && _members.Count >= request.Count) && members.MoveNext())
             {
-                meter.Compute(MemberSteps + request.Vertices);
+                meter.Compute(memberSteps + request.Vertices);
                 if (area.Contains(GeoCell.PointOf(members.Score), out var distance))
                 {
                     _members.Add(members.Member, members.Score);

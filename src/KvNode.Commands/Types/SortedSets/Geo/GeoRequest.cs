@@ -34,6 +34,8 @@ internal struct GeoRequest(GeoForm form, bool mayStore, int level)
     private GeoPolygon? _polygon;
     private double _unit = 1;
 
+    public readonly int Level => level;
+
     public bool WithDistance { get; private set; }
 
     public bool WithHash { get; private set; }

@@ -1,0 +1,81 @@
+using KvNode.Commands;
+using KvNode.Testing;
+using Xunit;
+
+namespace KvNode.Server.Tests;
+
+/// <summary>A script that repeats one command ends within a small multiple of its budgets, whatever the store holds.</summary>
+public sealed class UnseenWorkTests : IDisposable
+{
+    private const string Names = "local c, long = redis.call, ('a'):rep(1100) ";
+
+    // Each name is a key, and an element of each type.
+    private const string Add = "c('SET', n, 1) c('HSET', 'h', n, 1) c('SADD', 's', n) c('ZADD', 'z', 0, n) ";
+    private const string Remove = "c('DEL', n) c('HDEL', 'h', n) c('SREM', 's', n) c('ZREM', 'z', n) ";
+
+    // The budgets stand for 6 ms together. The rest is room for a slow machine.
+    private static readonly TimeSpan TimeMax = TimeSpan.FromMilliseconds(20 * 6);
+
+    private static readonly string[] Walks =
+    [
+        "'KEYS', '*'", "'SCAN', 0", "'PDEL', '*x'", "'HGETALL', 'h'", "'HSCAN', 'h', 0", "'HRANDFIELD', 'h'", "'SMEMBERS', 's'", "'SRANDMEMBER', 's'",
+        "'SINTERCARD', 2, 's', 's'", "'SORT', 's', 'ALPHA'", "'ZRANGE', 'z', 0, -1", "'ZREVRANGE', 'z', 0, -1", "'ZRANK', 'z', '~'", "'ZCOUNT', 'z', 0, 1",
+        "'ZLEXCOUNT', 'z', '[a', '[b'", "'DUMP', 'h'", "'MEMORY', 'USAGE', 's'", "'OBJECT', 'ENCODING', 'z'",
+    ];
+
+    private readonly LoneNode _node = new();
+    private readonly LoneNode.LoneClient _client;
+
+    public UnseenWorkTests() => _client = _node.Connect();
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _node.Dispose();
+    }
+
+    /// <summary>Nodes forget dead records at different times, so no walk can be charged for them.</summary>
+    /// <param name="isUndone">The budget takes the records back. Otherwise they are deleted.</param>
+    [Theory]
+    [InlineData("'m' .. i", false)]
+    [InlineData("'m' .. i", true)]
+    [InlineData("long .. i", false)]
+    [InlineData("long .. i", true)]
+    public void WalksOverDeadRecordsAreCheap(string name, bool isUndone) => BusyMachine.Retry(() =>
+    {
+        // The long name keeps the collections out of their heads.
+        SetBudgets(milliseconds: 5000);
+        Assert.Equal("$-1\r\n", Eval($"for _, n in ipairs({{'!', '~', '~' .. long}}) do {Add} end"));
+        var each = $"for i = 1, 5000 do local n = {name} ";
+        var end = Eval($"{each}{Add} end " + (isUndone ? "local s = ('x'):rep(1e9)" : $"{each}{Remove} end"));
+        Assert.Equal(isUndone, end.Contains("script-memory", StringComparison.Ordinal));
+        SetBudgets(milliseconds: 5);
+        foreach (var walk in Walks)
+        {
+            _ = Eval($"c({walk})");
+            _node.Forget();
+            Assert.Matches("script-steps|work-budget", Eval($"while true do c({walk}) end"));
+            BusyMachine.Require(_node.LongestApply < TimeMax, $"{walk} took {_node.LongestApply.TotalMilliseconds} ms");
+        }
+    });
+
+    /// <summary>Each of them does work that only level 3 charges in full.</summary>
+    [Theory]
+    [InlineData("c('GEOSEARCH', 'g', 'FROMLONLAT', 10, 50, 'BYRADIUS', 1, 'km') return 1", "work-budget")]
+    [InlineData("return select(2, ('a'):rep(99):gsub('', ('%0'):rep(2000))) / 100", "script-steps")]
+    public void Level2KeepsItsPrices(string source, string budget)
+    {
+        _ = Eval("for i = 1, 6000 do c('GEOADD', 'g', 10, 50, i) end");
+        SetBudgets(milliseconds: 5);
+        _node.Level = ClusterLevel.Second;
+        Assert.Equal(":1\r\n", Eval(source));
+        _node.Level = ClusterLevel.Third;
+        Assert.Contains(budget, Eval(source), StringComparison.Ordinal);
+    }
+
+    /// <summary>In the proportion of the defaults.</summary>
+    private void SetBudgets(int milliseconds) =>
+        Assert.Equal("+OK\r\n", _client.Ask("CONFIG", "SET", "work-budget", $"{milliseconds}", "script-steps", $"{milliseconds * 20_000}"));
+
+    private string Eval(string source) => _client.Ask("EVAL", Names + source, "0");
+}
