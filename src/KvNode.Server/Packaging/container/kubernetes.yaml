@@ -50,7 +50,11 @@ spec:
     metadata:
       labels: { app: kvnode }
     spec:
-      securityContext: { runAsNonRoot: true, runAsUser: 4920, fsGroup: 4920 }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 4920
+        fsGroup: 4920
+        seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -62,6 +66,10 @@ spec:
       containers:
         - name: kvnode
           image: kvnode:1.2.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+            readOnlyRootFilesystem: true
           # The first pod begins the cluster when both others wait for one. If it has lost its disk, it finds out that they have a cluster,
           # and joins it.
           command:
@@ -112,6 +120,10 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - { name: data, mountPath: /data }
+            # For tools that run in the pod, such as "kvnode sync".
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data
