@@ -2,6 +2,7 @@ using KvNode.Server.Hosting;
 
 // The log and the backups hold all values, and the hashes of passwords.
 KvNode.Native.Libc.CloseFilesToOthers();
+HomeDirectory.NameIfUnknown();
 SocketEngine.Prepare();
 if (OpenFiles.Max() < KvNode.Server.Limits.FilesMin)
 {

@@ -14,7 +14,7 @@ internal static class Application
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {
-            await Console.Error.WriteLineAsync($"kvnode: {known.Message}");
+            await Console.Error.WriteLineAsync($"kvnode: {known.Message}{known.HintForService}");
             return known.ExitCode;
         }
     }
