@@ -4,7 +4,8 @@
 #   ./test.sh lint                  one stage: the format check, the analyzers, and the tests of the pages
 #   ./test.sh unit                  one stage: each project from inside, and the simulation
 #   ./test.sh cluster               one stage: processes under faults, and client libraries
-#   ./test.sh release               one stage: the packages of ./build.sh release, and the conformance suite on their program
+#   ./test.sh rehearsal             one stage: the packaged program as production runs it, and the conformance suite on it
+#   ./test.sh release               one stage: the packages of ./build.sh release, installed as people do
 #   ./test.sh Storage Tidy          only the test projects whose name contains one of these words
 #   ./test.sh quick Server [CLASS]  the loop of edit and test: see tests/quick.sh
 set -euo pipefail
@@ -30,6 +31,7 @@ print_slowest() {
 finish() {
     local passed failed skipped line
     wait
+    rm -rf --one-file-system "$debian"
     print_slowest
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$results/sums")
     line="$passed passed, $failed failed"
@@ -94,7 +96,7 @@ stage_of() { # project
     case $1 in
         KvNode.Tidy) echo lint ;;
         KvNode.Cluster.Tests | KvNode.Crash.Tests | KvNode.Clients.Tests) echo cluster ;;
-        KvNode.Conformance) echo release ;;
+        KvNode.Conformance | KvNode.Rehearsal) echo rehearsal ;;
         *) echo unit ;;
     esac
 }
@@ -124,7 +126,14 @@ build_all() {
         step build dotnet build KvNode.sln --no-restore --configuration Release -p:RunAnalyzers=false "${no_servers[@]}" &&
         step program ./build.sh || return
     ! is_wanted KvNode.Cluster.Tests || step next-program build_next || return
-    ! { has_stage cluster || has_stage release; } || step release ./build.sh release
+    ! { has_stage cluster || has_stage release || is_wanted KvNode.Rehearsal; } || step release ./build.sh release
+}
+
+# These wait for the network most of the time, so they run beside the build.
+fetch_all() {
+    # Without the libraries their tests fail in continuous integration, and are skipped elsewhere.
+    ! is_wanted KvNode.Clients.Tests || quietly tests/clients.sh || true
+    ! has_stage release || tests/packages.sh prepare "$debian" >/dev/null 2>&1 || true
 }
 
 analyze() {
@@ -143,11 +152,20 @@ run_in_idle_time() {
     ! is_wanted KvNode.Simulation || run_project KvNode.Simulation
 }
 
+# Where no process can be confined, the tests of KvNode.Rehearsal say why. They fail in continuous integration, and are skipped elsewhere.
+run_conformance() {
+    if tests/confine.sh --share "$results" true 2>/dev/null; then
+        with_confined_program run_project KvNode.Conformance || note 0 1 0
+    else
+        KVNODE_BIN=$root/artifacts/release/kvnode run_project KvNode.Conformance
+    fi
+}
+
 # A stage that starts processes tests the program that people install. It also starts ten times as fast.
 run_in_its_stage() { # project
-    local stage
-    stage=$(stage_of "$1")
-    if [[ $stage =~ cluster|release ]] && has_stage "$stage"; then
+    if [ "$1" = KvNode.Conformance ] && has_stage rehearsal; then
+        run_conformance
+    elif [ "$(stage_of "$1")" = cluster ] && has_stage cluster; then
         KVNODE_BIN=$root/artifacts/release/kvnode run_project "$1"
     else
         run_project "$1"
@@ -158,19 +176,17 @@ rm -rf "$results"
 mkdir -p "$results"
 note 0 0 0
 need_test_tools
+debian=$(mktemp -d)
+fetch_all &
 with_compiler build_all || finish
+wait
 
 run_in_idle_time &
-if is_wanted KvNode.Clients.Tests; then
-    # Without the libraries their tests fail in continuous integration, and are skipped elsewhere.
-    quietly tests/clients.sh || true
-fi
-
 for project in tests/*/*.csproj; do
     name=$(basename "$project" .csproj)
     grep -q '<IsTestProject>true' "$project" && is_wanted "$name" || continue
     [ "$name" = KvNode.Simulation ] || run_in_its_stage "$name"
 done
 
-! has_stage release || step packages tests/packages.sh || true
+! has_stage release || step packages tests/packages.sh "$debian" || true
 finish

@@ -2,6 +2,8 @@
 # Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, the .NET tool, and three pods as the example
 # for Kubernetes describes them.
 # Debian is made by debootstrap in a temporary directory, which takes root and a minute.
+#   tests/packages.sh prepare DIR   only makes that Debian, in DIR
+#   tests/packages.sh [DIR]         takes the one in DIR, if there is one
 set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
@@ -57,6 +59,17 @@ stop_node() {
     expect "exit code" 0 "$code"
 }
 
+# A stand-in for systemctl notes the calls. Without the reload, the new program would start under the filter of the old unit.
+upgrade_under_systemd() {
+    mkdir -p "$debian/run/systemd/system"
+    printf '#!/bin/sh\necho "$*" >>/tmp/systemctl\ncase "$*" in *is-enabled*) echo enabled ;; esac\n' >"$debian/usr/sbin/systemctl"
+    chmod +x "$debian/usr/sbin/systemctl"
+    quietly inside dpkg --install /tmp/kvnode.deb || die 1 "the upgrade failed (see above)"
+    expect "the calls of systemctl in an upgrade" "daemon-reload restart" \
+        "$(grep -ow 'daemon-reload\|restart\|start\|stop' "$debian/tmp/systemctl" | uniq | xargs)"
+    rm -r "$debian/run/systemd" "$debian/usr/sbin/systemctl"
+}
+
 try_deb() {
     local package=$1
     cp "$package" "$debian/tmp/kvnode.deb"
@@ -72,7 +85,7 @@ try_deb() {
 
     # An upgrade keeps settings and data; so does a removal.
     echo "KVNODE_LOG_LEVEL=debug" >>"$debian/etc/default/kvnode"
-    quietly inside dpkg --install /tmp/kvnode.deb || die 1 "the upgrade failed (see above)"
+    upgrade_under_systemd
     expect "settings after an upgrade" KVNODE_LOG_LEVEL=debug "$(tail -n 1 "$debian/etc/default/kvnode")"
     start_node
     expect "GET after an upgrade" Berlin "$(redis get city)"
@@ -153,14 +166,28 @@ try_pods() {
     stop_pods
 }
 
+make_debian() {
+    [ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
+    need_command debootstrap debootstrap
+    quietly debootstrap --variant=minbase bookworm "$debian" || skip "debootstrap cannot make a Debian here (see above)"
+}
+
+if [ "${1:-}" = prepare ]; then
+    make_debian
+    mv "$debian" "$2/debian"
+    exit
+fi
+
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_dotnet
 try_tool
-[ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
-need_command debootstrap debootstrap
+if [ -d "${1:-$work}/debian" ]; then
+    mv "$1/debian" "$debian"
+else
+    make_debian
+fi
 need_command redis-cli redis-tools
 need_command systemd-analyze systemd
-quietly debootstrap --variant=minbase bookworm "$debian" || skip "debootstrap cannot make a Debian here (see above)"
 try_deb "$root"/artifacts/release/kvnode_*.deb
 try_pods
 printf 'packages: installed, used, upgraded and removed\n'

@@ -3,6 +3,7 @@
 #   ./test.sh quick Server                  all tests of the project with this word in its name
 #   ./test.sh quick Server DumpTests ...    only these classes; DumpTests.SomeTest is one test
 #   ./test.sh quick                         only builds the program: artifacts/quick/bin/KvNode.Server/release/kvnode
+#   ./test.sh quick confined Conformance ...   the same on the packaged program, confined as in the stage rehearsal
 #   ./test.sh quick lint Server ...         the format check, and the analyzers on these test projects and their references
 set -euo pipefail
 
@@ -46,10 +47,15 @@ if [ "$1" = lint ]; then
     exec dotnet format whitespace . --folder --verify-no-changes --exclude artifacts
 fi
 
+launcher=()
+[ "$1" != confined ] || { launcher=(with_confined_program) && shift; }
 project=$(project_of "$1")
 name=$(basename "$project" .csproj)
 compile "$project" "$quick" "${without_analyzers[@]}"
-case $name in
+case ${launcher[0]:-$name} in
+    with_confined_program | KvNode.Rehearsal)
+        [ -n "${KVNODE_DEB:-}" ] || ./build.sh release
+        ;;
     KvNode.Clients.Tests | KvNode.Cluster.Tests | KvNode.Conformance)
         [ -n "${KVNODE_BIN:-}" ] || compile "$server" "$quick" "${without_analyzers[@]}"
         ;;
@@ -65,5 +71,5 @@ filters=()
 for class in "${@:2}"; do
     [[ $class == *Tests ]] && filters+=(-method "*.$class.*") || filters+=(-method "*.$class")
 done
-dotnet exec "$quick/bin/$name/release/$name.dll" -noLogo -noColor "${filters[@]}" </dev/null | tee "$quick/$name.log"
+"${launcher[@]}" dotnet exec "$quick/bin/$name/release/$name.dll" -noLogo -noColor "${filters[@]}" </dev/null | tee "$quick/$name.log"
 ! grep -q 'Total: 0\b' "$quick/$name.log" || die 64 "no test of $name has such a name: ${*:2}"

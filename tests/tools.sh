@@ -38,12 +38,28 @@ need_headers() {
     [ -f $folder/fcntl.h ] || install_packages "the C library of $other" linux-libc-dev-$other-cross libc6-dev-$other-cross
 }
 
+# with_confined_program command...: each program that its tests start runs as tests/confine.sh says. It fails if a call was refused.
+with_confined_program() {
+    local folder code=0
+    folder=$(mktemp -d)
+    chmod 755 "$folder"
+    "$root/tests/confine.sh" --share "$folder" --record "$folder/refused" --write "$folder/kvnode" /usr/bin/kvnode &&
+        TMPDIR=$folder KVNODE_BIN=$folder/kvnode KVNODE_UNCONFINED_BIN=$root/artifacts/release/kvnode "$@" || code=$?
+    if [ -s "$folder/refused" ]; then
+        cut -d ' ' -f 1-3 "$folder/refused" | sort | uniq -c
+        code=1
+    fi
+    rm -rf --one-file-system "$folder"
+    return "$code"
+}
+
 need_test_tools() {
     need_library liblmdb.so.0 liblmdb0
     need_dotnet
     need_command redis-cli redis-tools
     need_command lz4 lz4
     need_command curl curl
+    need_command openssl openssl
     need_command gcc gcc libc6-dev
     need_library liblua5.1.so.0 liblua5.1-0
     need_headers

@@ -289,7 +289,7 @@ public sealed class LifecycleTests : IDisposable
 
         // The tool goes on as this user, who must be able to get there.
         _ = Tool.RunOk("chmod", ["a+rx", Path.GetDirectoryName(Data)!]);
-        _ = Tool.RunOk(Repository.NodeBinary, ["recover", "--force-new-cluster", "--data", Data]);
+        _ = Tool.RunOk(Repository.UnconfinedNodeBinary, ["recover", "--force-new-cluster", "--data", Data]);
         Assert.Equal("", Tool.RunOk("find", [Data, "!", "-user", Nobody]).Text);
     }
 

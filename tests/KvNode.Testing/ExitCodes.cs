@@ -15,6 +15,7 @@ public static class ExitCodes
     public const int NoInput = 66;
 
     /// <summary>Reading or writing failed.</summary>
+    public const int CannotCreate = 73;
     public const int InputOutput = 74;
 
     /// <summary>Another process has the directory or the address.</summary>
@@ -24,6 +25,7 @@ public static class ExitCodes
     public const int JoinRefused = 76;
 
     /// <summary>The cluster has removed this node.</summary>
+    public const int NoPermission = 77;
     public const int Removed = 78;
 
     /// <summary>A sync of the disk failed: what was written may be gone.</summary>

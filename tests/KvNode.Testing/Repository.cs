@@ -13,6 +13,9 @@ public static class Repository
     public static string NodeBinary =>
         Find(Environment.GetEnvironmentVariable(BinaryVariable) ?? Path.Combine(Root, "artifacts", "kvnode", "kvnode"));
 
+    /// <summary>The program with the rights of the test, also where <see cref="NodeBinary"/> is confined.</summary>
+    public static string UnconfinedNodeBinary => Environment.GetEnvironmentVariable("KVNODE_UNCONFINED_BIN") ?? NodeBinary;
+
     /// <summary>The program as its next version might be: one cluster level higher, with one command more. Built by test.sh.</summary>
     public static string NextNodeBinary =>
         Find(Environment.GetEnvironmentVariable("KVNODE_NEXT_BIN") ?? Path.Combine(Root, "artifacts", "kvnode-next", "kvnode"));

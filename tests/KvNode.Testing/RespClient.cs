@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Globalization;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 
@@ -25,6 +26,7 @@ public sealed class RespClient : IDisposable
     private byte[] _input = new byte[16 * 1024];
     private int _start;
     private int _end;
+    private SslStream? _tls;
 
     public RespClient(int port, TimeSpan? timeout = null)
         : this(new IPEndPoint(IPAddress.Loopback, port), timeout)
@@ -47,6 +49,13 @@ public sealed class RespClient : IDisposable
             _socket.ReceiveTimeout = (int)value.TotalMilliseconds;
             _socket.SendTimeout = (int)value.TotalMilliseconds;
         }
+    }
+
+    /// <summary>Makes the TLS handshake. It comes before the first command.</summary>
+    public void UseTls(SslClientAuthenticationOptions options)
+    {
+        _tls = new SslStream(new NetworkStream(_socket));
+        _tls.AuthenticateAsClient(options);
     }
 
     /// <summary>One command, one reply.</summary>
@@ -80,7 +89,7 @@ public sealed class RespClient : IDisposable
         var rest = _output.WrittenSpan;
         while (!rest.IsEmpty)
         {
-            rest = rest[Guard(rest, static (socket, bytes) => socket.Send(bytes))..];
+            rest = rest[Guard(rest, static (client, bytes) => client.SendSome(bytes))..];
         }
 
         _output.ResetWrittenCount();
@@ -144,7 +153,22 @@ public sealed class RespClient : IDisposable
         }
     }
 
-    public void Dispose() => _socket.Dispose();
+    public void Dispose()
+    {
+        _socket.Dispose();
+        _tls?.Dispose();
+    }
+
+    private int SendSome(ReadOnlySpan<byte> bytes)
+    {
+        if (_tls is null)
+        {
+            return _socket.Send(bytes);
+        }
+
+        _tls.Write(bytes);
+        return bytes.Length;
+    }
 
     private void Append(string text) => Encoding.ASCII.GetBytes(text, _output);
 
@@ -256,11 +280,11 @@ public sealed class RespClient : IDisposable
             (_input, _start, _end) = (target, 0, kept);
         }
 
-        var received = Guard(_input.AsSpan(_end), static (socket, buffer) => socket.Receive(buffer));
+        var received = Guard(_input.AsSpan(_end), static (client, buffer) => client._tls?.Read(buffer) ?? client._socket.Receive(buffer));
         _end += received > 0 ? received : throw new EndOfStreamException("the server closed the connection");
     }
 
-    private delegate int Transfer<T>(Socket socket, T bytes)
+    private delegate int Transfer<T>(RespClient client, T bytes)
         where T : allows ref struct;
 
     private int Guard<T>(T bytes, Transfer<T> transfer)
@@ -268,7 +292,7 @@ public sealed class RespClient : IDisposable
     {
         try
         {
-            return transfer(_socket, bytes);
+            return transfer(this, bytes);
         }
         catch (SocketException failure) when (failure.SocketErrorCode is SocketError.TimedOut or SocketError.WouldBlock)
         {

@@ -14,7 +14,7 @@ public sealed class S3Server : IDisposable
     private readonly TempDirectory _directory = new("s3");
     private readonly int[] _ports = [.. PortFlags.Select(static _ => Ports.Free())];
 
-    private S3Server(string program)
+    private S3Server(string program, (string Certificate, string Key)? tls)
     {
         File.WriteAllText(
             _directory.Sub("s3.json"),
@@ -29,6 +29,7 @@ public sealed class S3Server : IDisposable
                 "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=256",
                 "-volume.max=100", "-volume.minFreeSpace=0", "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock",
                 .. PortFlags.Zip(_ports, static (flag, port) => $"-{flag}={port}"),
+                .. tls is var (certificate, key) ? (string[])[$"-s3.port.https={TlsPort}", $"-s3.cert.file={certificate}", $"-s3.key.file={key}"] : [],
             ],
         });
     }
@@ -36,6 +37,9 @@ public sealed class S3Server : IDisposable
     public ChildProcess Process { get; }
 
     public int Port => _ports[^1];
+
+    /// <summary>Serves HTTPS if the server has a certificate.</summary>
+    public int TlsPort { get; } = Ports.Free();
 
     public string Endpoint => $"http://127.0.0.1:{Port}";
 
@@ -53,13 +57,14 @@ public sealed class S3Server : IDisposable
     };
 
     /// <summary>Skips the test where the server is not installed. With CI=true that fails it.</summary>
-    public static S3Server Start()
+    /// <param name="tls">PEM files for <see cref="TlsPort"/>.</param>
+    public static S3Server Start((string Certificate, string Key)? tls = null)
     {
         var program = Tool.OfVariable("SEAWEEDFS", "SeaweedFS");
         _ = Tool.Require("curl");
         for (var attempt = 0; ; attempt++)
         {
-            var server = new S3Server(program);
+            var server = new S3Server(program, tls);
             if (server.TryMakeBucket())
             {
                 return server;

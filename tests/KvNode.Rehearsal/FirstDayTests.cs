@@ -1,0 +1,186 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Security.Cryptography;
+using KvNode.Rehearsal.Harness;
+using KvNode.Testing;
+
+namespace KvNode.Rehearsal;
+
+/// <summary>The life of a cluster of three machines, from its first start to the loss of all disks. Each step builds on those before it.</summary>
+[Collection<Timing>]
+public sealed class FirstDayTests : IDisposable
+{
+    private const int LoadEntries = 1100;
+    private const string EndlessScript = "local v=string.rep('x',10000) while true do redis.call('RPUSH','l',v) end";
+
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(2);
+
+    private readonly Stage _stage = new();
+    private readonly ConcurrentDictionary<string, byte[]> _acknowledged = new(StringComparer.Ordinal);
+
+    private string KeyFile => Path.Combine(_stage.Shared, "backup.key");
+
+    public void Dispose() => _stage.Dispose();
+
+    [Fact]
+    public void EveryKeyIsThereAndNoClientWaitsTwoSeconds()
+    {
+        var bucket = new Bucket(_stage);
+        var key = RandomNumberGenerator.GetBytes(32);
+        File.WriteAllText(KeyFile, Convert.ToHexString(key));
+        var first = AddMachine().Start();
+        WaitUntilArchived(first);
+        Load(first);
+        WaitUntilArchived(first);
+        first.Stop();
+        Assert.InRange(bucket.SpreadLog(key), 1001, int.MaxValue);
+        _stage.Note("the archive has more than 1,000 objects");
+
+        var machines = JoinTwo(first.Start());
+        BusyMachine.Retry(() =>
+        {
+            var warnings = WarningsOfALateArchive(machines);
+            using var application = new Application(machines, _acknowledged);
+            RunTheLargestWrites(machines);
+            Array.ForEach(machines, RestartCold);
+            WaitUntilArchived(machines);
+            var (wait, story) = application.Stop();
+            _stage.Note($"the longest wait was {wait.TotalMilliseconds:F0} ms, {story}");
+            BusyMachine.Require(wait < WaitMax, $"a client has waited {wait.TotalMilliseconds:F0} ms, {story}");
+            BusyMachine.Require(WarningsOfALateArchive(machines) == warnings, "the archive was late");
+        });
+
+        RequireEveryKey(machines[1]);
+        RestoreFromAFile(machines[2]);
+        WaitUntilArchived(machines);
+        Array.ForEach(machines, static machine => machine.Stop());
+        RestoreFromTheArchive();
+    }
+
+    private static bool HasNoLeader(string reply) => reply.Split(' ')[0] is "-CLUSTERDOWN" or "-LOADING" or "-UNKNOWN";
+
+    private static int WarningsOfALateArchive(Machine[] machines) => machines.Sum(static machine => machine.Log.AsSpan().Count("The archive is not up to date"));
+
+    private Machine AddMachine()
+    {
+        var machine = _stage.AddMachine();
+        machine.Settings["KVNODE_BACKUP_TO"] = Bucket.Location;
+        machine.Settings["KVNODE_BACKUP_KEY_FILE"] = KeyFile;
+        machine.Settings["KVNODE_WAL_SEGMENT_SIZE"] = "8mb";
+        return machine;
+    }
+
+    /// <summary>One entry for each command, and more than a write buffer in all.</summary>
+    private void Load(Machine machine)
+    {
+        Assert.Equal($"{256 << 20}", machine.Info("memory", "memory_limit"));
+        using var client = machine.Connect();
+        for (var i = 0; i < LoadEntries; i++)
+        {
+            var pairs = Enumerable.Range(0, 4).Select(part => (Key: $"load:{i}:{part}", Value: RandomNumberGenerator.GetBytes(5000))).ToList();
+            Assert.Equal("+OK", client.Text(["MSET", .. pairs.SelectMany(static pair => (RespArgument[])[pair.Key, pair.Value])]));
+            pairs.ForEach(pair => _acknowledged[pair.Key] = pair.Value);
+        }
+
+        _stage.Until("a flush has reached the store", () => long.Parse(machine.Info("persistence", "store_live_bytes") ?? "0") > 8 << 20);
+    }
+
+    /// <summary>The log is cut first, so both get a snapshot.</summary>
+    private Machine[] JoinTwo(Machine first)
+    {
+        WaitUntilArchived(first);
+        Assert.Equal("+OK", first.Ask("RAFTSHRINKLOG"));
+        Machine[] machines = [first, AddMachine(), AddMachine()];
+        foreach (var machine in machines[1..])
+        {
+            machine.Settings["KVNODE_JOIN"] = first.Address;
+            _ = machine.Start();
+        }
+
+        _stage.Until("three nodes vote", () => first.Ask("INFO", "raft").Split("voter=1").Length == 4);
+        Assert.All(machines[1..], static machine => Assert.Contains("snapshot", machine.Log, StringComparison.OrdinalIgnoreCase));
+        return machines;
+    }
+
+    /// <summary>Each would take more memory than a node has.</summary>
+    private void RunTheLargestWrites(Machine[] machines)
+    {
+        using var client = machines[1].Connect();
+        Assert.StartsWith("-ERR", Call("EVAL", EndlessScript, 0), StringComparison.Ordinal);
+        Assert.StartsWith(":", Call("SETBIT", "a", 4294967295, 1), StringComparison.Ordinal);
+        Assert.StartsWith("-ERR", Call("BITOP", "NOT", "b", "a"), StringComparison.Ordinal);
+        Assert.Equal(":1", Call("DEL", "a", "b", "l"));
+
+        string Call(params RespArgument[] words)
+        {
+            var reply = client.Text(words);
+            _stage.Note(reply);
+            BusyMachine.Require(!HasNoLeader(reply), reply);
+            return reply;
+        }
+    }
+
+    private void RestartCold(Machine machine)
+    {
+        machine.Stop();
+        _stage.Note($"{machine} has stopped");
+        machine.DropPageCache();
+        RequireEveryKey(machine.Start());
+    }
+
+    private void RestoreFromAFile(Machine source)
+    {
+        var file = Path.Combine(_stage.Shared, "state.bin");
+        _ = _stage.Run("kvnode", "backup", source.Url, file);
+        var machine = _stage.AddMachine();
+        _ = machine.Run("kvnode", "restore", file, "--data", Machine.Data, "--advertise", machine.Address);
+        RequireEveryKey(machine.Start());
+        machine.Stop();
+    }
+
+    private void RestoreFromTheArchive()
+    {
+        var machine = AddMachine();
+        _stage.Note(_stage.Run("kvnode", "check", Bucket.Location, "--backup-key-file", KeyFile));
+        var report = machine.Run("kvnode", "restore", Bucket.Location, "--backup-key-file", KeyFile, "--data", Machine.Data, "--advertise", machine.Address);
+        _stage.Note(report);
+
+        // A later full backup would spare the restore the small segments.
+        Assert.Matches(@"and [1-9],?\d{3} later entries", report);
+        machine.DropPageCache();
+        RequireEveryKey(machine.Start());
+
+        // Its first full backup has several parts.
+        WaitUntilArchived(machine);
+    }
+
+    private void WaitUntilArchived(params Machine[] machines)
+    {
+        var index = machines.Max(static machine => long.Parse(machine.Info("raft", "raft_applied_index")!));
+        _stage.Until($"the archive has entry {index}", () => Array.TrueForAll(machines, machine =>
+            long.Parse(machine.Info("persistence", "archive_index") ?? "0") >= index
+            && machine.Info("persistence", "archive_last_backup_time") != "0"
+            && machine.Info("persistence", "archive_error") is ""));
+    }
+
+    private void RequireEveryKey(Machine machine)
+    {
+        var keys = _acknowledged.Keys.ToArray();
+        using var client = machine.Connect();
+        foreach (var some in keys.Chunk(500))
+        {
+            RespValue values;
+            var clock = Stopwatch.StartNew();
+            do
+            {
+                values = client.Call(["MGET", .. some.Select(static key => (RespArgument)key)]);
+            }
+            while (values.IsError && HasNoLeader($"{values}") && clock.Elapsed < Stage.Patience);
+
+            Assert.False(values.IsError, values.Text);
+            Assert.DoesNotContain(some.Index(), pair => !_acknowledged[pair.Item].AsSpan().SequenceEqual(values[pair.Index].Bytes));
+        }
+
+        _stage.Note($"{machine} has all {keys.Length} keys");
+    }
+}

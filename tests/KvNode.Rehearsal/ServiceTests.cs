@@ -1,0 +1,101 @@
+using KvNode.Rehearsal.Harness;
+using KvNode.Testing;
+
+namespace KvNode.Rehearsal;
+
+/// <summary>The lines of the unit, against what a node does seldom.</summary>
+public sealed class ServiceTests : IDisposable
+{
+    private const int SignalAbort = 6;
+    private const int Keys = 500;
+
+    private readonly Stage _stage = new();
+
+    public void Dispose() => _stage.Dispose();
+
+    [Fact]
+    public void AReloadACompactionASnapshotAndACrashNeedNoOtherCall()
+    {
+        var machine = _stage.AddMachine();
+        machine.Settings["KVNODE_UNIX_SOCKET"] = "/run/kvnode/kvnode.sock";
+        FillAndRestartCold(machine.Start());
+        Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-s", machine.PathOf("run/kvnode.sock"), "-a", Stage.Password, "DBSIZE"]).Text);
+
+        _stage.Variables["MAINPID"] = $"{machine.Process.Pid}";
+        _ = machine.Run("--run", "ExecReload");
+        _ = machine.Process.LogWith("SIGHUP");
+        Assert.Equal("+OK", machine.Ask("RAFT", "COMPACT"));
+        _stage.Until("the store is compact", () => machine.Info("persistence", "store_compact_last_status") == "ok");
+        Assert.Equal("+OK", machine.Ask("RAFTSNAPSHOT"));
+        Assert.Contains("used_cpu_sys", machine.Ask("INFO", "everything"), StringComparison.Ordinal);
+
+        machine.Process.Signal(SignalAbort);
+        Assert.Equal(128 + SignalAbort, machine.WaitForExit());
+        _ = machine.Run("kvnode", "check", Machine.Data);
+        _ = machine.Run("kvnode", "log", Machine.Data);
+        _ = machine.Run("kvnode", "recover", "--force-new-cluster", "--data", Machine.Data);
+        Assert.Equal($":{Keys}", machine.Start().Ask("DBSIZE"));
+    }
+
+    [Fact]
+    public void TheLogAndTheArchiveMayLieInDirectoriesThatTheUnitNames()
+    {
+        var machine = _stage.AddMachine();
+        var (log, archive) = (Directory.CreateDirectory(machine.PathOf("log")).FullName, Directory.CreateDirectory(machine.PathOf("archive")).FullName);
+        _ = Tool.RunOk("chmod", ["777", log, archive]);
+        machine.Settings["KVNODE_LOG_DIR"] = log;
+        machine.Settings["KVNODE_BACKUP_TO"] = archive;
+        machine.Edits.Add($"ReadWritePaths={log} {archive}");
+        FillAndRestartCold(machine.Start());
+        _stage.Until("there is a full backup", () => Directory.EnumerateFiles(archive, "*.bin", SearchOption.AllDirectories).Any());
+        Assert.NotEmpty(Directory.EnumerateFiles(log, "*", SearchOption.AllDirectories));
+    }
+
+    /// <summary>A restart cannot help, so the exit code must be one of RestartPreventExitStatus.</summary>
+    [Theory]
+    [InlineData("KVNODE_LOG_DIR", "/mnt/kvnode", ExitCodes.CannotCreate)]
+    [InlineData("KVNODE_LOG_DIR", "/mnt", ExitCodes.NoPermission)]
+    [InlineData("KVNODE_DATA", "/mnt", ExitCodes.NoPermission)]
+    public void ADirectoryThatTheUnitDoesNotNameEndsTheNodeWithTheRemedy(string variable, string directory, int exitCode)
+    {
+        var machine = _stage.AddMachine();
+        machine.Settings[variable] = directory;
+        machine.Spawn();
+        Assert.Equal(exitCode, machine.WaitForExit());
+        Assert.Contains(directory, machine.Log, StringComparison.Ordinal);
+        Assert.Contains("ReadWritePaths=", machine.Log, StringComparison.Ordinal);
+    }
+
+    /// <summary>Docker's default profile refuses the calls for memory policies. Other sandboxes lack those that only steer the page cache.</summary>
+    [Theory]
+    [InlineData("EPERM")]
+    [InlineData("ENOSYS")]
+    public void ANodeWorksWithoutItsOptionalCalls(string error)
+    {
+        var machine = _stage.AddMachine();
+        string[] calls = ["get_mempolicy", "set_mempolicy", "mbind", "membarrier", "mincore", "fadvise64", "sync_file_range"];
+        machine.Edits.Add($"SystemCallFilter=~{string.Join(' ', calls)}");
+        machine.Edits.Add($"SystemCallErrorNumber={error}");
+        _stage.Expect(calls);
+        FillAndRestartCold(machine.Start());
+        Assert.Equal("+OK", machine.Ask("RAFTSNAPSHOT"));
+        Assert.Equal("+OK", machine.Ask("RAFT", "COMPACT"));
+        _stage.Until("the store is compact", () => machine.Info("persistence", "store_compact_last_status") is "ok" or "err");
+        Assert.Equal("", machine.Info("persistence", "store_compact_last_error"));
+        Assert.Contains("mincore", _stage.Refusals, StringComparer.Ordinal);
+    }
+
+    private static void FillAndRestartCold(Machine machine)
+    {
+        var values = Enumerable.Range(0, Keys).Select(static _ => Convert.ToHexString(System.Security.Cryptography.RandomNumberGenerator.GetBytes(10_000))).ToArray();
+        using (var writer = machine.Connect())
+        {
+            Assert.All(values, (value, i) => Assert.Equal("+OK", writer.Text("SET", $"key:{i}", value)));
+        }
+
+        machine.Stop();
+        machine.DropPageCache();
+        using var reader = machine.Start().Connect();
+        Assert.All(values, (value, i) => Assert.Equal(value, reader.Call("GET", $"key:{i}").Text));
+    }
+}
