@@ -78,6 +78,13 @@ groups:
         annotations:
           summary: "A part of the archive of {{ $labels.instance }} is damaged or gone. See archive_last_loss in INFO persistence, and run kvnode check."
 
+      - alert: KvNodeArchiveWasSwitchedOff
+        expr: (kvnode_archive_failed offset 1h unless kvnode_archive_failed) and kvnode_uptime_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} had --backup-to an hour ago, and runs without it."
+
       - alert: KvNodeArchiveIsLate
         expr: kvnode_archive_age_seconds > 60
         for: 5m

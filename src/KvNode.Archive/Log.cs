@@ -46,4 +46,10 @@ internal static partial class ArchiveLog
 
     [LoggerMessage(5024, LogLevel.Warning, "{History} has {Gap}. These moments cannot be restored")]
     public static partial void HasGap(ILogger logger, string history, string gap);
+
+    [LoggerMessage(5025, LogLevel.Information, "A full backup follows, because {Reason}")]
+    public static partial void KeyChanged(ILogger logger, string reason);
+
+    [LoggerMessage(5026, LogLevel.Warning, "This node has archived to {Location}, and has no --backup-to any more. If that is meant, delete {Note}")]
+    public static partial void GivenUp(ILogger logger, string location, string note);
 }

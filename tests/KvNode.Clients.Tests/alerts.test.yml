@@ -100,6 +100,19 @@ tests:
           - { labels: '{alertname="KvNodeArchiveHasLostObjects", instance="ill"}', value: 1 }
           - { labels: '{alertname="KvNodeArchiveHasLostObjects", instance="restarted"}', value: 1 }
 
+  # A node that is down has not lost its flag.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_archive_failed{instance="well"}', values: 0x70 }
+      - { series: 'kvnode_uptime_seconds{instance="well"}', values: 0+60x70 }
+      - { series: 'kvnode_archive_failed{instance="ill"}', values: 0x70 }
+      - { series: 'kvnode_uptime_seconds{instance="ill"}', values: 0+60x70 0+60x30 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="KvNodeArchiveWasSwitchedOff", instance="ill"}', value: 1 }
+
   # An archive that has never had a full backup has no age.
   - interval: 1m
     input_series:

@@ -32,7 +32,7 @@ public sealed class ArchiveTrustTests : IDisposable
 
         // The next leader may have read the backup before the cut, so the one after it is tried.
         leader.Start();
-        cluster.WaitUntil(() => leader.TryInfo()?.IsLeader == true || !Ask(leader, "RAFT", "TRANSFER", leader.Advertised).IsError, "the node does not lead");
+        cluster.WaitUntil(() => TryLead(leader), "the node does not lead");
         cluster.WaitUntil(() => cluster.Nodes.Any(node => Field(node, "archive_last_loss").Contains(cut, StringComparison.Ordinal)), "nobody names the damage");
         cluster.WaitUntil(() => Files("*.bin").Length > 1 && cluster.Nodes.All(static node => Field(node, "archive_error") == ""), "the damage stays");
 
@@ -54,10 +54,12 @@ public sealed class ArchiveTrustTests : IDisposable
         using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });
         var leader = cluster.WaitForLeader();
         var member = cluster.SomeFollower(leader);
+        _ = member.Process.LogWith("is on the file system of --data");
         Restart(member);
-        WaitForError(cluster, $"member {member.Advertised} has no --backup-to");
+        _ = member.Process.LogWith("has no --backup-to any more");
+        WaitForError(cluster, leader, $"member {member.Advertised} has no --backup-to");
         Restart(member, "--backup-to", _folder.Sub("other"));
-        WaitForError(cluster, "All nodes need the same --backup-to");
+        WaitForError(cluster, leader, "All nodes need the same --backup-to");
         Restart(member, "--backup-to", Target);
         cluster.WaitUntil(() => cluster.Nodes.All(static node => Field(node, "archive_error") == ""), "the error stays");
     }
@@ -85,8 +87,10 @@ public sealed class ArchiveTrustTests : IDisposable
         node.RestartWith(flags);
     }
 
-    private static void WaitForError(Harness.Cluster cluster, string text) => cluster.WaitUntil(
-        () => cluster.Nodes.Count(node => Field(node, "archive_error").Contains(text, StringComparison.Ordinal)) >= 2, $"archive_error does not say: {text}");
+    private static void WaitForError(Harness.Cluster cluster, ClusterNode leader, string text) => cluster.WaitUntil(
+        () => TryLead(leader) && Field(leader, "archive_error").Contains(text, StringComparison.Ordinal), $"archive_error does not say: {text}");
+
+    private static bool TryLead(ClusterNode node) => node.TryInfo()?.IsLeader == true || !Ask(node, "RAFT", "TRANSFER", node.Advertised).IsError;
 
     private static string Run(int exitCode, params string[] arguments)
     {

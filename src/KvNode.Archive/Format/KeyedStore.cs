@@ -30,10 +30,14 @@ internal sealed class KeyedStore(IObjectStore target, ArchiveKeys? keys) : IObje
         try
         {
             var (front, path) = (Rejoined.TakeFront(source, Cipher.HeaderBytes), $"{Location}/{name}");
-            var id = Cipher.KeyIdIn(front, path);
+            var id = KeyIdIn(front, name);
             if (name.EndsWith(FullBackup.Ending, StringComparison.Ordinal) || name.EndsWith(Segment.Ending, StringComparison.Ordinal))
             {
-                Admit(name, id, front);
+                Opened?.Invoke(name, id);
+                if (id is null && keys is not null && !AllowsUnencrypted)
+                {
+                    throw Unencrypted(name);
+                }
             }
 
             return id is null ? new Rejoined(front, source)
@@ -54,7 +58,7 @@ internal sealed class KeyedStore(IObjectStore target, ArchiveKeys? keys) : IObje
     public ulong? KeyIdOf(string name)
     {
         using var source = target.Open(name);
-        return Cipher.KeyIdIn(Rejoined.TakeFront(source, Cipher.HeaderBytes), $"{Location}/{name}");
+        return KeyIdIn(Rejoined.TakeFront(source, Cipher.HeaderBytes), name);
     }
 
     public ArchiveKeyException Unencrypted(string name) => new(
@@ -69,21 +73,10 @@ internal sealed class KeyedStore(IObjectStore target, ArchiveKeys? keys) : IObje
 
     public void Dispose() => target.Dispose();
 
-    private void Admit(string name, ulong? id, ReadOnlySpan<byte> front)
-    {
-        if (id is null && keys is not null)
-        {
-            if (!front.StartsWith(Envelope.Magic) && !front.StartsWith(Lz4Magic))
-            {
-                throw new InvalidDataException($"{Location}/{name} is damaged, or no object of an archive");
-            }
-
-            if (!AllowsUnencrypted)
-            {
-                throw Unencrypted(name);
-            }
-        }
-
-        Opened?.Invoke(name, id);
-    }
+    /// <summary>An encrypted object whose first bytes are damaged must not pass for one in clear.</summary>
+    private ulong? KeyIdIn(ReadOnlySpan<byte> front, string name) =>
+        Cipher.KeyIdIn(front, $"{Location}/{name}")
+        ?? (keys is null || front.StartsWith(Envelope.Magic) || front.StartsWith(Lz4Magic)
+            ? null
+            : throw new InvalidDataException($"{Location}/{name} is damaged, or no object of an archive"));
 }

@@ -59,7 +59,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     /// <summary>A problem that no upload shows.</summary>
     private string? Concern => Volatile.Read(ref _leadsSince) == 0 ? _parts?.Checks.Target.Problem
-        : _parts?.Checks.Auditor.Finding is { } finding ? $"{finding.Text}. A new full backup follows"
+        : _parts?.Checks.Auditor.Finding is { IsPlanned: false } finding ? $"{finding.Text}. A new full backup follows"
         : _parts?.Checks.Target.Problem ?? _members.Problem ?? (_checkError is { } failure ? $"the archive could not be checked: {failure}" : null);
 
     /// <summary>The status without the <see cref="Concern"/>.</summary>
@@ -110,6 +110,15 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         _checking = RunOnThread("archive-check", () => Check(parts));
 
         bool Leads() => !_isStopping && LeadingTerm(engine) != 0;
+    }
+
+    /// <summary>For the start of a node without <c>--backup-to</c>. The flag may have got lost.</summary>
+    public static void WarnIfGivenUp(string dataDirectory, ILogger log)
+    {
+        if (TargetNote.TryRead(dataDirectory) is { } note)
+        {
+            ArchiveLog.GivenUp(log, note.Location, Path.Join(dataDirectory, TargetNote.FileName));
+        }
     }
 
     public static bool IsQuestion(ReadOnlySpan<byte> question) => question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question);

@@ -8,7 +8,11 @@ namespace KvNode.Archive.Writing;
 /// <summary>A reason for a new full backup. Each finding is another instance.</summary>
 /// <param name="Newest">The newest full backup at that time; null: there was none.</param>
 /// <param name="DueMs">The backup waits until then, because a target that damages each one must not get them without a pause.</param>
-internal sealed record Finding(HistoryId History, string? Newest, string Text, long DueMs);
+internal sealed record Finding(HistoryId History, string? Newest, string Text, long DueMs)
+{
+    /// <summary>The key has changed, and nothing is wrong.</summary>
+    public bool IsPlanned { get; init; }
+}
 
 /// <summary>
 /// The leader's check that the newest state can be restored. It compares the sizes in a listing with the <see cref="Inventory"/>, which is cheap.
@@ -85,6 +89,13 @@ internal sealed class BackupAuditor(KeyedStore store, IArchiveSource source, Arc
             return 0;
         }
 
+        var key = store.KeyId;
+        var isRead = _read?.Backup == backup.Name && _read?.Key == key;
+        if (!isRead && !HasFirstKey(run, backup, key))
+        {
+            return 0;
+        }
+
         var segments = History.ListSegments(store, run.History, known?.From ?? 0);
         if (CoveredRange.Of([backup], segments, end: null)[0].Last is var last && last < archived)
         {
@@ -110,9 +121,9 @@ internal sealed class BackupAuditor(KeyedStore store, IArchiveSource source, Arc
         }
 
         _known = (run.History, inventory);
-        if (!isComparable || _read is not var (name, key, atMs, pause) || name != backup.Name || key != store.KeyId || source.HasPassed(atMs, pause))
+        if (!isComparable || !isRead || source.HasPassed(_read!.Value.AtMs, _read.Value.Pause))
         {
-            ReadThrough(backup, needed);
+            ReadThrough(backup, needed, key);
         }
 
         return segments.Count;
@@ -122,17 +133,19 @@ internal sealed class BackupAuditor(KeyedStore store, IArchiveSource source, Arc
     private bool CompareSizes(FullBackup backup, List<Segment> needed, Inventory known)
     {
         var found = Inventory.Of(backup, needed, known.Through);
-        return found.BackupBytes != known.BackupBytes
-            ? throw new InvalidDataException($"{store.Location}/{backup.Name} is damaged: it has {found.BackupBytes} bytes, and was written with {known.BackupBytes}")
-            : found.Segments == known.Segments && (found.SegmentBytes == known.SegmentBytes ? true : throw new InvalidDataException(
-                $"a segment of {store.Location}/{backup.History} is damaged: those after the newest full backup have {found.SegmentBytes} bytes, "
-                + $"and were written with {known.SegmentBytes}. kvnode check names it"));
+        if (found.BackupBytes != known.BackupBytes)
+        {
+            throw new InvalidDataException($"{store.Location}/{backup.Name} is damaged: it has {found.BackupBytes} bytes, and was written with {known.BackupBytes}");
+        }
+
+        return found.Segments == known.Segments && found.SegmentBytes != known.SegmentBytes
+            ? throw new InvalidDataException($"a segment of {store.Location}/{backup.History} is damaged: those after the newest full backup have "
+                + $"{found.SegmentBytes} bytes, and were written with {known.SegmentBytes}. kvnode check names it")
+            : found.Segments == known.Segments;
     }
 
-    private void ReadThrough(FullBackup backup, List<Segment> needed)
+    private void ReadThrough(FullBackup backup, List<Segment> needed, ulong? key)
     {
-        var key = store.KeyId;
-        RequireKey(backup, key);
         using (var state = new Paced(backup.Open(store), leads))
         {
             source.VerifyState(state, $"{store.Location}/{backup.Name}");
@@ -152,17 +165,22 @@ internal sealed class BackupAuditor(KeyedStore store, IArchiveSource source, Arc
     }
 
     /// <summary>The newest state must need no other key than the first one, so that an old key can be given up.</summary>
-    private void RequireKey(FullBackup backup, ulong? key)
+    private bool HasFirstKey(SegmentRun run, FullBackup backup, ulong? key)
     {
         if (HistoryLabel.TryReadSound(store, backup.History) is { } label && store.KeyIdOf(HistoryLabel.NameIn(backup.History)) != key)
         {
             label.Write(store, backup.History);
         }
 
-        if (store.KeyIdOf(backup.Name) is var found && found != key)
+        var found = store.KeyIdOf(backup.Name);
+        if (found != key)
         {
-            throw new ArchiveKeyException($"the newest full backup is {ArchiveKey.Describe(found)}, and this node's objects are {ArchiveKey.Describe(key)}");
+            var text = $"the newest full backup is {ArchiveKey.Describe(found)}, and this node's objects are {ArchiveKey.Describe(key)}";
+            ArchiveLog.KeyChanged(log, text);
+            _finding = new Finding(run.History, backup.Name, text, DueMs: 0) { IsPlanned = true };
         }
+
+        return found == key;
     }
 
     private void Read(Segment segment)

@@ -105,17 +105,17 @@ internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, strin
         _ofMount = noted.Mount.Length > seen.Mount.Length
             ? $"{noted.Mount} is not mounted any more, so the archive goes to the disk of {seen.Mount}. If that is meant, delete {Path.Join(dataDirectory, TargetNote.FileName)}"
             : null;
+        if ((_ofMount is null ? seen : seen with { Mount = noted.Mount }) is var note && note != read)
+        {
+            note.Write(dataDirectory);
+        }
+
         if (isDirectory && !_hasJudgedDisk && MountPoint.IsShared(store.Location, dataDirectory))
         {
             ArchiveLog.SameDisk(log, store.Location);
         }
 
         _hasJudgedDisk = true;
-        if ((_ofMount is null ? seen : seen with { Mount = noted.Mount }) is var note && note != read)
-        {
-            note.Write(dataDirectory);
-        }
-
         if (history.Branch <= noted.History.Branch && label.BegunMs > noted.BegunMs)
         {
             losses.Report($"{store.Location} had a history of this cluster from {Moment.Text(noted.BegunMs)} on, and now has one from {Moment.Text(label.BegunMs)} on. "

@@ -137,6 +137,11 @@ internal sealed class Node : IAsyncDisposable
         NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
         RestoreTarget.RefuseUnfinished(options.DataDirectory);
         ConvertEarlierFiles(options, log);
+        if (options.Archive.Location == "")
+        {
+            Archiver.WarnIfGivenUp(options.DataDirectory, log);
+        }
+
         try
         {
             return await StartAsync(options, security, users, log, requestStop);
