@@ -54,6 +54,9 @@ internal static class ExitCodes
     /// </summary>
     public const int SyncFailed = 79;
 
+    /// <summary>Not in sysexits.h: the file of <c>kvnode backup</c> is whole, but its node could not make sure that it had every acknowledged write.</summary>
+    public const int Stale = 80;
+
     /// <summary>Code, and what to tell people, in the order of the numbers; --help and docs/configuration.md are made of this.</summary>
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
@@ -72,5 +75,6 @@ internal static class ExitCodes
         (NoPermission, "this user may not use the directory, file or port"),
         (Removed, "the cluster has removed this node"),
         (SyncFailed, "a sync to disk failed: nothing it should have covered was acknowledged"),
+        (Stale, "the backup is written, but may be old: its node has no leader or is behind it"),
     ];
 }

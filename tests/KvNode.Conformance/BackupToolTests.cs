@@ -38,6 +38,7 @@ public sealed class BackupToolTests : IDisposable
     public void TheFileHasTheBytesOfASnapshotAndIsPrivate()
     {
         var result = Fetch($"127.0.0.1:{_node.Port}");
+        Assert.Equal(ExitCodes.Success, result.ExitCode);
         Assert.Contains($"{Keys} keys", result.Text, StringComparison.Ordinal);
         _ = _client.Call("RAFTSNAPSHOT");
         var snapshot = Assert.Single(Directory.GetFiles(_directory.Sub("data/snapshots"), "state.bin", SearchOption.AllDirectories));
@@ -102,7 +103,10 @@ public sealed class BackupToolTests : IDisposable
             Enumerable.Range(0, 20).Select(_ => Fetch($"127.0.0.1:{follower.Port}").Text),
             static text => text.Contains(" 0 keys", StringComparison.Ordinal) && !text.Contains("WARNING", StringComparison.Ordinal));
         _node.Freeze();
-        Assert.Contains("WARNING", Fetch($"127.0.0.1:{follower.Port}").Text, StringComparison.Ordinal);
+        File.Delete(Target);
+        var result = Fetch($"127.0.0.1:{follower.Port}");
+        Assert.Contains("WARNING", result.Text, StringComparison.Ordinal);
+        Assert.Equal((ExitCodes.Stale, true), (result.ExitCode, File.Exists(Target)));
     }
 
     private ToolResult Fetch(string address) => Tool.Run(Repository.NodeBinary, ["backup", address, Target]);

@@ -30,4 +30,7 @@ public static class ExitCodes
 
     /// <summary>A sync of the disk failed: what was written may be gone.</summary>
     public const int SyncFailed = 79;
+
+    /// <summary>A backup is written, but may lack the newest writes.</summary>
+    public const int Stale = 80;
 }

@@ -24,7 +24,7 @@ public sealed partial class PackagingTests
 
         // A new code must be put on one of the two sides.
         Assert.Equal(
-            ExitCodes.Table.Select(static row => row.Code).Where(static code => code is not (ExitCodes.Ok or ExitCodes.Differs)),
+            ExitCodes.Table.Select(static row => row.Code).Where(static code => code is not (ExitCodes.Ok or ExitCodes.Differs or ExitCodes.Stale)),
             prevented.Concat(WorthARestart).Order());
     }
 

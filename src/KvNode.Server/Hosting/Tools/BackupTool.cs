@@ -46,7 +46,7 @@ internal static class BackupTool
             output.WriteLine($"WARNING: {server} has no leader or is behind it. The backup may lack the newest writes");
         }
 
-        return ExitCodes.Ok;
+        return pieces.IsCurrent ? ExitCodes.Ok : ExitCodes.Stale;
 
         void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
     }
