@@ -24,6 +24,12 @@ internal static class ProtocolLimits
     /// <summary>Longest reply that is not streamed: the longest value and room; only MGET can ask for more.</summary>
     public const int ReplyBytesMax = 1024 * MiB;
 
+    /// <summary>Databases that a tool tries at another server.</summary>
+    public const int ProbeDatabasesMax = 65_536;
+
+    /// <summary>Keys that a tool asks for at a time, to see whether a database has any.</summary>
+    public const int ProbeKeys = 100;
+
     /// <summary>Buffers up to this size go back to the shared pool, which keeps what it is given; larger ones are left to the
     /// garbage collector.</summary>
     public const int PooledBufferBytesMax = 4 * MiB;

@@ -101,9 +101,6 @@ internal static class TransferLimits
     /// <summary>Elements of such a page.</summary>
     public const int ScanPageElements = 1_000;
 
-    /// <summary>Databases that they try at a server that forbids INFO.</summary>
-    public const int ScanDatabasesMax = 65_536;
-
     /// <summary>Keys of an append-only file that <c>kvnode sync</c> remembers as deleted at the target. Beyond, it may delete one again.</summary>
     public const int SyncDeletedKeysMax = 1_000_000;
 

@@ -85,9 +85,36 @@ public sealed class CompareTests : IDisposable
         Assert.EndsWith(" 0 differ, 2 cannot be compared\n", text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void FunctionsAreComparedByTheirSources()
+    {
+        using var node = NodeProcess.Start(_directory.Sub("data"));
+        var (redis, hidden) = (_servers.Start(Oracle.Valkey9).Port, _servers.Start("--rename-command", "FUNCTION", "").Port);
+        Run(redis, Reader);
+        Assert.Contains("if there are functions, they are not compared", Program(0, "compare", Limited(redis), Plain(node.Port)), StringComparison.Ordinal);
+
+        Load(node.Port, "same", 1);
+        Load(redis, "same", 1);
+        _ = Program(0, "compare", Plain(redis), Plain(node.Port));
+        Assert.StartsWith("function library: \"same\"\n", Program(1, "compare", Plain(node.Port), Plain(hidden)), StringComparison.Ordinal);
+        Assert.Matches("^the functions cannot be compared: .* NOPERM.*\n.* 1 cannot be compared\n$", Program(74, "compare", Limited(redis), Plain(node.Port)));
+
+        Load(node.Port, "changed", 1);
+        Load(redis, "changed", 2);
+        Load(redis, "more", 1);
+        Assert.Matches("^function library: \"changed\"\nfunction library: \"more\"\n0 keys .* 2 differ\n$", Program(1, "compare", Plain(node.Port), Plain(redis)));
+
+        static void Load(int port, string name, int result)
+        {
+            using var client = new RespClient(port, Patience);
+            Assert.Equal($"\"{name}\"", client.Text("FUNCTION", "LOAD", $"#!lua name={name}\nredis.register_function('{name}', function() return {result} end)"));
+        }
+    }
+
     private static string Plain(int port) => $"127.0.0.1:{port}";
 
     private static string Limited(int port) => $"redis://reader:secret@127.0.0.1:{port}";
 
-    private static string[] Named(string output) => [.. output.TrimEnd().Split('\n')[..^1].Select(static line => line["database 0: ".Length..].Trim('"')).Order(StringComparer.Ordinal)];
+    private static string[] Named(string output) =>
+        [.. output.Split('\n').Where(static line => line.StartsWith("database", StringComparison.Ordinal)).Select(static line => line["database 0: ".Length..].Trim('"')).Order(StringComparer.Ordinal)];
 }

@@ -180,6 +180,9 @@ public sealed class ReplicaTests : IDisposable
     private (int Code, string Text) Compare(RedisProcess redis)
     {
         var run = Tool.Run(Repository.NodeBinary, ["compare", $"127.0.0.1:{_node.Port}", $"127.0.0.1:{redis.Port}"]);
+
+        // The program finds the number of databases by a SELECT that fails.
+        Assert.Equal("+OK", RedisServers.Do(redis, "CONFIG RESETSTAT"));
         var lines = run.Text.TrimEnd().Split('\n');
         Assert.Contains(" keys compared in ", lines[^1], StringComparison.Ordinal);
         return (run.ExitCode, string.Join('\n', lines[..^1]));

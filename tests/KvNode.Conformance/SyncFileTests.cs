@@ -112,6 +112,7 @@ public sealed class SyncFileTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     public void TheCachedCountOfAHyperLogLogIsNoDifference()
     {
         using var source = fixture.Redis.Connect();
+        Do(_target, "FUNCTION FLUSH");
         Do(source, "FLUSHALL", "PFADD p a b", "PFCOUNT p");
         _ = Sync(0, Write(Resp("PFADD p a b", "PFCOUNT p")));
         string[] compare = ["compare", $"127.0.0.1:{fixture.Redis.Port}", Target];

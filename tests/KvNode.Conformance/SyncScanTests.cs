@@ -64,7 +64,9 @@ public sealed class SyncScanTests : IDisposable
         Run(source.Port, "ACL SETUSER app +info");
         Assert.Matches("functions: .*\nnothing was written", Program(74, sync));
         Assert.EndsWith("left out: functions (1), stream (1)\n", Program(0, [.. sync, "--skip-unknown"]), StringComparison.Ordinal);
-        Run(source.Port, "DEL log");
+        Run(source.Port, "DEL log; ACL SETUSER app +function|list");
+        Assert.StartsWith("function library", Program(1, "compare", sync[1], Address(target)), StringComparison.Ordinal);
+        _ = Program(0, sync);
         _ = Program(0, "compare", sync[1], Address(target));
 
         _ = Program(0, [.. sync, "--skip-unknown", "--flush", "--only", "far", "--rename", "f=c", "--database", "9=0"]);

@@ -17,6 +17,9 @@ internal sealed record ClusterSetting(
     /// <summary>The first cluster level at which every node knows the setting.</summary>
     public int Level { get; init; } = ClusterLevel.First;
 
+    /// <summary>Says why CONFIG SET refuses a text at a cluster level, although the store may have it from another level. Null: it does not.</summary>
+    public Func<string, int, string?>? Check { get; init; }
+
     /// <summary>It is a second name of another setting, and the store keeps only that one.</summary>
     public bool IsAlias { get; init; }
 

@@ -122,7 +122,10 @@ internal sealed record ClusterSettings
         new ClusterSetting(
             "sync-pairs", "Copies between other servers that the leader keeps up to date: the arguments of `kvnode sync` for each, with `;` between them.",
             static settings => settings.SyncPairs,
-            static (settings, text) => SyncPair.TryParseAll(text, out _) is { } problem ? (null, problem) : (settings with { SyncPairs = text }, "")),
+            static (settings, text) => SyncPair.TryParseAll(text, out _) is { } problem ? (null, problem) : (settings with { SyncPairs = text }, ""))
+        {
+            Check = SyncPair.ProblemOfAddresses,
+        },
         new ClusterSetting(
             "sync-orders", "Orders that `--sync-http` got for these copies, such as a pause. It writes them itself.",
             static settings => settings.SyncOrders.Text,

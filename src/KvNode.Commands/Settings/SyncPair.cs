@@ -31,6 +31,9 @@ internal sealed record SyncPair(string Source, string Target)
     /// <summary>Ends when the target has what the source had at the beginning.</summary>
     public bool IsOnce { get; init; }
 
+    /// <summary>Copies once by SCAN, also if the source has PSYNC. Only the program can.</summary>
+    public bool Scans { get; init; }
+
     /// <summary>The rules for keys and databases as one text: a copy by other rules is another copy.</summary>
     public string Rules => string.Join('\n', (string[])
     [
@@ -44,11 +47,16 @@ internal sealed record SyncPair(string Source, string Target)
     {
         var all = new List<SyncPair>();
         pairs = all;
-        foreach (var words in text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        foreach (var words in PairsIn(text))
         {
-            if (TryParse(words.Split(' ', StringSplitOptions.RemoveEmptyEntries), out var pair) is { } problem)
+            if (TryParse(WordsOf(words), out var pair) is { } problem)
             {
                 return problem;
+            }
+
+            if (pair.Scans)
+            {
+                return "sync: '--scan' is no flag of it, or lacks its value";
             }
 
             if (ServerAddress.Parse(pair.Source) is not { } source || ServerAddress.Parse(pair.Target) is null)
@@ -67,6 +75,15 @@ internal sealed record SyncPair(string Source, string Target)
         return null;
     }
 
+    /// <summary>Checks the addresses of a new value of the setting. Older nodes read fewer forms, and do not look for mistakes in a login.</summary>
+    /// <returns>The first problem; null: there is none.</returns>
+    public static string? ProblemOfAddresses(string text, int level) => PairsIn(text)
+        .SelectMany(static words => TryParse(WordsOf(words), out var pair) is null ? (string[])[pair.Source, pair.Target] : [])
+        .Select(address => level >= ClusterLevel.Third ? ServerAddress.ProblemOf(address)
+            : ServerAddress.Parse(address) is null || ServerAddress.HasFirstForm(address) ? null
+            : $"an address with /0 or valkey:// needs cluster level {ClusterLevel.Third}")
+        .FirstOrDefault(static problem => problem is not null);
+
     /// <returns>Null when the words are sound; otherwise what is wrong.</returns>
     public static string? TryParse(IReadOnlyList<string> words, out SyncPair pair)
     {
@@ -79,12 +96,16 @@ internal sealed record SyncPair(string Source, string Target)
             value = takesValue && value is null && i + 1 < words.Count ? words[++i] : value;
             if ((takesValue ? value is null or "" : value is not null) || !pair.TryAdd(word, value ?? "", out pair))
             {
-                return $"sync: '{words[i]}' is no flag of it, or lacks its value";
+                return $"sync: '{Passwords.Hide(words[i])}' is no flag of it, or lacks its value";
             }
         }
 
         return pair.Target.Length == 0 ? "sync needs a source and a target: kvnode sync SOURCE TARGET" : null;
     }
+
+    private static string[] PairsIn(string text) => text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+
+    private static string[] WordsOf(string pair) => pair.Split(' ', StringSplitOptions.RemoveEmptyEntries);
 
     private bool TryAdd(string word, string value, out SyncPair changed)
     {
@@ -98,6 +119,7 @@ internal sealed record SyncPair(string Source, string Target)
             "--database" when numbers is [>= 0, >= 0] && Databases.All(pair => pair.Source != numbers[0]) => this with { Databases = [.. Databases, (numbers[0], numbers[1])] },
             "--flush" => this with { Flushes = true },
             "--skip-unknown" => this with { SkipsUnknown = true },
+            "--scan" => this with { Scans = true },
             "--once" => this with { IsOnce = true },
             _ when word.StartsWith("--", StringComparison.Ordinal) || Target.Length > 0 => this,
             _ => Source.Length == 0 ? this with { Source = word } : this with { Target = word },

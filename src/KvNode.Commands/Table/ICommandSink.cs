@@ -23,6 +23,9 @@ internal interface ICommandSink
     /// <summary>A longer string is written in pieces.</summary>
     long StringBytesMax => CommandLimits.ValueBytes.Default;
 
+    /// <summary>The reader may get elements that a value does not have, if later commands remove them.</summary>
+    bool TakesStandIns => false;
+
     /// <summary>Writes the name of a command. The caller writes the arguments, each with <c>Bulk</c>.</summary>
     /// <param name="bytes">The length of the arguments that can be long.</param>
     /// <returns>Null: the sink drops the command.</returns>
@@ -37,6 +40,9 @@ internal interface ICommandSink
     /// <summary>The commands that give a key's members their times are about to follow.</summary>
     /// <returns>True when the sink will ask for them later, by <see cref="DataType.RewriteTimes"/>.</returns>
     bool TryPutOffTimes(ReadOnlySpan<byte> key) => false;
+
+    /// <summary>The time that the other server gets for a field.</summary>
+    long TimeOfField(long timeMs) => timeMs;
 }
 
 /// <summary>The watcher of the store's writer. A collection writes its own changes to it, as commands.</summary>

@@ -122,7 +122,7 @@ internal sealed class RespClient : IDisposable
         {
             var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
             var reply = login is { IsError: true } ? login : Ask("PING");
-            return reply.IsError ? reply.ToString() : null;
+            return reply.IsError ? Passwords.HideIn(reply.ToString(), address.Password) : null;
         }
         catch (IOException e) when (e is not ReplyFormatException && !IsTimeout(e))
         {

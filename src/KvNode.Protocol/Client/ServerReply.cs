@@ -16,7 +16,10 @@ internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
     public bool IsNull => Text is null && Items.Length == 0 && Type == '$';
 
     /// <summary>The server has no such command, or the user has no right to it. A redirection is no such error.</summary>
-    public bool IsUnavailable => IsError && (Text.AsSpan().StartsWith("ERR"u8) || Text.AsSpan().StartsWith("NOPERM"u8));
+    public bool IsUnavailable => IsError && (Text.AsSpan().StartsWith("ERR"u8) || IsForbidden);
+
+    /// <summary>The user has no right to the command, or to its key or database.</summary>
+    public bool IsForbidden => IsError && Text.AsSpan().StartsWith("NOPERM"u8);
 
     /// <param name="reply">One whole reply that a <see cref="ReplyScanner"/> has checked.</param>
     /// <exception cref="ReplyFormatException">It is nested too deeply.</exception>
@@ -26,17 +29,12 @@ internal sealed record ServerReply(char Type, byte[]? Text, ServerReply[] Items)
         return Read(ref reader, DepthMax);
     }
 
-    /// <summary>The numbers of the databases that have keys.</summary>
-    /// <param name="keyspace">The reply to <c>INFO keyspace</c>.</param>
-    public static string[] DatabasesIn(string keyspace) =>
-    [
-        .. keyspace.Split('\n').Where(static line => line.StartsWith("db", StringComparison.Ordinal))
-            .Select(static line => line[2..line.IndexOf(':', StringComparison.Ordinal)]),
-    ];
-
     /// <summary>A field of the reply to INFO; null: there is none.</summary>
     public string? Field(string name) =>
         ToString().Split('\n').FirstOrDefault(line => line.StartsWith(name + ":", StringComparison.Ordinal))?[(name.Length + 1)..].TrimEnd('\r');
+
+    /// <summary>The value behind a name, in an array that has names and values by turns; null: there is none.</summary>
+    public string? ValueOf(string name) => Items.Chunk(2).FirstOrDefault(pair => pair[0].ToString() == name)?[^1].ToString();
 
     /// <summary>The strings and numbers, in order, without the arrays around them.</summary>
     public IEnumerable<string> Texts() => Type == '*' ? Items.SelectMany(static item => item.Texts()) : [ToString()];

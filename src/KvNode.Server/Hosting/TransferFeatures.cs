@@ -32,7 +32,8 @@ internal static class TransferFeatures
         Feature.Of<CopyFeature>(),
     ];
 
-    public static Invocation Compare(string first, string second, bool isOneMaster) => new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out));
+    public static Invocation Compare(string first, string second, bool isOneMaster) =>
+        new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out, Console.Error));
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new SyncCommand(environment).Read(words) switch
     {

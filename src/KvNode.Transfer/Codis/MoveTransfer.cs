@@ -139,7 +139,7 @@ internal sealed class MoveTransfer(RespClient connection, int chunkBytes, Cancel
         var reader = new ReplyReader(answer);
         if (reader.ReadArray() != 3 || !reader.ReadText().SequenceEqual("SLOTSRESTORE-ASYNC-ACK"u8))
         {
-            return answer[0] == (byte)'-' ? ReplyReader.TextOf(answer) : NotTheProtocol;
+            return answer[0] == (byte)'-' ? Passwords.HideIn(ReplyReader.TextOf(answer), password: "") : NotTheProtocol;
         }
 
         return reader.ReadText().SequenceEqual("0"u8) ? null : ReplyReader.TextOf(reader.Rest);

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Mirrors;
 
@@ -8,6 +9,9 @@ namespace KvNode.Transfer.Mirrors;
 internal sealed record MirrorAddress(IReadOnlyList<Uri> Targets, string Login)
 {
     private const string DefaultUser = "default";
+
+    /// <summary>A slash in the password has ended the login early. So the host and the path have parts of the password.</summary>
+    public bool HasCutLogin => Targets[0].AbsolutePath.Contains('@');
 
     /// <param name="text"><c>http[s]://[[user]:password@]host[:port][,host[:port] ...][/path]</c></param>
     /// <returns>Null: it is no address.</returns>
@@ -40,7 +44,7 @@ internal sealed record MirrorAddress(IReadOnlyList<Uri> Targets, string Login)
 
     /// <summary>Without the login: it is shown to people.</summary>
     public override string ToString() =>
-        $"{Targets[0].Scheme}://{string.Join(',', Targets.Select(static target => target.Authority))}{Targets[0].AbsolutePath.TrimEnd('/')}";
+        Passwords.Hide($"{Targets[0].Scheme}://{string.Join(',', Targets.Select(static target => target.Authority))}{Targets[0].AbsolutePath.TrimEnd('/')}");
 
     private static string LoginOf(string text)
     {

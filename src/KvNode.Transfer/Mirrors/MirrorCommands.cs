@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Mirrors;
@@ -27,7 +28,7 @@ internal static class MirrorCommands
             CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8),
 
             // The address has a password in it.
-            IsSecret = static (args, at) => at == 3 && args.IsBehind(at, "ADD"u8),
+            IsSecret = static (args, at) => (at == 3 && args.IsBehind(at, "ADD"u8)) || (!Is(args, 2, "EXCHANGE"u8) && args[at].IndexOf("://"u8) >= 0),
         },
     ];
 
@@ -36,7 +37,7 @@ internal static class MirrorCommands
         var words = Is(args, 2, "LIST"u8) ? 3 : Is(args, 2, "REMOVE"u8) || Is(args, 2, "EXCHANGE"u8) ? 4 : Is(args, 2, "ADD"u8) ? Math.Clamp(args.Count, FirstOption, LastOption + 1) : 0;
         if (words == 0)
         {
-            RespError.UnknownSubcommand(reply, args[0], args[2]);
+            RespError.UnknownSubcommand(reply, args[0], Encoding.Latin1.GetBytes(Passwords.Hide(Encoding.Latin1.GetString(args[2]))));
             return false;
         }
 
@@ -96,9 +97,9 @@ internal static class MirrorCommands
     private static async ValueTask AddAsync(AsyncContext cx)
     {
         var url = Encoding.UTF8.GetString(cx.Args[3]);
-        if (MirrorAddress.Parse(url) is not { } address)
+        if (MirrorAddress.Parse(url) is not { HasCutLogin: false } address)
         {
-            cx.Reply.Error("ERR a mirror needs the address of the other site's HTTP interface: http[s]://[user:password@]host[:port]"u8);
+            cx.Reply.Error("ERR a mirror needs the address of the other site's HTTP interface: http[s]://[user:password@]host[:port], with %2F, %3F and %23 for /, ? and # in a password"u8);
             return;
         }
 

@@ -13,8 +13,12 @@ internal sealed class PsyncConnection : IDisposable
     private const string ValkeyVersion = "9.0.0";
     private const string Silent = "it has been silent for too long";
 
-    // Redis says the first. Proxies before a server have words of their own.
-    private static readonly string[] Prohibitions = ["unknown", "unsupported", "not supported", "not allowed", "disabled"];
+    // The beginnings of the errors of a source that will accept a replica later. Each service has its own words for a refusal that stays.
+    private static readonly string[] PassingStates =
+    [
+        "-LOADING", "-NOMASTERLINK", "-MASTERDOWN", "-BUSY", "-TRYAGAIN", "-CLUSTERDOWN", "-ERR BGSAVE failed", "-ERR Unable to perform background save",
+        "-ERR Can't SYNC while", "-ERR max number of clients",
+    ];
 
     private readonly ServerAddress _address;
     private readonly RespClient _source;
@@ -35,6 +39,9 @@ internal sealed class PsyncConnection : IDisposable
 
     public RdbInput Input { get; }
 
+    /// <summary>The source has accepted the login, and has not answered PSYNC yet.</summary>
+    public bool IsInHandshake { get; private set; }
+
     /// <summary>All that has come is taken.</summary>
     public bool IsIdle => Waiting == 0;
 
@@ -43,6 +50,9 @@ internal sealed class PsyncConnection : IDisposable
 
     /// <summary>All bytes that have come. Any thread.</summary>
     public long Received => Volatile.Read(ref _received);
+
+    /// <summary>The source has not hung up: it has said nothing for too long.</summary>
+    public static bool IsSilence(IOException failure) => failure.GetBaseException().Message == Silent || failure.Message == Silent;
 
     public void Dispose()
     {
@@ -86,6 +96,8 @@ internal sealed class PsyncConnection : IDisposable
                     throw new IOException($"it refuses the login: {refusal}");
                 }
 
+                IsInHandshake = true;
+
                 // An old source does not know all of these, and need not.
                 _ = port > 0 ? _source.Ask("REPLCONF", "listening-port", port.ToString(CultureInfo.InvariantCulture)) : null;
                 _ = _source.Ask("REPLCONF", "capa", "eof", "capa", "psync2");
@@ -110,14 +122,14 @@ internal sealed class PsyncConnection : IDisposable
         new Thread(Receive) { IsBackground = true, Name = "kv-source-in" }.Start();
         Send("PSYNC", id ?? "?", id is null ? "-1" : (offset + 1).ToString(CultureInfo.InvariantCulture));
         var answer = ReadLine();
+        IsInHandshake = false;
         return answer.Split(' ') switch
         {
             ["+CONTINUE", var newId, ..] => (false, newId, offset),
             ["+CONTINUE"] => (false, id!, offset),
             ["+FULLRESYNC", var newId, var text] when long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var start) => (true, newId, start),
-            [var code, ..] when code == "-NOPERM" || (code == "-ERR" && Array.Exists(Prohibitions, words => answer.Contains(words, StringComparison.OrdinalIgnoreCase))) =>
-                throw new PsyncForbiddenException($"it forbids PSYNC: {answer[1..]}"),
-            _ => throw new IOException($"it does not accept a replica now: {answer}"),
+            _ when Array.Exists(PassingStates, state => answer.StartsWith(state, StringComparison.Ordinal)) => throw new IOException($"it does not accept a replica now: {answer}"),
+            _ => throw new PsyncForbiddenException($"it forbids PSYNC: {answer.TrimStart('-').Split(", with args")[0]}"),
         };
     }
 

@@ -26,6 +26,7 @@ internal static class SourceCommands
             + "With XX the cluster must follow a Redis already.", Follow)
         {
             Syntax = "host port [AGAIN | XX]",
+            IsSecret = static (args, at) => IsUrl(args[at]),
             HiddenFlags = CommandFlags.Write,
             Event = KeyEvent.None,
         },
@@ -54,6 +55,9 @@ internal static class SourceCommands
         },
     ];
 
+    /// <summary>Somebody has written a URL in the place of a host. It may have a password, and INFO and the log show the host.</summary>
+    public static bool IsUrl(ReadOnlySpan<byte> host) => host.ContainsAny("@/"u8);
+
     /// <summary>A key as a message shows it.</summary>
     public static string NameOf(ReadOnlySpan<byte> key) => MoveAddress.NameOf(key[..Math.Min(key.Length, NameBytesMax)].ToArray());
 
@@ -78,7 +82,7 @@ internal static class SourceCommands
         {
             cx.Reply.Error("ERR Invalid master port"u8);
         }
-        else if (host.IsEmpty || host.Length > HostBytesMax || host.ContainsAnyInRange((byte)0, (byte)' '))
+        else if (host.IsEmpty || host.Length > HostBytesMax || host.ContainsAnyInRange((byte)0, (byte)' ') || (cx.Level >= ClusterLevel.Third && IsUrl(host)))
         {
             cx.Reply.Error("ERR Invalid master host"u8);
         }

@@ -39,6 +39,8 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public bool IsCluster => true;
 
+    public IEnumerable<ServerAddress> Masters => _nodes.Masters;
+
     public bool HasFieldTimes { get; init; }
 
     public bool HasNewestStreams { get; init; }
@@ -131,14 +133,6 @@ internal sealed class ClusterTarget : ISyncTarget
 
     public ServerReply Ask(params string[] words) =>
         _nodes.TryAskAll([words])[0] is var reply && reply is { IsError: true, IsUnavailable: false } ? throw ClusterNodes.ErrorOf(reply) : reply;
-
-    public void ReleaseTimes(bool isFinal)
-    {
-        foreach (var node in _nodes.Masters)
-        {
-            SuspendedTtls.Release(node, isFinal);
-        }
-    }
 
     public void Close(bool forgets)
     {

@@ -18,6 +18,9 @@ internal interface ISyncTarget : IDisposable
     /// <summary>Has the streams of Redis 8.8, or does not say it.</summary>
     bool HasNewestStreams { get; }
 
+    /// <summary>The servers that take the writes. Known after <see cref="Open"/>.</summary>
+    IEnumerable<ServerAddress> Masters { get; }
+
     /// <summary>Commands that wait for <see cref="Commit"/>.</summary>
     int Count { get; }
 
@@ -48,11 +51,6 @@ internal interface ISyncTarget : IDisposable
     /// <param name="words">The second one is the key.</param>
     /// <exception cref="IOException">The target is away.</exception>
     ServerReply Ask(params string[] words);
-
-    /// <summary>Gives all keys the times of expiry that they have at the source.</summary>
-    /// <param name="isFinal">No write follows, so a key whose time has passed goes at once.</param>
-    /// <exception cref="IOException">The target is away.</exception>
-    void ReleaseTimes(bool isFinal);
 
     /// <summary>Takes away what is of use only while data is on its way.</summary>
     /// <param name="forgets">The global checkpoint too: nothing will follow.</param>

@@ -35,6 +35,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public int Bytes => _gathering.Bytes;
 
+    public IEnumerable<ServerAddress> Masters => [_server!];
+
     private RespClient Connection => _connection ?? throw new IOException("the target is away");
 
     public void Dispose()
@@ -108,8 +110,6 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public ServerReply Ask(params string[] words) =>
         Connection.Ask(words) is var reply && reply.IsUnavailable ? reply : Require(reply);
-
-    public void ReleaseTimes(bool isFinal) => SuspendedTtls.Release(_server!, isFinal);
 
     public void Close(bool forgets)
     {
@@ -194,7 +194,7 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
     {
         foreach (var database in _sent.Databases.Where(database => !_databases.Contains(database)))
         {
-            if (Require(Connection.Ask("SELECT", $"{database}")).IsError)
+            if (ServerDatabases.Select(Connection, database) is { } refusal && Require(refusal).IsError)
             {
                 throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
             }

@@ -11,8 +11,8 @@ namespace KvNode.Transfer.Sync;
 /// </summary>
 internal static class SuspendedTtls
 {
-    // Thirty thousand years. A time beyond is one that was moved by so much.
-    private const long Shift = 1L << 50;
+    /// <summary>Thirty thousand years. A time from here to twice as much is one that was moved by so much.</summary>
+    public const long Shift = 1L << 50;
 
     /// <summary>A time that has passed already, of a target that has caught up: the source deletes the key, or lets it live on, in a
     /// moment.</summary>
@@ -39,7 +39,7 @@ internal static class SuspendedTtls
     public static bool TryReplace(CommandArgs args, bool holds, long nowMs, RespWriter target)
     {
         var at = IndexOfTime(args, out var unit);
-        if (at == 0 || !CommandNumbers.TryParse(args[at], out var time) || (!holds && time * unit > nowMs))
+        if (at == 0 || !CommandNumbers.TryParse(args[at], out var time) || time >= Shift / unit || (!holds && time * unit > nowMs))
         {
             return false;
         }
@@ -63,26 +63,25 @@ internal static class SuspendedTtls
         return true;
     }
 
-    /// <summary>Gives all keys of a server the times that they have at the source.</summary>
-    /// <param name="isFinal">A key whose time has passed goes at once.</param>
-    /// <exception cref="IOException">The server is away.</exception>
-    public static void Release(ServerAddress server, bool isFinal)
+    /// <summary>Gives all keys of a target the times that they have at the source.</summary>
+    /// <param name="isFinal">No write follows, so a key whose time has passed goes at once.</param>
+    /// <exception cref="IOException">The target is away.</exception>
+    public static void Release(ISyncTarget target, bool isFinal)
     {
-        using var connection = RespClient.Open(server);
-
-        // A node of a cluster may refuse this key, and knows the command all the same. A user may not have the right to it.
-        var knowsMoments = !connection.Ask("PEXPIRETIME", "x").IsUnavailable;
-        foreach (var database in ServerReply.DatabasesIn(connection.Require("INFO", "keyspace").ToString()))
+        foreach (var master in target.Masters)
         {
-            _ = connection.Require("SELECT", database);
-            var cursor = "0";
-            do
+            using var connection = RespClient.Open(master);
+
+            // A node of a cluster may refuse this key, and knows the command all the same. A user may not have the right to it.
+            var knowsMoments = !connection.Ask("PEXPIRETIME", "x").IsUnavailable;
+            foreach (var database in ServerDatabases.WithKeys(connection))
             {
-                var page = connection.Require("SCAN", cursor, "COUNT", $"{PageKeys}");
-                cursor = page.Items[0].ToString();
-                Release(connection, [.. page.Items[1].Items.Select(static key => key.Text!)], knowsMoments, isFinal);
+                _ = connection.Require("SELECT", $"{database}");
+                foreach (var page in ServerDatabases.Scan(connection, PageKeys))
+                {
+                    Release(connection, Array.ConvertAll(page, static key => key.Text!), knowsMoments, isFinal);
+                }
             }
-            while (cursor != "0");
         }
     }
 
@@ -99,7 +98,7 @@ internal static class SuspendedTtls
         for (var i = 0; i < keys.Length; i++)
         {
             var time = times[i] + (knowsMoments ? 0 : now);
-            if (time >= Shift)
+            if (time is >= Shift and < 2 * Shift)
             {
                 connection.Send("PEXPIREAT"u8.ToArray(), keys[i], CommandNumbers.Text(isFinal ? time - Shift : WithGrace(time - Shift, now)));
                 changed++;

@@ -7,10 +7,12 @@ namespace KvNode.Transfer.Sync;
 /// <summary>Brings a file of keys to a target: each as the payload that it has, or as commands where the target does not know that.</summary>
 /// <param name="start">Names the full sync.</param>
 /// <param name="copied">Called after each key, with what was read.</param>
-internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint start, Action copied) : IDisposable
+/// <param name="holdsFieldTimes">See <see cref="SyncItems.HoldsFieldTimes"/>.</param>
+internal sealed class SyncCopy(
+    ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint start, Action copied, bool holdsFieldTimes = false) : IDisposable
 {
     private readonly RespWriter _payload = new() { BytesMax = int.MaxValue };
-    private readonly SyncItems _items = new(target, refusals);
+    private readonly SyncItems _items = new(target, refusals) { HoldsFieldTimes = holdsFieldTimes };
 
     // By the first byte of the payload and the name of a module's type: whether the target takes it.
     private readonly Dictionary<(byte, string), bool> _types = [];
@@ -64,6 +66,13 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         }
     }
 
+    public void AddLibrary(byte[] source)
+    {
+        _payload.Reset();
+        _payload.Command("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), "REPLACE"u8.ToArray(), source);
+        target.AddForAll(0, _payload.Written);
+    }
+
     /// <returns>The checkpoint of the last step.</returns>
     public SyncCheckpoint Finish()
     {
@@ -87,9 +96,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
     {
         if (file.IsLibrary)
         {
-            _payload.Reset();
-            _payload.Command("FUNCTION"u8.ToArray(), "LOAD"u8.ToArray(), "REPLACE"u8.ToArray(), file.Value.ToArray());
-            target.AddForAll(0, _payload.Written);
+            AddLibrary(file.Value.ToArray());
             return;
         }
 
@@ -108,9 +115,9 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         else
         {
             progress.Keys++;
-            if (_items.IsAmbiguous(file.Value))
+            if (_items.NeedsCommands(file.Value))
             {
-                AddAmbiguous(database, key, file.Value);
+                AddByCommands(database, key, file.Value);
             }
             else
             {
@@ -167,7 +174,7 @@ internal sealed class SyncCopy(ISyncTarget target, SyncRules rules, SyncRefusals
         }
     }
 
-    private void AddAmbiguous(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void AddByCommands(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (!RdbTypes.IsStream(value[0]))
         {

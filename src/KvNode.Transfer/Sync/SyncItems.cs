@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
@@ -26,6 +27,9 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     /// <summary>The offset in the source's stream of the write that the commands stand for; by default they are no part of the stream.</summary>
     public long Offset { get; init; } = long.MaxValue;
 
+    /// <summary>Fields get the times of <see cref="SuspendedFieldTtls"/>.</summary>
+    public bool HoldsFieldTimes { get; init; }
+
     public CommandDialect Dialect => CommandDialect.Oldest;
 
     public void Dispose() => _packed.Dispose();
@@ -33,8 +37,10 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     /// <summary>The caller writes one command.</summary>
     public RespWriter Begin(int database, ReadOnlySpan<byte> key) => target.Begin(database, ClusterSlots.Of(key), Offset);
 
-    /// <inheritdoc cref="AmbiguousValues.IsOne"/>
-    public bool IsAmbiguous(ReadOnlySpan<byte> value) => AmbiguousValues.IsOne(value, _packed);
+    public static bool HasFieldTimes(ReadOnlySpan<byte> value) => !value.IsEmpty && DataType.CodecOf(value) is TimedHashCodec;
+
+    /// <summary>RESTORE must not bring this value: it is <see cref="AmbiguousValues">ambiguous</see>, or the target would drop fields whose times have passed.</summary>
+    public bool NeedsCommands(ReadOnlySpan<byte> value) => (HoldsFieldTimes && HasFieldTimes(value)) || AmbiguousValues.IsOne(value, _packed);
 
     /// <summary>Adds elements to what the target has of the key.</summary>
     public void Add(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
@@ -64,7 +70,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
             }
         }
 
-        var isAmbiguous = IsAmbiguous(value);
+        var isAmbiguous = NeedsCommands(value);
         using var payload = new RespWriter { BytesMax = int.MaxValue };
         payload.Raw(isAmbiguous ? StreamCodec.WithoutEntries(value) : value);
         RdbPayload.Close(payload);
@@ -91,7 +97,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
     /// <returns>False: the target can get the command as it is.</returns>
     public bool TryReplaceRestore(int database, ReadOnlySpan<byte> key, CommandArgs args)
     {
-        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !(IsAmbiguous(value) || RdbPayload.IsNewerThanRedis7(args[3])))
+        if (args.Count < 4 || !RdbPayload.TryOpen(args[3], out var value, takesNewest: true) || value.IsEmpty || !(NeedsCommands(value) || RdbPayload.IsNewerThanRedis7(args[3])))
         {
             return false;
         }
@@ -99,7 +105,7 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
         Begin(database, key).Command("DEL"u8, key);
         if (!TryMake(database, key.ToArray(), value))
         {
-            return IsAmbiguous(value) ? throw new RdbFormatException("a value is damaged") : false;
+            return NeedsCommands(value) ? throw new RdbFormatException("a value is damaged") : false;
         }
 
         if (!args[2].SequenceEqual("0"u8))
@@ -109,6 +115,8 @@ internal sealed class SyncItems(ISyncTarget target, SyncRefusals refusals) : ICo
 
         return true;
     }
+
+    long ICommandSink.TimeOfField(long timeMs) => HoldsFieldTimes ? SuspendedFieldTtls.Hold(timeMs) : timeMs;
 
     RespWriter ICommandSink.Begin(ReadOnlySpan<byte> name, int arguments, long bytes)
     {

@@ -9,6 +9,9 @@ namespace KvNode.Transfer.Sync;
 /// <param name="directory">For what has come from the source and does not fit into memory.</param>
 internal sealed class SyncJob(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
+    // A source that hangs up so often in a row has not just failed.
+    private const int HangUpsMax = 3;
+
     private readonly TargetAddresses _targets = new(options.Target);
     private volatile PsyncConnection? _connection;
     private volatile bool _isSourceKvNode;
@@ -95,10 +98,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         using var target = OpenTarget(options, _targets, refusals, progress);
         var checkpoint = SyncCheckpoint.Parse(progress.WhileBusy(target.Open)) is { } known && known.IsOf(options.Number) ? known : null;
-        using var connection = Connect(options.Source!);
-        _connection = connection;
-        progress.Pause(TimeSpan.Zero);
-        var (isFullSync, id, offset) = connection.Follow(checkpoint?.Id, checkpoint?.Offset ?? 0);
+        using var connection = Connect(checkpoint, out var start);
+        var (isFullSync, id, offset) = start;
         (_hasWorked, progress.Id, progress.Waiting) = (true, id, () => connection.Waiting);
         progress.Offset = isFullSync ? 0 : offset;
         progress.FullSyncs += isFullSync ? 1 : 0;
@@ -108,19 +109,36 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         Follow(connection, target, checkpoint, isFullSync);
     }
 
-    private PsyncConnection Connect(ServerAddress source)
+    /// <summary>Connects as a replica. A proxy hangs up at a command that it does not know, and that is a refusal too.</summary>
+    private PsyncConnection Connect(SyncCheckpoint? checkpoint, out (bool IsFullSync, string Id, long Offset) start)
     {
-        PsyncConnection? connection = null;
-        try
+        for (var hangUps = 1; ; hangUps++)
         {
-            connection = new PsyncConnection(source, directory);
-            connection.Greet(port: 0);
-            return connection;
-        }
-        catch (IOException e)
-        {
-            connection?.Dispose();
-            throw new IOException($"{source}: {e.Message}", e);
+            PsyncConnection? connection = null;
+            try
+            {
+                _connection = connection = new PsyncConnection(options.Source!, directory);
+                progress.Pause(TimeSpan.Zero);
+                connection.Greet(port: 0);
+                start = connection.Follow(checkpoint?.Id, checkpoint?.Offset ?? 0);
+                (var connected, connection) = (connection, null);
+                return connected;
+            }
+            catch (IOException e) when (connection is { IsInHandshake: true } && !PsyncConnection.IsSilence(e))
+            {
+                if (hangUps == HangUpsMax)
+                {
+                    throw new PsyncForbiddenException("it hangs up at REPLCONF or PSYNC");
+                }
+            }
+            catch (IOException e) when (e is not PsyncForbiddenException)
+            {
+                throw new IOException($"{options.Source}: {e.Message}", e);
+            }
+            finally
+            {
+                connection?.Dispose();
+            }
         }
     }
 

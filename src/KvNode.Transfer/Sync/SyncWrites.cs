@@ -24,6 +24,9 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     /// <summary>The source had written so much when this began. A pause of the stream before that does not mean that the target has caught up.</summary>
     public long SourceOffset { get; init; }
 
+    /// <inheritdoc cref="SyncItems.HoldsFieldTimes"/>
+    public bool HoldsFieldTimes { get; init; }
+
     public bool IsFull => target.Bytes >= TransferLimits.SyncBatchBytes || target.Count >= TransferLimits.SyncBatchCommands;
 
     /// <summary>Behind the last command that was added.</summary>
@@ -147,14 +150,14 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
     {
         if (_checkpoint.HoldsTimes)
         {
-            target.ReleaseTimes(isFinal: false);
+            SuspendedTtls.Release(target, isFinal: false);
             target.Commit(_checkpoint = _checkpoint with { HoldsTimes = false });
             target.Wait();
         }
     }
 
     /// <summary>A target that is late may have deleted the key by its clock. An earlier write, such as HSET, has then made a new one there, and no
-    /// reply tells that from a key that is new at the source too. Times of hash fields are never held.</summary>
+    /// reply tells that from a key that is new at the source too. A stream's times of hash fields are not held.</summary>
     private bool MayHaveExpired(CommandArgs args, long offset) =>
         ((!_checkpoint.HoldsTimes && SuspendedTtls.ChangesTime(args)) || SuspendedTtls.ChangesFieldTime(args))
         && (offset < SourceOffset || progress.IsLate) && rules.Keys.Has(args[1]);
@@ -207,7 +210,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     private bool TryReplaceRestore(CommandArgs args, int database, long offset)
     {
-        using var items = new SyncItems(target, refusals) { Offset = offset };
+        using var items = new SyncItems(target, refusals) { Offset = offset, HoldsFieldTimes = HoldsFieldTimes };
         return args.Count > 1 && rules.Keys.Has(args[1]) && items.TryReplaceRestore(database, rules.Keys.NameOf(args[1]), args);
     }
 

@@ -238,7 +238,7 @@ public sealed class CommandLineTests
     [InlineData("--max-clients 1e3", "1e3")]
     [InlineData("--snapshots-keep 0", "--snapshots-keep")]
     [InlineData("--backup-to s3://", "name of a bucket")]
-    [InlineData("--backup-to s3://key:secret@bucket", "name of a bucket")]
+    [InlineData("--backup-to s3://key:secret@bucket", "'s3://***@bucket' has a login")]
     [InlineData("--backup-to s3:/bucket", "a directory or s3://")]
     [InlineData("--backup-to gs://bucket", "a directory or s3://")]
     [InlineData("--backup-every 0", "--backup-every")]

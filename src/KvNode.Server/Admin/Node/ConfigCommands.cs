@@ -39,7 +39,7 @@ internal static class ConfigCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
-            Check = static (args, reply) => Change(ClusterSettings.Default, args, reply) is not null,
+            Check = static (args, reply) => Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
             Event = KeyEvent.None,
             IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8),
         },
@@ -103,7 +103,7 @@ internal static class ConfigCommands
             // Older nodes do not know the setting, and change nothing either.
             RespError.SettingRefused(cx.Reply, newer.Name, $"it needs cluster level {newer.Level}");
         }
-        else if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Reply) is { } changed)
+        else if (Change(ClusterSettings.In(cx.Db), cx.Args, cx.Level, cx.Reply) is { } changed)
         {
             if (cx.Level >= ClusterLevel.Second && TrySetPassword(ref cx, changed) is { } problem)
             {
@@ -172,7 +172,7 @@ internal static class ConfigCommands
     }
 
     /// <summary>All changes, or null after the error has been written.</summary>
-    private static ClusterSettings? Change(ClusterSettings settings, CommandArgs args, RespWriter reply)
+    private static ClusterSettings? Change(ClusterSettings settings, CommandArgs args, int level, RespWriter reply)
     {
         if (args.Count % 2 != 0)
         {
@@ -200,7 +200,8 @@ internal static class ConfigCommands
 
         for (var i = 0; i < rows.Count; i++)
         {
-            var (changed, problem) = rows[i].Change(settings, Encoding.Latin1.GetString(args[3 + (2 * i)]));
+            var text = Encoding.Latin1.GetString(args[3 + (2 * i)]);
+            var (changed, problem) = rows[i].Check?.Invoke(text, level) is { } refusal ? (null, refusal) : rows[i].Change(settings, text);
             if (changed is null || rows[i].TextOf(changed).Contains('\n', StringComparison.Ordinal))
             {
                 // The store keeps a line for each setting.

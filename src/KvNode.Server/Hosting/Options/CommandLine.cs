@@ -206,7 +206,12 @@ internal sealed class CommandLine
 
         if (result.Errors.Count > 0)
         {
-            return new Invocation.Refuse(result.Errors[0].Message);
+            return new Invocation.Refuse(WithoutPasswords(result.Errors[0].Message, arguments));
+        }
+
+        if (MisplacedLogin(result) is { } misplaced)
+        {
+            return new Invocation.Refuse(misplaced);
         }
 
         if (_subcommands.TryGetValue(result.CommandResult.Command, out var read))
@@ -219,6 +224,16 @@ internal sealed class CommandLine
             : result.GetValue(_slots) is not null ? new Invocation.Refuse("--slots belongs to --parse-snapshot; CLUSTER MIGRATESLOTS gives slots to a shard")
             : Run(result);
     }
+
+    /// <summary>The parser quotes an argument that it does not know.</summary>
+    private static string WithoutPasswords(string message, string[] arguments) =>
+        arguments.Aggregate(message, static (text, argument) => text.Replace($"'{argument}'", $"'{Passwords.Hide(argument)}'", StringComparison.Ordinal));
+
+    /// <summary>Messages name files and archives, so an address with a login must not pass for one.</summary>
+    private static string? MisplacedLogin(ParseResult result) => result.CommandResult.Children.OfType<ArgumentResult>()
+        .Where(static found => found.Argument.Name is not ("A" or "B" or "SERVER"))
+        .SelectMany(static found => found.Tokens.Where(static token => Passwords.AreIn(token.Value)).Select(token => $"{found.Argument.Name}: {ValueParsers.NoLogin(token.Value)}"))
+        .FirstOrDefault();
 
     /// <summary>The flags that decide how the node works with others, and what its replies promise.</summary>
     private void AddPromises()
@@ -386,12 +401,14 @@ internal sealed class CommandLine
 
     private Invocation Backup(ParseResult result)
     {
-        if (ServerAddress.Parse(result.GetRequiredValue<string>("SERVER")) is not { } server)
+        var address = result.GetRequiredValue<string>("SERVER");
+        if (ServerAddress.ProblemOf(address) is { } problem)
         {
-            return new Invocation.Refuse("backup needs the address of a node: HOST:PORT or redis://USER:PASSWORD@HOST:PORT");
+            return new Invocation.Refuse(problem);
         }
 
-        server = server.Password.Length > 0 ? server : server with { Password = _environment("REDISCLI_AUTH") ?? "" };
+        var server = ServerAddress.Require(address);
+        server = server.Password.Length > 0 ? server : server.WithLogin(user: null, _environment("REDISCLI_AUTH"));
         return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"));
     }
 

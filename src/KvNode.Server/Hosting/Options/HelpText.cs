@@ -22,7 +22,7 @@ internal static class HelpText
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
               kvnode check ARCHIVE [--history NAME] [--backup-key-file FILE [--allow-unencrypted]]
                                                 verify each object in the archive of --backup-to
-              kvnode compare A B [--one-master] find keys that differ between two running servers, KvNode or Redis;
+              kvnode compare A B [--one-master] find keys and functions that differ between two running servers;
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
@@ -40,7 +40,7 @@ internal static class HelpText
               kvnode move-slots SOURCE TARGET   move all keys of a codis-server or a kvnode, HOST:PORT, to another one
                                                 while clients use them; REDISCLI_AUTH is the password of the source
               kvnode sync SOURCE TARGET [--only PREFIX] [--except PREFIX] [--rename OLD=NEW] [--database FROM=TO]
-                          [--flush] [--skip-unknown] [--once]
+                          [--flush] [--skip-unknown] [--once] [--scan]
                                                 copy a running Redis to another server and keep it up to date, or
                                                 load an RDB or append-only file (- is standard input); see docs/sync.md
 

@@ -15,6 +15,11 @@ internal sealed record ListenAddress(string Host, int Port)
     public static string? TryParse(string text, out ListenAddress address)
     {
         address = new ListenAddress("", 0);
+        if (text.Contains('@'))
+        {
+            return ValueParsers.NoLogin(text);
+        }
+
         var colon = text.LastIndexOf(':');
         if (colon < 0)
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Hosting;
 
@@ -91,6 +92,13 @@ internal sealed class Setting<T> : Option<T>, ISetting
 
     private T Read(ArgumentResult result, string source, string text)
     {
+        // Messages, the log and CONFIG GET show the value of any other flag.
+        if (Value is not ("PASSWORD" or "SECRET") && Passwords.AreIn(text))
+        {
+            result.AddError($"{source}: {ValueParsers.NoLogin(text)}");
+            return default!;
+        }
+
         if (_parse(text, out var value) is { } problem)
         {
             result.AddError($"{source}: {problem}");

@@ -3,6 +3,7 @@ using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 using KvNode.Raft;
 
 namespace KvNode.Server.Hosting;
@@ -10,6 +11,9 @@ namespace KvNode.Server.Hosting;
 /// <summary>The kinds of value a setting may have. Each answers null or what is wrong, in words for people.</summary>
 internal static class ValueParsers
 {
+    /// <summary>The problem of a text that has a login where none belongs.</summary>
+    public static string NoLogin(string text) => $"'{Passwords.Hide(text)}' has a login, and none belongs here";
+
     public static string? Text(string text, out string value)
     {
         value = text;

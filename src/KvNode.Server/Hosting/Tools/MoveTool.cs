@@ -107,7 +107,7 @@ internal sealed class MoveTool(ListenAddress source, ListenAddress target, strin
             $"database {_database}: {_done} of {_total} keys, {(SentBytes() - _bytesBefore) / (1024.0 * 1024):f1} MB, {left:hh\\:mm\\:ss} left"));
     }
 
-    private string[] Databases() => ServerReply.DatabasesIn(Ask("INFO", "keyspace")[0]);
+    private string[] Databases() => [.. ServerDatabases.WithKeys(Connect()).Select(static database => $"{database}")];
 
     /// <summary>All that the source has sent to anybody: it does not say how much of it were keys.</summary>
     private long SentBytes()
@@ -130,20 +130,17 @@ internal sealed class MoveTool(ListenAddress source, ListenAddress target, strin
         _client = null;
     }
 
-    private string[] Ask(params string[] words)
+    private string[] Ask(params string[] words) => [.. Connect().Require(words).Texts()];
+
+    private RespClient Connect()
     {
         if (_client is null)
         {
-            _client = RespClient.Connect(new ServerAddress(source.Host, source.Port));
-            if (password.Length > 0)
-            {
-                _ = _client.Require("AUTH", password);
-            }
-
+            _client = RespClient.Open(new ServerAddress(source.Host, source.Port).WithLogin(user: null, password));
             _ = _client.Require("SELECT", _database);
         }
 
-        return [.. _client.Require(words).Texts()];
+        return _client;
     }
 
     private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);

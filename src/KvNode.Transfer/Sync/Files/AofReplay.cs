@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -7,7 +6,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Transfer.Sync.Files;
 
 /// <summary>One pass that brings the commands of append-only files to a target, as the plan says.</summary>
-/// <remarks>Keys get held times of expiry: a time that has passed by now may be extended by a later command.</remarks>
+/// <remarks>Keys and fields get held times of expiry.</remarks>
 /// <param name="checkpoint">The last one that the target has got.</param>
 internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint)
     : IDisposable
@@ -15,7 +14,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
     private static readonly CommandSpec Delete = CommandTable.Default.TryFindFull("DEL"u8, out var spec) ? spec : throw new InvalidOperationException("no DEL");
 
     private readonly AofCommands _commands = new(files.Parts, plan.CommandsAt) { HasFieldTimes = target.HasFieldTimes };
-    private readonly SyncWrites _writes = new(target, rules, refusals, progress, checkpoint with { HoldsTimes = true }, goal: long.MaxValue);
+    private readonly SyncWrites _writes = new(target, rules, refusals, progress, checkpoint with { HoldsTimes = true }, goal: long.MaxValue) { HoldsFieldTimes = true };
     private readonly DatabaseSwaps _swaps = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
 
@@ -24,8 +23,7 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
 
     private delegate void Step(CommandSpec? spec, CommandArgs args, int database);
 
-    /// <summary>A command has set a time of expiry, which is held.</summary>
-    public bool HasTimes { get; private set; }
+    public FileTimes Times { get; } = new(files.IsIncrement);
 
     // Every checkpoint is greater than those before it.
     private long Offset => checkpoint.Offset + _commands.Position;
@@ -144,8 +142,6 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
         else
         {
             _rewritten.Reset();
-            HasTimes = HasTimes || SuspendedTtls.TryReplace(args, holds: true, nowMs: 0, _rewritten);
-            _rewritten.Reset();
             Rewrite(spec, args);
             _writes.Add(spec, _rewritten.Length > 0 ? CommandReader.Parse(_rewritten.Written) : args, database, Offset);
         }
@@ -166,10 +162,9 @@ internal sealed class AofReplay(FileSet files, FilePlan plan, ISyncTarget target
         {
             _rewritten.Command("FUNCTION"u8.ToArray(), "RESTORE"u8.ToArray(), args[2].ToArray(), "REPLACE"u8.ToArray());
         }
-        else if (spec?.Name == "SET" && args.Count > 4 && Ascii.EqualsIgnoreCase(args[^2], "EXAT"u8) && CommandNumbers.TryParse(args[^1], out var seconds))
+        else
         {
-            HasTimes = true;
-            _rewritten.Command([.. args.CopyFrom(0)[..^2], "PXAT"u8.ToArray(), CommandNumbers.Text(seconds * 1000)]);
+            _ = Times.TryHold(args, _rewritten);
         }
     }
 

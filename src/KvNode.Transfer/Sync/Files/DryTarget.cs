@@ -23,6 +23,8 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 
     public bool HasNewestStreams => real.HasNewestStreams;
 
+    public IEnumerable<ServerAddress> Masters => [];
+
     public int Count => 0;
 
     public int Bytes => 0;
@@ -55,8 +57,6 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
     public void Check() => Wait();
 
     public ServerReply Ask(params string[] words) => new('$', Text: null, []);
-
-    public void ReleaseTimes(bool isFinal) => Wait();
 
     public void Close(bool forgets) => Wait();
 }

@@ -43,6 +43,9 @@ internal sealed class FilePlan
     /// <summary>Some keys of the dump expire.</summary>
     public bool HasDumpTimes { get; private set; }
 
+    /// <summary>Some fields of the dump expire.</summary>
+    public bool HasDumpFieldTimes { get; private set; }
+
     /// <summary>The first type in the dump that KvNode does not have; null: there is none.</summary>
     public string? UnknownType { get; private set; }
 
@@ -118,6 +121,7 @@ internal sealed class FilePlan
                 {
                     _ = _dumpDatabases.Add(file.Database);
                     HasDumpTimes |= file.ExpireAtMs != 0;
+                    HasDumpFieldTimes |= file.UnknownType is null && SyncItems.HasFieldTimes(file.Value);
                     UnknownType ??= file.UnknownType;
                 }
             }

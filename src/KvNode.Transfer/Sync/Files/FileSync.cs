@@ -9,6 +9,7 @@ namespace KvNode.Transfer.Sync.Files;
 internal sealed class FileSync(SyncOptions options, string directory, SyncProgress progress, SyncRefusals refusals)
 {
     private bool _holdsTimes;
+    private bool _holdsFieldTimes;
 
     /// <summary>The target may have a part of the data.</summary>
     public bool HasWritten { get; private set; }
@@ -37,17 +38,13 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         {
             Write(files, plan, target, deletesKeys: plan.HasCommands && !isEmpty && !files.IsIncrement);
         }
-        catch (Exception e) when (e is SyncException { IsTaken: false } or IOException or RdbFormatException && _holdsTimes)
+        catch (Exception e) when (e is SyncException { IsTaken: false } or IOException or RdbFormatException)
         {
             TryReleaseTimes(target);
             throw;
         }
 
-        if (_holdsTimes)
-        {
-            target.ReleaseTimes(isFinal: true);
-        }
-
+        ReleaseTimes(target);
         progress.Bytes = files.Length;
         SyncJob.Close(target, forgets: true, progress);
     }
@@ -61,14 +58,16 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
         using (var replay = new AofReplay(files, plan, dry, options.Rules, refused, new SyncProgress(static _ => { }, default), SyncCheckpoint.Start(options.Number)))
         {
             _ = replay.Apply();
-            _holdsTimes = plan.HasCommands && (replay.HasTimes || plan.HasDumpTimes);
+            _holdsTimes = plan.HasCommands && (replay.Times.HoldsKeys || plan.HasDumpTimes);
+
+            // The value of a RESTORE may have times too, and it becomes commands then.
+            _holdsFieldTimes = plan.HasCommands && target.HasFieldTimes && (replay.Times.HoldsFields || plan.HasDumpFieldTimes || dry.Names.Contains("HPEXPIREAT"));
         }
 
         dry.Databases.UnionWith(plan.DumpDatabases.Select(database => options.Rules.DatabaseOf(plan.LastNumberOf(database), dry)));
         dry.Names.UnionWith(plan.HasLibraries ? ["FUNCTION"] : []);
         using var server = RespClient.Open(options.Target);
-        var about = server.Ask("INFO").ToString();
-        if (plan.UnknownType is { } type && about.Contains("\nkvnode_version:", StringComparison.Ordinal))
+        if (plan.UnknownType is { } type && server.Ask("INFO").Field("kvnode_version") is not null)
         {
             refused.Add(type, "the target does not take it");
         }
@@ -78,14 +77,27 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             refused.Add(name.ToUpperInvariant(), "the target does not know this command");
         }
 
-        foreach (var database in dry.Databases.Where(database => database != 0 && server.Ask("SELECT", $"{database}").ToString().StartsWith("ERR", StringComparison.Ordinal)))
+        foreach (var database in dry.Databases.Where(database => ServerDatabases.Select(server, database) is { IsUnavailable: true, IsForbidden: false }))
         {
             throw new SyncException($"the target has no database {database}; --database {database}=0 puts its keys into another one");
         }
 
-        var isEmpty = options.Pair.Flushes || (!target.IsCluster && about.Contains("# Keyspace", StringComparison.Ordinal) && ServerReply.DatabasesIn(about).Length == 0);
+        var isEmpty = options.Pair.Flushes || (plan.HasCommands && !target.IsCluster && IsEmpty(server));
         return isEmpty || !(plan.SendsFlushDb || (files.IsIncrement && plan.HasFlushesOrSwaps)) ? isEmpty
             : throw new SyncException("the file flushes or swaps databases, and that would hit the other keys of the target; use an empty target, or --flush");
+    }
+
+    private static bool IsEmpty(RespClient server)
+    {
+        try
+        {
+            return ServerDatabases.Select(server, 0) is null && ServerDatabases.WithKeys(server).Count == 0;
+        }
+        catch (IOException)
+        {
+            // A user who only writes cannot tell.
+            return false;
+        }
     }
 
     private void Write(FileSet files, FilePlan plan, ISyncTarget target, bool deletesKeys)
@@ -125,19 +137,32 @@ internal sealed class FileSync(SyncOptions options, string directory, SyncProgre
             CopiesUnknown = true,
             Wants = item => item.IsLibrary ? plan.KeepsFunctions(0) : plan.Keeps(item.Database, 0),
         };
-        using var copy = new SyncCopy(target, rules, refusals, progress, checkpoint, () => progress.Bytes = input.Taken);
+        using var copy = new SyncCopy(target, rules, refusals, progress, checkpoint, () => progress.Bytes = input.Taken, _holdsFieldTimes);
         return copy.Run(file, flushes: false, _holdsTimes);
+    }
+
+    private void ReleaseTimes(ISyncTarget target)
+    {
+        if (_holdsTimes)
+        {
+            SuspendedTtls.Release(target, isFinal: true);
+        }
+
+        if (_holdsFieldTimes)
+        {
+            SuspendedFieldTtls.Release(target);
+        }
     }
 
     private void TryReleaseTimes(ISyncTarget target)
     {
         try
         {
-            target.ReleaseTimes(isFinal: true);
+            ReleaseTimes(target);
         }
         catch (IOException)
         {
-            progress.Say("some keys of the target have times of expiry in a far future until a run with this file is complete");
+            progress.Say("some keys or fields of the target have times of expiry in a far future until a run with this file is complete");
         }
     }
 }

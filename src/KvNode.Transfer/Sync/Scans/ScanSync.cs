@@ -1,8 +1,9 @@
+using System.Text;
 using KvNode.Protocol.Rdb;
 
 namespace KvNode.Transfer.Sync.Scans;
 
-/// <summary>Copies a source that forbids PSYNC, as a client reads it. No moment holds for all keys, so its writers must rest.</summary>
+/// <summary>Copies a source without PSYNC, as a client reads it. No moment holds for all keys, so its writers must rest.</summary>
 internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncRefusals refusals)
 {
     private readonly Pipeline _pipeline = new();
@@ -16,25 +17,27 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
     {
         using var source = new ScannedServer(options.Source!, _pipeline);
         source.Open();
-        var (counts, writes) = (source.CountKeys(), WritesOf(source));
+        var (databases, writes) = (source.FindDatabases(), WritesOf(source));
         if (source.Masters > 1)
         {
             progress.Say($"the source is a Redis Cluster, and the keys of all its {source.Masters} masters are copied");
         }
 
         using var target = SyncJob.OpenTarget(options, new TargetAddresses(options.Target), refusals, progress);
-        var checkpoint = Check(source, target, counts.Keys);
+        var checkpoint = Check(source, target, databases);
         using var copy = new SyncCopy(target, options.Rules, refusals, progress, checkpoint, copied: static () => { });
         using var keys = new ScanCopy(source, target, copy, options.Rules, refusals, progress);
-        var libraries = ReadLibraries(source);
-        (HasWritten, progress.KeysInAll, progress.Phase) = (true, counts.Values.Sum(), SyncPhase.Copy);
+        var (payload, sources) = ReadLibraries(source);
+        progress.KeysInAll = databases.Sum(database => source.TrySelect(database) ? source.EstimateKeys() : 0);
+        (HasWritten, progress.Phase) = (true, SyncPhase.Copy);
         copy.Begin(options.Pair.Flushes);
-        if (libraries is not null)
+        Array.ForEach(sources, copy.AddLibrary);
+        if (payload is not null)
         {
-            keys.AddLibraries(libraries);
+            keys.AddLibraries(payload);
         }
 
-        foreach (var database in counts.Keys)
+        foreach (var database in databases)
         {
             foreach (var page in source.TrySelect(database) ? source.Scan() : throw new IOException($"{source} has keys in database {database}, and refuses SELECT"))
             {
@@ -64,7 +67,6 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
             _ = options.Rules.DatabaseOf(database, target);
         }
 
-        _ = source.Scan().FirstOrDefault();
         _ = progress.WhileBusy(target.Open);
         var (checkpoint, key) = (SyncCheckpoint.Start(options.Number), SyncKeys.OwnPrefix + options.Name);
         target.Commit(checkpoint);
@@ -78,27 +80,25 @@ internal sealed class ScanSync(SyncOptions options, SyncProgress progress, SyncR
         return checkpoint;
     }
 
-    /// <returns>Null: there are none, or nobody can read them.</returns>
-    private byte[]? ReadLibraries(ScannedServer source)
+    /// <returns>The payload of FUNCTION DUMP, or the sources if the server gives none.</returns>
+    private (byte[]? Payload, byte[][] Sources) ReadLibraries(ScannedServer source)
     {
-        var dump = source.Ask(key: null, "FUNCTION", "DUMP");
-        if (!dump.IsError && RdbPayload.TryOpen(dump.Text, out _, takesNewest: true))
+        if (source.Ask(key: null, "FUNCTION", "DUMP") is { IsError: false } dump && RdbPayload.TryOpen(dump.Text, out _, takesNewest: true))
         {
-            return dump.Text;
+            return (dump.Text, []);
         }
 
-        var reason = dump.IsError ? $"{source} refuses FUNCTION DUMP: {ScannedServer.TextOf(dump)}" : "their payload is in a form that is not known";
-        var libraries = source.Sum("memory", "number_of_libraries");
-        if (libraries > 0)
+        var libraries = ServerLibraries.Of(source);
+        if (libraries is { Obstacle: { } reason, HasAny: true })
         {
             refusals.Add("functions", reason);
         }
-        else if (libraries is null && !ScannedServer.IsUnknown(dump))
+        else if (libraries.Obstacle is { } obstacle)
         {
-            progress.Say($"if the source has functions, they are not copied: {reason}");
+            progress.Say($"if the source has functions, they are not copied: {obstacle}");
         }
 
-        return null;
+        return (null, [.. libraries.Masters.Take(1).SelectMany(static master => master.Values).Select(Encoding.Latin1.GetBytes)]);
     }
 
     private void SayChanges(long vanished, long? writes)

@@ -9,6 +9,9 @@ namespace KvNode.Transfer.Sync.Scans;
 /// <remarks>Keys and other words have one letter for each byte. Each method throws <see cref="IOException"/> if a server is away.</remarks>
 internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : IDisposable
 {
+    // Redis says the first, Upstash the second, and proxies the third.
+    private static readonly string[] UnknownErrors = ["ERR unknown", "ERR Command is not available", "ERR unsupported"];
+
     private readonly List<RespClient> _masters = [];
 
     // The errors of commands that the server lacks or forbids. They are not sent again.
@@ -30,9 +33,9 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
 
     /// <summary>The server has no such command, or this user may not run it for any key.</summary>
     private static bool IsMissing(ServerReply reply) =>
-        IsUnknown(reply) || (reply.IsError && reply.Text.AsSpan().StartsWith("NOPERM"u8) && reply.Text.AsSpan().IndexOf(" to run "u8) >= 0);
+        IsUnknown(reply) || (reply.IsForbidden && reply.Text.AsSpan().IndexOf(" to run "u8) >= 0);
 
-    public static bool IsUnknown(ServerReply reply) => reply.IsError && reply.ToString().StartsWith("ERR unknown", StringComparison.OrdinalIgnoreCase);
+    public static bool IsUnknown(ServerReply reply) => reply.IsError && Array.Exists(UnknownErrors, start => reply.ToString().StartsWith(start, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>An error without the arguments that it quotes.</summary>
     public static string TextOf(ServerReply error) => error.ToString().Split(", with args")[0];
@@ -46,7 +49,10 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
         var named = RespClient.Open(address);
         _masters.Add(named);
         var info = named.Ask("INFO");
-        if (isAlone || (!info.IsError && (info.Field("cluster_enabled") != "1" || info.Field("kvnode_version") is not null)))
+
+        // A KvNode with --cluster-mode has all keys until it has met other shards.
+        var isCluster = info.Field("kvnode_version") is null ? info.Field("cluster_enabled") : info.Field("shard_id") is null ? "0" : "1";
+        if (isAlone || isCluster == "0")
         {
             return;
         }
@@ -56,7 +62,7 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
         {
             OpenMasters(slots);
         }
-        else if (!info.IsError)
+        else if (isCluster == "1")
         {
             throw new IOException($"{address} belongs to a Redis Cluster, and CLUSTER SLOTS names no masters: {slots}");
         }
@@ -65,17 +71,11 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
     /// <summary>Another master has one of the slots since <see cref="Open"/>.</summary>
     public bool HaveSlotsMoved() => _owners is not null && OwnersIn(Require(_masters[0], "CLUSTER", "SLOTS")) != _slots;
 
-    /// <summary>The number of keys in each database that has some.</summary>
-    public SortedDictionary<int, long> CountKeys()
-    {
-        SortedDictionary<int, long> counts = [];
-        foreach (var (database, keys) in _masters.SelectMany(CountKeysAt).Where(static pair => pair.Keys > 0))
-        {
-            counts[database] = counts.GetValueOrDefault(database) + keys;
-        }
+    /// <summary>The databases that have keys. Database 0 must be selected.</summary>
+    public SortedSet<int> FindDatabases() => [.. _masters.SelectMany(master => Named(() => ServerDatabases.WithKeys(master)))];
 
-        return counts;
-    }
+    /// <summary>The server's own count for the selected database. It is good for a display of progress only.</summary>
+    public long EstimateKeys() => _masters.Sum(static master => master.Ask("DBSIZE") is { Type: ':' } size ? NumberOf(size) : 0);
 
     /// <summary>The sum of a field of INFO over all masters; null: one of them does not say it.</summary>
     public long? Sum(string section, string field) => _masters.Aggregate((long?)0, (sum, master) =>
@@ -98,19 +98,19 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
     {
         foreach (var master in _masters)
         {
-            var cursor = "0";
-            do
+            using var pages = ServerDatabases.Scan(master, TransferLimits.ScanPageKeys).GetEnumerator();
+            while (Named(pages.MoveNext))
             {
-                var page = Require(master, "SCAN", cursor, "COUNT", $"{TransferLimits.ScanPageKeys}");
-                cursor = page.Items is [var next, _] ? next.ToString() : throw new IOException($"{address}: its reply to SCAN makes no sense");
-                foreach (var keys in page.Items[1].Items.Where(static key => !SyncKeys.IsNote(key.Text)).Select(static key => key.ToString()).Chunk(2 * TransferLimits.ScanPageKeys))
+                foreach (var keys in pages.Current.Where(static key => !SyncKeys.IsNote(key.Text)).Select(static key => key.ToString()).Chunk(2 * TransferLimits.ScanPageKeys))
                 {
                     yield return keys;
                 }
             }
-            while (cursor != "0");
         }
     }
+
+    /// <summary>Runs a command at each master, outside the pipeline.</summary>
+    public ServerReply[] AskAll(params string[] words) => [.. _masters.Select(master => master.Ask(words))];
 
     /// <summary>Runs a command outside the pipeline: at the master of a key, or at any.</summary>
     public ServerReply Ask(string? key, params string[] words) => (key is null ? _masters[0] : OwnerOf(key)).Ask(words);
@@ -180,28 +180,21 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
 
     private RespClient OwnerOf(string key) => _owners?[ClusterSlots.Of(Encoding.Latin1.GetBytes(key))] ?? _masters[0];
 
-    private List<(int Database, long Keys)> CountKeysAt(RespClient master)
+    private bool TrySelect(RespClient master, int database) => ServerDatabases.Select(master, database) is not { } refusal
+        || (TargetError.KindOf(refusal.ToString()) == TargetErrorKind.Refusal ? false : throw new IOException($"{address} refuses SELECT: {refusal}"));
+
+    /// <summary>Puts the server's address before an error.</summary>
+    private T Named<T>(Func<T> ask)
     {
-        // A server would count the question for a database that it lacks as an error, so INFO comes first.
-        if (master.Ask("INFO", "keyspace") is { IsError: false } info)
+        try
         {
-            return [.. ServerReply.DatabasesIn(info.ToString()).Select(database =>
-                (int.Parse(database, CultureInfo.InvariantCulture), long.Parse(info.Field($"db{database}")!.Split('=', ',')[1], CultureInfo.InvariantCulture)))];
+            return ask();
         }
-
-        List<(int, long)> counts = [];
-        for (var database = 0; database < TransferLimits.ScanDatabasesMax && TrySelect(master, database); database++)
+        catch (IOException e)
         {
-            counts.Add((database, NumberOf(Require(master, "DBSIZE"))));
+            throw new IOException($"{address}: {e.Message}", e);
         }
-
-        _ = TrySelect(master, _database);
-        return counts;
     }
-
-    /// <summary>A server without SELECT has database 0 only.</summary>
-    private bool TrySelect(RespClient master, int database) => master.Ask("SELECT", $"{database}") is var reply && !reply.IsError
-        || (TargetError.KindOf(reply.ToString()) == TargetErrorKind.Refusal ? database == 0 : throw new IOException($"{address} refuses SELECT: {reply}"));
 
     private ServerReply Require(RespClient master, params string[] words) =>
         master.Ask(words) is var reply && !reply.IsError ? reply : throw new IOException($"{address} refuses {words[0]}: {reply}");

@@ -14,7 +14,7 @@ internal sealed class StreamComparison(KeyComparison servers, string key)
     public async Task<bool> IsSameAsync()
     {
         var (one, other) = await servers.AskBothAsync("XINFO", "STREAM", key);
-        if (Array.Exists(StreamFields, name => FieldOf(one, name) is { } value && (FieldOf(other, name) ?? value) != value)
+        if (Array.Exists(StreamFields, name => one.ValueOf(name) is { } value && (other.ValueOf(name) ?? value) != value)
             || !await HasSameRangeAsync((from, count) => ["XRANGE", key, from, "+", "COUNT", count]))
         {
             return false;
@@ -36,8 +36,6 @@ internal sealed class StreamComparison(KeyComparison servers, string key)
         return true;
     }
 
-    private static string? FieldOf(ServerReply map, string name) => map.Items.Chunk(2).FirstOrDefault(pair => pair[0].ToString() == name)?[^1].ToString();
-
     private static StreamId IdOf(ServerReply entry)
     {
         var numbers = entry.Items[0].ToString().Split('-');
@@ -52,7 +50,7 @@ internal sealed class StreamComparison(KeyComparison servers, string key)
         return rows.SequenceEqual(Rows(other)) ? Array.ConvertAll(rows, static row => row.Name) : null;
 
         (string Name, string? Value)[] Rows(ServerReply list) =>
-            [.. list.Items.Select(map => (Name: FieldOf(map, "name") ?? "", FieldOf(map, field))).OrderBy(static row => row.Name, StringComparer.Ordinal)];
+            [.. list.Items.Select(map => (Name: map.ValueOf("name") ?? "", map.ValueOf(field))).OrderBy(static row => row.Name, StringComparer.Ordinal)];
     }
 
     /// <summary>Compares the first two parts of each row: an id, and the entry's fields or its consumer.</summary>

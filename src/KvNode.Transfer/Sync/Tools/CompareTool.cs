@@ -8,11 +8,11 @@ using KvNode.Transfer.Sync.Scans;
 namespace KvNode.Transfer.Sync.Tools;
 
 /// <summary>
-/// <c>kvnode compare A B</c>: finds the keys that differ between two running servers or Redis Clusters, and says them, one a line. It asks
+/// <c>kvnode compare A B</c>: finds the keys and functions that differ between two running servers or Redis Clusters, and says them, one a line. It asks
 /// in pages, so its memory does not grow with the servers.
 /// </summary>
 /// <remarks>The servers may be in use. So a key that differs is looked at again a few times before it is said.</remarks>
-internal sealed class CompareTool(ScannedServer first, ScannedServer second, Pipeline pipeline, TextWriter output)
+internal sealed class CompareTool(ScannedServer first, ScannedServer second, Pipeline pipeline, TextWriter output, TextWriter notes)
 {
     private const int Looks = 5;
     private const int PauseMilliseconds = 200;
@@ -27,33 +27,35 @@ internal sealed class CompareTool(ScannedServer first, ScannedServer second, Pip
     /// <param name="isOneMaster">A master of a Redis Cluster stands for itself, and not for its cluster.</param>
     /// <returns>The process's exit code.</returns>
     /// <exception cref="IOException">A server does not answer.</exception>
-    public static int Run(string addressOfFirst, string addressOfSecond, bool isOneMaster, TextWriter output)
+    public static int Run(string addressOfFirst, string addressOfSecond, bool isOneMaster, TextWriter output, TextWriter notes)
     {
         var pipeline = new Pipeline();
         using var first = new ScannedServer(ServerAddress.Require(addressOfFirst), pipeline);
         using var second = new ScannedServer(ServerAddress.Require(addressOfSecond), pipeline);
         first.Open(isOneMaster);
         second.Open(isOneMaster);
-        return new CompareTool(first, second, pipeline, output).Run();
+        return new CompareTool(first, second, pipeline, output, notes).Run();
     }
 
     private int Run()
     {
         var clock = Stopwatch.StartNew();
-        var (counts, otherCounts) = (first.CountKeys(), second.CountKeys());
-        foreach (var database in counts.Keys.Union(otherCounts.Keys).Order())
+        foreach (var database in first.FindDatabases().Union(second.FindDatabases()).Order())
         {
-            if (first.TrySelect(database) && second.TrySelect(database))
+            var (isAtFirst, isAtSecond) = (first.TrySelect(database), second.TrySelect(database));
+            if (isAtFirst && isAtSecond)
             {
                 CompareDatabase(database);
                 continue;
             }
 
-            var keys = counts.GetValueOrDefault(database) + otherCounts.GetValueOrDefault(database);
+            var keys = isAtFirst || isAtSecond ? (isAtFirst ? first : second).Scan().Sum(static page => (long)page.Length)
+                : throw new IOException($"database {database} has keys, and no server lets it be selected");
             _different += keys;
             output.WriteLine($"database {database}: {keys} keys, and the other server has no such database");
         }
 
+        CompareLibraries();
         if (first.HaveSlotsMoved() || second.HaveSlotsMoved())
         {
             throw new IOException("slots have moved meanwhile, so keys may have been missed; compare again");
@@ -84,6 +86,33 @@ internal sealed class CompareTool(ScannedServer first, ScannedServer second, Pip
                 }
             });
             Report(database, Confirm([.. missing]));
+        }
+    }
+
+    private void CompareLibraries()
+    {
+        var (one, other) = (ServerLibraries.Of(first), ServerLibraries.Of(second));
+        for (var look = 1; look < Looks && one.DifferencesTo(other).Length > 0; look++)
+        {
+            Thread.Sleep(PauseMilliseconds);
+            (one, other) = (ServerLibraries.Of(first), ServerLibraries.Of(second));
+        }
+
+        foreach (var name in one.DifferencesTo(other))
+        {
+            _different++;
+            output.WriteLine($"function library: {KeyText.Show(Encoding.Latin1.GetBytes(name))}");
+        }
+
+        var obstacle = one.Obstacle ?? other.Obstacle;
+        if (obstacle is not null && (one.HasAny || other.HasAny))
+        {
+            _unknown++;
+            output.WriteLine($"the functions cannot be compared: {obstacle}");
+        }
+        else if (obstacle is not null)
+        {
+            notes.WriteLine($"if there are functions, they are not compared: {obstacle}");
         }
     }
 

@@ -7,8 +7,6 @@ namespace KvNode.Transfer.Sync.Tools;
 /// <summary>The arguments of <c>kvnode sync</c>: those of a <see cref="SyncPair"/>.</summary>
 internal sealed class SyncCommand(Func<string, string?> environment)
 {
-    private const string NoAddress = "no address of a server: HOST:PORT or redis://USER:PASSWORD@HOST:PORT";
-
     /// <returns>The sync, or the reason why the arguments name none.</returns>
     public (SyncOptions? Options, string Problem) Read(string[] words)
     {
@@ -17,27 +15,23 @@ internal sealed class SyncCommand(Func<string, string?> environment)
             return (null, problem);
         }
 
-        if (Login(pair.Target, "TARGET") is not { } target)
+        if (ServerAddress.ProblemOf(pair.Target) is { } wrongTarget)
         {
-            return (null, $"'{pair.Target}' is {NoAddress}");
+            return (null, wrongTarget);
         }
 
+        var target = Login(pair.Target, "TARGET");
         if (FileSet.Exists(pair.Source))
         {
-            return (SyncOptions.Of(pair, source: null, target), "");
+            return pair.Scans ? (null, $"--scan needs a server as the source, and '{pair.Source}' is a file") : (SyncOptions.Of(pair, source: null, target), "");
         }
 
-        return FileSet.IsPath(pair.Source) ? (null, $"there is no such file: '{pair.Source}'; a server needs its port, as in HOST:PORT")
-            : Login(pair.Source, "SOURCE") is { } source ? (SyncOptions.Of(pair, source, target), "")
-            : (null, $"'{pair.Source}' is {NoAddress}; and there is no such file");
+        return FileSet.IsPath(pair.Source) ? (null, $"there is no such file: '{Passwords.Hide(pair.Source)}'; a server needs its port, as in HOST:PORT")
+            : ServerAddress.ProblemOf(pair.Source) is not { } wrongSource ? (SyncOptions.Of(pair, Login(pair.Source, "SOURCE"), target), "")
+            : (null, pair.Source.Contains("://", StringComparison.Ordinal) ? wrongSource : $"{wrongSource}; and there is no such file");
     }
 
     /// <summary>A login in a variable is not seen in the list of processes.</summary>
-    private ServerAddress? Login(string text, string side) => ServerAddress.Parse(text) is { } address
-        ? address with
-        {
-            User = environment($"KVNODE_{side}_USER") ?? address.User,
-            Password = environment($"KVNODE_{side}_PASSWORD") ?? address.Password,
-        }
-        : null;
+    private ServerAddress Login(string text, string side) =>
+        ServerAddress.Require(text).WithLogin(environment($"KVNODE_{side}_USER"), environment($"KVNODE_{side}_PASSWORD"));
 }

@@ -75,19 +75,36 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
 
     private void CopyServer(SyncProgress progress)
     {
+        if (options.Pair.Scans)
+        {
+            Say("the keys of the source are copied by SCAN. Its writers must rest until the end");
+        }
+        else if (TryFollow(progress))
+        {
+            return;
+        }
+
+        _scan = new ScanSync(options, progress, _refusals);
+        _scan.Run();
+    }
+
+    /// <returns>False: the source forbids PSYNC, and one copy is enough.</returns>
+    private bool TryFollow(SyncProgress progress)
+    {
         try
         {
             new SyncJob(options, Path.GetTempPath(), progress, _refusals).Run();
+            return true;
         }
         catch (PsyncForbiddenException e) when (!options.Pair.IsOnce)
         {
             throw new SyncException($"the source: {e.Message}\nno program can follow its writes. Allow PSYNC, or stop the writers and add --once, which copies by SCAN");
         }
-        catch (PsyncForbiddenException)
+        catch (PsyncForbiddenException e)
         {
             Say("the source forbids PSYNC, so its keys are copied by SCAN. Its writers must rest until the end");
-            _scan = new ScanSync(options, progress, _refusals);
-            _scan.Run();
+            Say($"the source: {e.Message}");
+            return false;
         }
     }
 
@@ -100,7 +117,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
         UnauthorizedAccessException => (ExitCodes.NoPermission, exception.Message),
 
         // A word without a port may be a mistyped file name.
-        IOException when options.Source is { } source && !options.Pair.Source.Contains(':', StringComparison.Ordinal)
+        IOException when options.Source is { } source && !options.Pair.Source.AsSpan().ContainsAny(':', '@')
             && exception.Message.StartsWith($"{source}: ", StringComparison.Ordinal) =>
             (ExitCodes.InputOutput, $"there is no such file as '{options.Pair.Source}', and no such server: {exception.Message}"),
         IOException => (ExitCodes.InputOutput, exception.Message),
@@ -160,9 +177,11 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private string CopyText(SyncProgress progress, TimeSpan time)
     {
         var text = $"copy: {progress.Keys} keys, {(options.File is not null && progress.Commands > 0 ? $"{progress.Commands} commands, " : "")}{Size(progress.Bytes)}";
-        if (progress.KeysInAll > 0)
+
+        // A source may count fewer keys than it has.
+        if (progress.KeysInAll > 0 && progress.KeysInAll >= progress.Keys + progress.KeysLeftOut)
         {
-            return $"{text}, {Math.Min(100, 100 * (progress.Keys + progress.KeysLeftOut) / progress.KeysInAll)} % of {progress.KeysInAll} keys";
+            return $"{text}, {100 * (progress.Keys + progress.KeysLeftOut) / progress.KeysInAll} % of {progress.KeysInAll} keys";
         }
 
         if (progress.BytesInAll == 0 || progress.Bytes == 0)

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Unicode;
 using KvNode.Commands;
+using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Hosting;
@@ -88,7 +89,8 @@ internal sealed class ConfigLine
     public T Parse<T>(ValueParser<T> parse) => parse(Value(), out var value) is { } problem ? throw Error($"{Name}: {problem}") : value;
 
     /// <inheritdoc cref="TextLine.Error"/>
-    public TextFileException Error(string problem) => _line.Error(problem);
+    public TextFileException Error(string problem) =>
+        _line.Error(string.Join('\'', problem.Split('\'').Select(static part => Passwords.AreIn(part) && !part.Contains(' ') ? Passwords.Hide(part) : part)));
 
     private static byte[][]? Split(string text)
     {
