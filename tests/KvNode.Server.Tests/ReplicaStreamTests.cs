@@ -1,6 +1,8 @@
 using System.IO.Pipelines;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -62,6 +64,39 @@ public sealed class ReplicaStreamTests : IDisposable
             "SADD set a b", "XADD stream 1-1 a 1", "REPLICAS");
         Apply(node, 2, 1001, command);
         Assert.Equal(expected, Text(node));
+    }
+
+    /// <summary>The entry 1-1 is deleted and 2-1 is not, and both are pending. Nodes of an older release make the bytes of level 2.</summary>
+    [Theory]
+    [InlineData(2, "COPY x y", "XADD y 2-1 f v|XADD y 3-1 f v|XSETID y 3-1 ENTRIESADDED 3 MAXDELETEDID 0-0|XGROUP", "FORCE|EXEC")]
+    [InlineData(3, "COPY x y", "XADD y 1-1 x y|XADD y 2-1 f v|XADD y 3-1 f v|XGROUP", "FORCE|XTRIM y MAXLEN 2|XSETID y 3-1 ENTRIESADDED 3 MAXDELETEDID 0-0|XGROUP SETID y g 3-1 ENTRIESREAD 3|EXEC")]
+    [InlineData(2, "XTRIM x MAXLEN 0 ACKED", "XDEL x 3-1", "XDEL x 3-1")]
+    [InlineData(3, "XTRIM x MAXLEN 0 ACKED", "XDEL x 3-1", "XSETID x 3-1 ENTRIESADDED 3 MAXDELETEDID 0-1|EXEC")]
+    public void TheCommandsForAStreamWithGroupsDependOnTheLevel(int level, string command, string part, string end)
+    {
+        using var node = new MachineNode(_directory.Sub("a"));
+        string[] first = ["XADD x 1-1 f v", "XADD x 2-1 f v", "XADD x 3-1 f v", "XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >", "XACK x g 3-1", "XTRIM x MAXLEN 2", "REPLICAS"];
+        node.Machine.Apply([Entry(1, 1000, level, first), Entry(2, 1000, level, [command])], "x"u8);
+        Assert.Contains(part, Text(node), StringComparison.Ordinal);
+        Assert.EndsWith(end, Text(node), StringComparison.Ordinal);
+    }
+
+    /// <summary>Nodes of an older release refuse the first two, and take the others.</summary>
+    [Theory]
+    [InlineData("redis://:pw@a:1/0", false)]
+    [InlineData("valkey://a:1", false)]
+    [InlineData("redis://a:1?db=3", true)]
+    [InlineData("redis://a:1#x@b", true)]
+    public void TheAddressesOfSyncPairsDependOnTheLevel(string address, bool isOld)
+    {
+        foreach (var level in (int[])[ClusterLevel.Second, ClusterLevel.Third])
+        {
+            using var node = new MachineNode(_directory.Sub($"{level}"));
+            node.Machine.Apply([Entry(1, 1000, level, [$"CONFIG SET sync-pairs {address}\tc:1", "RAFT FOLLOW a@b 1"])], "x"u8);
+            using var view = node.Store.OpenView();
+            Assert.Equal(isOld == (level == ClusterLevel.Second), ClusterSettings.In(view).SyncPairs.Length > 0);
+            Assert.Equal(level == ClusterLevel.Second, node.State.Source.Current is not null);
+        }
     }
 
     /// <summary>Most of the keys have no tombstone of their own.</summary>
@@ -235,12 +270,15 @@ public sealed class ReplicaStreamTests : IDisposable
     private static void Apply(MachineNode node, ulong index, long clockMs, params string[] commands) =>
         node.Machine.Apply([Entry(index, clockMs, commands)], "x"u8);
 
-    private static CommittedEntry Entry(ulong index, long clockMs, params string[] commands)
+    private static CommittedEntry Entry(ulong index, long clockMs, params string[] commands) => Entry(index, clockMs, ClusterLevel.First, commands);
+
+    /// <param name="commands">A tab is a blank within a word.</param>
+    private static CommittedEntry Entry(ulong index, long clockMs, int level, string[] commands)
     {
         var payload = new byte[EntryHeader.Bytes];
         new EntryHeader(commands.Length, IsLong: false).Write(payload);
-        payload = commands.Aggregate(payload, static (bytes, command) => [.. bytes, .. Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw]);
-        return new CommittedEntry(new EntryId(1, index), EntryKind.Normal, payload, null, new EntryStamp(1, clockMs));
+        payload = commands.Aggregate(payload, static (bytes, command) => [.. bytes, .. Wire.Encode([.. command.Split(' ').Select(static word => Wire.Bytes(word.Replace('\t', ' ')))]).Raw]);
+        return new CommittedEntry(new EntryId(1, index), EntryKind.Normal, payload, null, new EntryStamp(level, clockMs));
     }
 
     /// <summary>The whole stream, with a bar between commands.</summary>

@@ -75,6 +75,9 @@ internal sealed class ClusterState
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
 
+    /// <summary>The cluster level of that entry.</summary>
+    public int EntryLevel { get; set; }
+
     /// <summary>Hears that a client of this node has deleted many keys, and how. Apply thread.</summary>
     public Action<ClientInfo, string>? MassDeleted { get; set; }
 

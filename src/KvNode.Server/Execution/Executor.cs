@@ -124,7 +124,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public void Apply(ReadOnlySpan<byte> payload, CommandBatch? batch, WriteView view, RespWriter discard, EntryStamp stamp)
     {
         var header = EntryHeader.Read(payload);
-        State.EntryTimeMs = stamp.TimeMs;
+        (State.EntryTimeMs, State.EntryLevel) = (stamp.TimeMs, stamp.Level);
         view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);

@@ -45,6 +45,11 @@ internal sealed class ChangeWriter : ICommandWatcher, ICommandSink, IDisposable
 
     public CommandDialect Dialect => CommandDialect.Oldest;
 
+    /// <summary>The level of the entry whose changes are written, if all nodes must write the same bytes; null: only this node writes them.</summary>
+    public Func<int>? Level { get; init; }
+
+    public bool TakesStandIns => Level is null || Level() >= ClusterLevel.Third;
+
     public long StringBytesMax { get; init; } = CommandLimits.ValueBytes.Default;
 
     public bool IsEmpty => _written.Length == 0;

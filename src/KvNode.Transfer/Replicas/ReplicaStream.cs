@@ -20,7 +20,7 @@ internal sealed class ReplicaStream : IChangeSink
     // As they were before the present entry; null: it has not touched them.
     private ReplicaFunctions? _functions;
 
-    public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap };
+    public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap, Level = () => _state.EntryLevel };
 
     public IValueWatcher Watcher => _changes;
 

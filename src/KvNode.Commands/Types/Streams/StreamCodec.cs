@@ -69,6 +69,11 @@ internal sealed class StreamCodec : IRdbCodec
         var stream = db.Stream(key);
         var isStored = new RdbStreamReader(bytes, rules, db.Meter).TryStore(ref stream);
         stream.Dispose();
+        if (isStored && rules.Level >= ClusterLevel.Third)
+        {
+            StreamRewrite.Mend(db, key);
+        }
+
         return isStored;
     }
 

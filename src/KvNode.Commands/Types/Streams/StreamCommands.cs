@@ -161,7 +161,7 @@ internal static class StreamCommands
 
         var (count, last) = options.Trims ? options.Removed(stream.Length) : default;
         if (count <= 0
-            || StreamCaps.HasRemovedAll(cx, StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: true)), last)))
+            || StreamCaps.HasRemovedAll(cx, StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: true)), last, cx.Level)))
         {
             StreamIds.Write(cx.Reply, id);
         }
@@ -324,7 +324,7 @@ internal static class StreamCommands
         }
 
         var (count, last) = options.Removed(stream.Length);
-        var removed = StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: false)), last);
+        var removed = StreamReferences.Trim(ref stream, options.Mode, Math.Min(count, StreamCaps.RemovedAtMost(cx, isAdd: false)), last, cx.Level);
         stream.Dispose();
         if (StreamCaps.HasRemovedAll(cx, removed))
         {

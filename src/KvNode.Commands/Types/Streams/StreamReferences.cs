@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using KvNode.Commands.Table;
 
 namespace KvNode.Commands.Types.Streams;
 
@@ -48,7 +49,7 @@ internal readonly struct StreamReferences
         : Ascii.EqualsIgnoreCase(word, "ACKED"u8) ? ReferenceMode.Acknowledged : ReferenceMode.None;
 
     /// <summary>Trims as <see cref="StreamValue.RemoveFirst"/> does, in any mode.</summary>
-    public static long Trim(ref StreamValue stream, ReferenceMode mode, long most, StreamId last)
+    public static long Trim(ref StreamValue stream, ReferenceMode mode, long most, StreamId last, int level)
     {
         if (mode is ReferenceMode.None or ReferenceMode.Keep || stream.GroupCount == 0 || most <= 0)
         {
@@ -58,7 +59,7 @@ internal readonly struct StreamReferences
         var references = new StreamReferences(ref stream);
         if (mode == ReferenceMode.Acknowledged)
         {
-            return references.TrimAcknowledged(ref stream, most, last < references.ReadByAll ? last : references.ReadByAll);
+            return references.TrimAcknowledged(ref stream, most, last < references.ReadByAll ? last : references.ReadByAll, level);
         }
 
         using (var entries = stream.Scan(default, last))
@@ -110,7 +111,7 @@ internal readonly struct StreamReferences
 
     private static bool MayHave(in StreamGroup group, StreamId id) => group.PendingCount > 0 && id >= group.Pending.First;
 
-    private long TrimAcknowledged(ref StreamValue stream, long most, StreamId last)
+    private long TrimAcknowledged(ref StreamValue stream, long most, StreamId last, int level)
     {
         // The entries before the first pending one go as in any trim, so replicas get one command for them.
         var firstPending = StreamId.Last;
@@ -121,6 +122,7 @@ internal readonly struct StreamReferences
         }
 
         var removed = firstPending == default ? 0 : stream.RemoveFirst(most, firstPending > last ? last : firstPending.Previous);
+        var length = stream.Length;
         using var entries = stream.Scan(firstPending, last);
         while (removed < most && entries.MoveNext())
         {
@@ -129,6 +131,13 @@ internal readonly struct StreamReferences
                 stream.RemoveTrimmed(entries.Id);
                 removed++;
             }
+        }
+
+        if (stream.Length < length && level >= ClusterLevel.Third)
+        {
+            // XDEL has made them deleted ones at a replica, which then knows no group's lag. XSETID ignores 0-0, and 0-1 has the same effect.
+            var deleted = stream.GreatestDeletedId;
+            stream.Items.Changes?.SetIds(stream.Items.Key, stream.LastId, stream.EntriesAdded, deleted == default ? deleted.Next : deleted);
         }
 
         return removed;

@@ -9,41 +9,33 @@ namespace KvNode.Commands.Types.Streams;
 /// <remarks>Replicas get groups and consumers in the order of their names. A snapshot can be read only in the order of their numbers.</remarks>
 internal static class StreamRewrite
 {
-    public static void FromView(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
+    public static void FromView(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink) => FromView(db, key, sink, sink.TakesStandIns);
+
+    /// <summary>Writes a stream anew that was written step by step, if the reader has lost pending entries of it.</summary>
+    public static void Mend(KeyspaceView db, ReadOnlySpan<byte> key)
+    {
+        using var paused = db.Meter.Pause();
+        var stream = db.Stream(key);
+        if (stream.Items.Changes is { } sink && StandIns.AreNeeded(ref stream))
+        {
+            sink.Begin("DEL"u8, 1)?.Bulk(key);
+            FromView(db, key, sink, hasStandIns: true);
+        }
+    }
+
+    private static void FromView(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink, bool hasStandIns)
     {
         var stream = db.Stream(key);
-        if (stream.Length == 0)
+        if (hasStandIns && StandIns.AreNeeded(ref stream))
         {
-            sink.AddEmpty(key, stream.LastId);
+            StandIns.WriteWithEntries(ref stream, key, sink);
+            WriteGroups(ref stream, key, sink);
+            StandIns.Remove(ref stream, key, sink);
         }
-
-        using (var entries = stream.Scan(default, StreamId.Last))
+        else
         {
-            while (entries.MoveNext())
-            {
-                sink.AddEntry(key, entries.Id, entries.Value);
-            }
-        }
-
-        sink.SetIds(key, stream.LastId, stream.EntriesAdded, stream.GreatestDeletedId);
-        using var groups = stream.ScanGroups();
-        while (groups.MoveNext())
-        {
-            var group = stream.GroupAt(groups.Number);
-            sink.AddGroup(key, groups.Name, group.LastId, group.EntriesRead);
-            using var consumers = stream.ScanConsumers(group);
-            while (consumers.MoveNext())
-            {
-                sink.AddConsumer(key, groups.Name, consumers.Name);
-                using var pending = stream.ScanPending(group, stream.ConsumerAt(group, consumers.Number), default, StreamId.Last);
-                while (pending.MoveNext())
-                {
-                    _ = stream.TryGetPending(group, pending.Id, out var delivery);
-                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery);
-                }
-            }
-
-            Release(key, groups.Name, ReleasedEntries.Of(ref stream, group), sink);
+            WriteEntries(ref stream, key, sink);
+            WriteGroups(ref stream, key, sink);
         }
 
         byte[] producer = [];
@@ -115,6 +107,47 @@ internal static class StreamRewrite
         {
             var name = items.Name.ToArray();
             WriteProducerItem(key, name, items.Read(items.ValueLength), ref producer, sink);
+        }
+    }
+
+    private static void WriteEntries(ref StreamValue stream, ReadOnlySpan<byte> key, ICommandSink sink)
+    {
+        if (stream.Length == 0)
+        {
+            sink.AddEmpty(key, stream.LastId);
+        }
+
+        using (var entries = stream.Scan(default, StreamId.Last))
+        {
+            while (entries.MoveNext())
+            {
+                sink.AddEntry(key, entries.Id, entries.Value);
+            }
+        }
+
+        sink.SetIds(key, stream.LastId, stream.EntriesAdded, stream.GreatestDeletedId);
+    }
+
+    private static void WriteGroups(ref StreamValue stream, ReadOnlySpan<byte> key, ICommandSink sink)
+    {
+        using var groups = stream.ScanGroups();
+        while (groups.MoveNext())
+        {
+            var group = stream.GroupAt(groups.Number);
+            sink.AddGroup(key, groups.Name, group.LastId, group.EntriesRead);
+            using var consumers = stream.ScanConsumers(group);
+            while (consumers.MoveNext())
+            {
+                sink.AddConsumer(key, groups.Name, consumers.Name);
+                using var pending = stream.ScanPending(group, stream.ConsumerAt(group, consumers.Number), default, StreamId.Last);
+                while (pending.MoveNext())
+                {
+                    _ = stream.TryGetPending(group, pending.Id, out var delivery);
+                    sink.SetPending(key, groups.Name, consumers.Name, pending.Id, delivery);
+                }
+            }
+
+            Release(key, groups.Name, ReleasedEntries.Of(ref stream, group), sink);
         }
     }
 
