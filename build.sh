@@ -59,19 +59,21 @@ install_packages() {
     quietly apt_install "$@" || die 69 "apt-get install $* failed (see above)"
 }
 
+# Steps of ./test.sh that run at once take turns here, because apt-get fails when another one is at work.
+apt_get() {
+    { flock 8 && as_root env DEBIAN_FRONTEND=noninteractive apt-get "$@" 8<&-; } 8<"$root/build.sh"
+}
+
 # The list of packages may be old or not there yet: then a second try with a new one.
 apt_install() {
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@" || {
-        as_root apt-get update &&
-            as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$@"
-    }
+    apt_get install -y --no-install-recommends "$@" || { apt_get update && apt_get install -y --no-install-recommends "$@"; }
 }
 
 # unpack_package package directory: for a package that would start a service. The libraries that it names are installed.
 unpack_package() (
     local libraries
     mkdir -p "$2" && cd "$2" && rm -f "$1"_*.deb || return
-    apt-get download "$1" || { as_root apt-get update && apt-get download "$1"; } || return
+    apt-get download "$1" || { apt_get update && apt-get download "$1"; } || return
     mapfile -t libraries < <(dpkg-deb --field "$1"_*.deb Depends | tr ',' '\n' | sed -n 's/^ *\(lib[^ (|]*\).*/\1/p')
     dpkg --status "${libraries[@]}" >/dev/null || apt_install "${libraries[@]}" || return
     dpkg --extract "$1"_*.deb .
