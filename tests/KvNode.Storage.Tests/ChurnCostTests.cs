@@ -99,6 +99,43 @@ public sealed class ChurnCostTests : IDisposable
         }
     }
 
+    /// <summary>The names differ only at their ends. Beyond 128 KiB they are cut, and walks pass them one by one.</summary>
+    [Theory]
+    [InlineData(2000, true, false)]
+    [InlineData(128 * 1024, true, false)]
+    [InlineData(128 * 1024, true, true)]
+    [InlineData((128 * 1024) + 1, false, false)]
+    [InlineData((128 * 1024) + 1, false, true)]
+    public void AStretchOfLongNamesHidesNoLiveOne(int nameBytes, bool isJumped, bool descending) => Write(view =>
+    {
+        const int Count = 100;
+        var prefix = new byte[nameBytes - Collection.PrefixBytes - Name(0).Length];
+        void Change(int number, bool isThere)
+        {
+            using var map = view.Map(Key);
+            _ = isThere ? map.Set([.. prefix, .. Name(number)], default) : map.Remove([.. prefix, .. Name(number)]);
+        }
+
+        for (var number = 0; number < Count; number++)
+        {
+            Change(number, isThere: true);
+            Change(number, isThere: number == 0);
+        }
+
+        Assert.Equal(Count, Steps(view, ofKeys: false, descending));
+        Assert.Equal(isJumped, Steps(view, ofKeys: false, descending) < DeadRun.StepsMin);
+        view.Database = 0;
+        Change(Count / 2, isThere: true);
+        using var items = new Collection(view, Key, TestLayouts.OfMaps.Tag).Scan(Collection.Member, new KeyRange { Descending = descending });
+        foreach (var number in descending ? (int[])[Count / 2, 0] : [0, Count / 2])
+        {
+            Assert.True(items.MoveNext());
+            Assert.True(items.Name.EndsWith(Name(number)));
+        }
+
+        Assert.False(items.MoveNext());
+    });
+
     [Fact]
     public void OnlyOneWalkPassesExpiredKeys()
     {
