@@ -149,10 +149,11 @@ public sealed class WalFaultTests
         var rig = new WalRig(new SimDisk(), WalRig.SmallSegments);
         rig.Open();
         rig.AppendEntry(new byte[100]);
+        rig.Disk.HoleFrom = 0;
+        _ = Assert.Throws<DiskFullException>(() => rig.AppendEntry(new byte[1000]));
         RefuseWrites(rig.Disk, static () => true);
-        _ = Assert.Throws<DiskFullException>(() => rig.AppendEntry(new byte[100]));
         _ = Assert.Throws<DiskFullException>(() => rig.Log!.Reserve(WalFormat.SectorBytes));
-        rig.Disk.Fault = null;
+        (rig.Disk.Fault, rig.Disk.HoleFrom) = (null, long.MaxValue);
         rig.Log!.Reserve(WalFormat.SectorBytes);
         rig.AppendEntry(new byte[100]);
         rig.Close();
