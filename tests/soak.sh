@@ -12,6 +12,8 @@
 #                     writes for all members of large collections: none is refused; takes its own time
 #   Archive.S3ServiceTests
 #                     an object of 9 GiB to SeaweedFS and back; takes its own time
+#   Archive.LongLogTests
+#                     a day's log from an S3 with 30 ms for each request: restored in two minutes and 256 MB; takes its own time
 #   SameAsRedis.SameAsRedisTests
 #                     random commands of each family: the same replies as from redis-server
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
@@ -37,7 +39,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -89,6 +91,7 @@ for class in $classes; do
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
         SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
+        Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;
         StockLuaTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
