@@ -32,7 +32,7 @@ internal static class ArchiveLimits
     public const int FetchesMax = 32;
 
     /// <summary>The objects that are fetched before their turn, as they are stored.</summary>
-    public const int ReadAheadBytesMax = 32 * MiB;
+    public const int ReadAheadBytesMax = 24 * MiB;
 
     public const int ReadAheadObjectsMax = 256;
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using KvNode.Archive.Stores;
 
@@ -13,6 +14,10 @@ internal sealed class ReadAhead : IObjectStore
     // A stack counts in full against a limit on the data segment.
     private const int StackBytes = 512 << 10;
 
+    private const int PieceBytes = 16 << 10;
+
+    // An array for each object would leave several times the window as garbage.
+    private readonly ConcurrentQueue<byte[]> _freePieces = new();
     private readonly object _gate = new();
     private readonly IObjectStore _store;
     private readonly IEnumerator<StoredObject> _planned;
@@ -23,6 +28,7 @@ internal sealed class ReadAhead : IObjectStore
     private bool _hasPlanned;
     private long _windowBytes;
     private int _threads;
+    private int _fetching;
     private bool _isDisposed;
 
     /// <param name="planned">In the order of the reads, with the sizes of a listing.</param>
@@ -34,9 +40,6 @@ internal sealed class ReadAhead : IObjectStore
         _planned = planned.Where(static item => item.Bytes <= ArchiveLimits.ReadAheadBytesMax).GetEnumerator();
         _hasPlanned = _planned.MoveNext();
     }
-
-    /// <summary>The requests that are under way at one time.</summary>
-    public int FetchesMax { get; init; } = ArchiveLimits.FetchesMax;
 
     public string Location => _store.Location;
 
@@ -109,7 +112,7 @@ internal sealed class ReadAhead : IObjectStore
             _waiting.Enqueue(fetch);
             _windowBytes += fetch.Item.Bytes;
             Monitor.Pulse(_gate);
-            if (_threads < FetchesMax)
+            if (_threads < Math.Min(ArchiveLimits.FetchesMax, _fetching + _waiting.Count))
             {
                 _threads++;
                 new Thread(FetchAll, StackBytes) { Name = "archive-fetch", IsBackground = true }.Start();
@@ -140,18 +143,24 @@ internal sealed class ReadAhead : IObjectStore
 
                 _ = Monitor.Wait(_gate);
             }
+
+            _fetching++;
         }
 
         try
         {
             using var source = _store.Open(fetch.Item.Name);
-            var bytes = GC.AllocateUninitializedArray<byte>((int)fetch.Item.Bytes + 1);
-            var count = source.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            fetch.Content = count < bytes.Length ? new MemoryStream(bytes, 0, count, writable: false) : null;
+            var content = new Pieces(_freePieces);
+            fetch.Content = content.TryFill(source, fetch.Item.Bytes) ? content : null;
         }
         catch (Exception e)
         {
             fetch.Failure = ExceptionDispatchInfo.Capture(e);
+        }
+
+        lock (_gate)
+        {
+            _fetching--;
         }
 
         fetch.Done.SetResult();
@@ -165,8 +174,47 @@ internal sealed class ReadAhead : IObjectStore
         public TaskCompletionSource Done { get; } = new();
 
         /// <summary>Null after a failure, and for an object that has grown since the listing.</summary>
-        public MemoryStream? Content { get; set; }
+        public Pieces? Content { get; set; }
 
         public ExceptionDispatchInfo? Failure { get; set; }
+    }
+
+    /// <summary>The bytes of one object. Each piece is free again once it is read.</summary>
+    private sealed class Pieces(ConcurrentQueue<byte[]> free) : InputStream
+    {
+        private readonly Queue<(byte[] Bytes, int Count)> _pieces = new();
+        private int _offset;
+
+        /// <returns>False: the source has more.</returns>
+        public bool TryFill(Stream source, long bytesMax)
+        {
+            for (var count = PieceBytes; count == PieceBytes && bytesMax >= 0; bytesMax -= count)
+            {
+                var piece = free.TryDequeue(out var used) ? used : new byte[PieceBytes];
+                count = source.ReadAtLeast(piece, PieceBytes, throwOnEndOfStream: false);
+                _pieces.Enqueue((piece, count));
+            }
+
+            return bytesMax >= 0;
+        }
+
+        public override int Read(Span<byte> buffer)
+        {
+            if (!_pieces.TryPeek(out var piece))
+            {
+                return 0;
+            }
+
+            var count = Math.Min(buffer.Length, piece.Count - _offset);
+            piece.Bytes.AsSpan(_offset, count).CopyTo(buffer);
+            _offset += count;
+            if (_offset == piece.Count)
+            {
+                free.Enqueue(_pieces.Dequeue().Bytes);
+                _offset = 0;
+            }
+
+            return count;
+        }
     }
 }

@@ -74,14 +74,18 @@ public sealed class LongLogTests : IDisposable
     private string Run(params string[] arguments)
     {
         var clock = Stopwatch.StartNew();
-        using var tool = new ChildProcess(new ChildStart
+        using var tool = new ChildProcess(new ChildStart { Program = Repository.NodeBinary, Arguments = arguments, Environment = _s3.Environment() });
+        var peak = 0L;
+
+        // The read fails once the process has ended.
+        while (clock.Elapsed < TimeSpan.FromMinutes(2) && Record.Exception(() => peak = Math.Max(peak, tool.PrivateMemoryBytes)) is null)
         {
-            Program = "sh",
-            Arguments = ["-c", "ulimit -d 262144; exec \"$@\"", "sh", Repository.NodeBinary, .. arguments],
-            Environment = _s3.Environment(),
-        });
-        Assert.True(tool.WaitForExit(TimeSpan.FromMinutes(2)) == 0, tool.ErrorText);
-        TestContext.Current.TestOutputHelper?.WriteLine($"{arguments[0]}: {clock.Elapsed.TotalSeconds:F1} s");
+            Thread.Sleep(10);
+        }
+
+        Assert.True(tool.WaitForExit(TimeSpan.FromSeconds(1)) == 0, tool.ErrorText);
+        TestContext.Current.TestOutputHelper?.WriteLine($"{arguments[0]}: {clock.Elapsed.TotalSeconds:F1} s, {peak >> 20} MiB");
+        Assert.InRange(peak, 1, 256_000_000);
         return tool.OutputText + tool.ErrorText;
     }
 }

@@ -49,8 +49,7 @@ public sealed class ReadAheadTests : IDisposable
         using var ahead = new ReadAhead(_store, plan);
         foreach (var item in plan)
         {
-            using var source = ahead.Open(item.Name);
-            Assert.Equal(bytes, source.Length);
+            Assert.True(Read(ahead, item.Name).AsSpan().SequenceEqual(_store.Model.Objects[item.Name]));
             Assert.True(SpinWait.SpinUntil(() => _store.Opened.Count >= Math.Min(plan.Count, turn + heldMax), Patience));
             _ = Interlocked.Increment(ref turn);
         }
@@ -72,15 +71,36 @@ public sealed class ReadAheadTests : IDisposable
             _ => 0,
         };
         using var ahead = new ReadAhead(_store, plan);
-        Assert.Equal(10, ahead.Open("1").Length);
+        Assert.Equal(10, Read(ahead, "1").Length);
         _ = Assert.Throws<FileNotFoundException>(() => ahead.Open("2"));
         _ = Assert.Throws<InvalidDataException>(() => ahead.Open("3"));
-        Assert.Equal([20, 10, 10], new[] { "4", "0", "5" }.Select(name => ahead.Open(name).Length));
+        Assert.Equal([20, 10, 10], new[] { "4", "0", "5" }.Select(name => Read(ahead, name).Length));
+    }
+
+    [Fact]
+    public void ItReusesItsMemory()
+    {
+        const int Bytes = 4 << 20;
+        var plan = Plan(100, Bytes);
+        var allocated = new ConcurrentDictionary<int, long>();
+        _store.BeforeOpen = _ => allocated[Environment.CurrentManagedThreadId] = GC.GetAllocatedBytesForCurrentThread();
+        using var ahead = new ReadAhead(_store, plan);
+        plan.ForEach(item => ahead.Open(item.Name).CopyTo(Stream.Null));
+        Assert.InRange(allocated.Values.Sum(), 1, ArchiveLimits.ReadAheadBytesMax + Bytes);
+    }
+
+    private static byte[] Read(ReadAhead ahead, string name)
+    {
+        using var read = new MemoryStream();
+        using var source = ahead.Open(name);
+        source.CopyTo(read);
+        return read.ToArray();
     }
 
     private List<StoredObject> Plan(int count, int bytes)
     {
         var content = new byte[bytes];
+        new Random(bytes).NextBytes(content);
         var plan = Enumerable.Range(0, count).Select(i => new StoredObject($"{i}", bytes)).ToList();
         plan.ForEach(item => _store.Model.Objects[item.Name] = content);
         return plan;
