@@ -12,6 +12,9 @@ public sealed record StoreStatus
 
     /// <summary>Bytes in the write buffer, not yet flushed.</summary>
     public required long BufferBytes { get; init; }
+
+    /// <summary>The part of these that is in files, because a batch was too large for memory.</summary>
+    public long SpilledBytes { get; init; }
     public required long BufferKeys { get; init; }
 
     /// <summary>Bytes of data.mdb.</summary>

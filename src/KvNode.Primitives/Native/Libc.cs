@@ -134,7 +134,7 @@ public static unsafe class Libc
 
     /// <summary>Fresh zeroed memory straight from the kernel, so that giving it back really shrinks the process. Large memory is in huge
     /// pages where the system has them: random access to it is faster, and it costs fewer page faults.</summary>
-    /// <exception cref="Win32Exception">The kernel refused.</exception>
+    /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>
     public static byte* MapMemory(nuint bytes)
     {
         if (bytes < HugePageBytes)
@@ -163,7 +163,7 @@ public static unsafe class Libc
     }
 
     /// <summary>Puts fresh zeroed memory in the place of a mapping.</summary>
-    /// <exception cref="Win32Exception">The kernel refused.</exception>
+    /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>
     public static void ReplaceByMemory(byte* start, nuint bytes) => _ = Map(bytes, start);
 
     /// <summary>Removes the page table entries of a part of a mapped file. The pages stay in the cache, so an error changes nothing.</summary>
@@ -181,10 +181,16 @@ public static unsafe class Libc
         }
     }
 
+    internal static byte* TryMap(nuint bytes, int flags, int fd, long offset, byte* at = null)
+    {
+        var memory = MmapPointer(at, bytes, PROT_READ | PROT_WRITE, flags, fd, offset);
+        return (nint)memory == -1 ? null : (byte*)memory;
+    }
+
     private static byte* Map(nuint bytes, byte* at = null)
     {
-        var memory = MmapPointer(at, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), -1, 0);
-        return (nint)memory == -1 ? throw new Win32Exception(*ErrnoPointer(), $"mmap of {bytes} bytes failed") : (byte*)memory;
+        var memory = TryMap(bytes, MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), fd: -1, offset: 0, at);
+        return memory is null ? throw new InsufficientMemoryException($"mmap of {bytes} bytes failed: {new Win32Exception(*ErrnoPointer()).Message}") : memory;
     }
 
     private static nuint RoundUp(nuint value, nuint unit) => (value + unit - 1) / unit * unit;

@@ -63,7 +63,8 @@ public sealed unsafe class KeySorterTests
 
     private static void CheckSort(byte[][] keys)
     {
-        using var arena = new Arena();
+        using var memory = new Native.SpillingMemory(spill: null);
+        var arena = new Arena(memory);
         var pointers = new nint[keys.Length];
         for (var i = 0; i < keys.Length; i++)
         {

@@ -16,7 +16,7 @@ internal sealed unsafe class NativeBuffer : IDisposable
     private int _capacity;
 
     /// <summary>The first bytes of the buffer; what they contain is left over from the last use.</summary>
-    /// <exception cref="System.ComponentModel.Win32Exception">The kernel has no memory for it.</exception>
+    /// <exception cref="InsufficientMemoryException">The kernel has no memory for it.</exception>
     public Span<byte> Take(int bytes)
     {
         if (bytes > _capacity)

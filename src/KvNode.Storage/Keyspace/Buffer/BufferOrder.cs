@@ -162,6 +162,9 @@ internal sealed unsafe class KeyLog(Arena arena)
         Volatile.Write(ref _count, _count + 1);
     }
 
+    /// <summary>Begins again, with the same chunks. Only for a log that no other thread reads.</summary>
+    public void Clear() => _count = 0;
+
     /// <summary>Copies the keys from one position to another.</summary>
     public void CopyTo(Span<nint> target, int from)
     {
@@ -183,6 +186,9 @@ internal sealed unsafe class KeyLog(Arena arena)
             Volatile.Write(ref _chunks, larger);
         }
 
-        _chunks[chunk] = (nint)arena.Allocate(ChunkKeys * sizeof(nint));
+        if (_chunks[chunk] == 0)
+        {
+            _chunks[chunk] = (nint)arena.Allocate(ChunkKeys * sizeof(nint));
+        }
     }
 }

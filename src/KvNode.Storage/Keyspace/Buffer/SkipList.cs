@@ -28,14 +28,7 @@ internal static unsafe class SkipList
     public static void Insert(BufferKey* list, BufferKey* key)
     {
         var before = stackalloc nint[HeightMax];
-        var bytes = BufferKey.Bytes(key);
-        var at = list;
-        for (var level = HeightMax - 1; level >= 0; level--)
-        {
-            at = LastBefore(at, level, bytes);
-            before[level] = (nint)at;
-        }
-
+        FindBefore(before, list, BufferKey.Bytes(key));
         LinkBehind(before, list, key);
     }
 
@@ -43,7 +36,7 @@ internal static unsafe class SkipList
     public static void InsertAll(BufferKey* list, ReadOnlySpan<nint> keys)
     {
         var before = stackalloc nint[HeightMax];
-        new Span<nint>(before, HeightMax).Fill((nint)list);
+        FindBefore(before, list, BufferKey.Bytes((BufferKey*)keys[0]));
         foreach (var address in keys)
         {
             var key = (BufferKey*)address;
@@ -149,6 +142,17 @@ internal static unsafe class SkipList
         }
 
         return at == list ? null : at;
+    }
+
+    /// <param name="before">Gets for each level the last key that is before these bytes.</param>
+    private static void FindBefore(nint* before, BufferKey* list, ReadOnlySpan<byte> bytes)
+    {
+        var at = list;
+        for (var level = HeightMax - 1; level >= 0; level--)
+        {
+            at = LastBefore(at, level, bytes);
+            before[level] = (nint)at;
+        }
     }
 
     /// <param name="before">For each of the key's levels, the key that stands before it.</param>

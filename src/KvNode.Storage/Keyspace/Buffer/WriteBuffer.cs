@@ -24,9 +24,7 @@ internal enum BufferLookup
 /// <remarks>
 /// <para>One thread writes; any thread that holds a reference reads, without a lock. Every write carries a sequence
 /// number; a reader sees the writes up to the number it names and so a batch whole or not at all.</para>
-/// <para>A hash table leads to the keys of all tables. A slot is 8 bytes: 16 bits of the hash, 48 bits of address, so nearly
-/// every probe that is not a hit ends within the table's cache line. All memory comes from an arena and goes back to the
-/// kernel when the last reference is released.</para>
+/// <para>A <see cref="BufferTable"/> leads to the keys of all tables. All memory goes back to the kernel when the last reference is released.</para>
 /// <para>User keys are in order by sorted runs (<see cref="BufferOrder"/>), which are cheap to fill. The items of each
 /// collection have a skip list of their own, which is cheap to seek in.</para>
 /// </remarks>
@@ -34,10 +32,7 @@ internal enum BufferLookup
 internal sealed unsafe class WriteBuffer
 #pragma warning restore CA1001
 {
-    private const int TagShift = 48;
-    private const ulong AddressMask = (1UL << TagShift) - 1;
     private const int InitialSlots = 4096;
-    private const int SlotsAhead = 32;
 
     // A node of the sorted set, and the head of an array.
     private const int ExpiringKeyBytes = 80;
@@ -49,13 +44,14 @@ internal sealed unsafe class WriteBuffer
     // After so many keys the remaining lists wait for the next batch.
     private const int SweptKeysMax = 64 * 1024;
 
-    // A longer list of marked keys is not kept for the next mark.
-    private const int MarkedKeptMax = 128 * 1024;
+    // A fill indexes its items when it has so many, so its lists stay short.
+    private const int FilledMax = 512 * 1024;
 
     // Each lookup that finds its key asks all range tombstones, so a buffer with so many is flushed early.
     private const int RangesUntilFlush = 4;
 
-    private readonly Arena _arena = new();
+    private readonly SpillingMemory _memory;
+    private readonly Arena _arena;
     private readonly BufferOrder _order;
 
     // User keys that a write may have added to the keys there are, or taken from them; some more than once.
@@ -67,10 +63,8 @@ internal sealed unsafe class WriteBuffer
     private long _earliestExpiry = long.MaxValue;
     private long _stepsLost;
     private RangeTombstone[] _ranges = [];
-
-    // Outgrown tables stay until the end: a reader may still be probing one. Together they are no larger than the last.
-    private readonly List<Table> _outgrown = [];
-    private Table _table;
+    private RangeTombstone[] _itemRanges = [];
+    private BufferTable _table;
     private int _references = 1;
     private long _tableBytes;
     private long _expiringBytes;
@@ -78,13 +72,13 @@ internal sealed unsafe class WriteBuffer
     // Heights in the skip lists. Nobody can know them, and so choose keys that make a list slow.
     private uint _random = (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
 
-    // Keys written since Mark, so that UndoTo finds them; null when there is no mark.
-    private List<nint>? _marked;
+    // Keys written since Mark, so that UndoTo finds them.
+    private readonly KeyLog _marked;
+    private bool _isMarked;
 
     // The new items since BeginFill, which are neither in the hash table nor in a skip list yet.
     private List<nint>? _filled;
     private bool _isFilling;
-    private List<nint> _spareMarked = [];
 
     // The sequence number of the newest mark; 0 without one.
     private ulong _markedAt;
@@ -92,8 +86,11 @@ internal sealed unsafe class WriteBuffer
     /// <param name="firstCollectionId">Collections with this id or a later one are born in this buffer.</param>
     /// <param name="firstSequence">All writes have greater sequence numbers.</param>
     /// <param name="afterIndex">All writes are of later entries, and the layers below hold everything up to this one.</param>
-    public WriteBuffer(ulong firstCollectionId = Layout.FirstId, ulong firstSequence = 0, ulong afterIndex = 0)
+    public WriteBuffer(ulong firstCollectionId = Layout.FirstId, ulong firstSequence = 0, ulong afterIndex = 0, MemorySpill? spill = null)
     {
+        _memory = new SpillingMemory(spill);
+        _arena = new Arena(_memory);
+        _marked = new KeyLog(_arena);
         AfterIndex = afterIndex;
         FirstCollectionId = firstCollectionId;
         FirstSequence = firstSequence;
@@ -102,7 +99,7 @@ internal sealed unsafe class WriteBuffer
         _addedItems = new KeyLog(_arena);
         DeadKeys = new DeadStretches(_changes);
         DeadItems = new DeadStretches(_addedItems);
-        _table = new Table(InitialSlots);
+        _table = new BufferTable(_memory, InitialSlots);
         _tableBytes = InitialSlots * sizeof(ulong);
     }
 
@@ -137,11 +134,17 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Memory held, in bytes.</summary>
     public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes) + Volatile.Read(ref _expiringBytes);
 
-    /// <summary>The range tombstones, oldest first. A view ignores those after its sequence number. Any thread.</summary>
+    /// <inheritdoc cref="SpillingMemory.SpilledBytes"/>
+    public long SpilledBytes => _memory.SpilledBytes;
+
+    /// <summary>The range tombstones of user keys, oldest first. A view ignores those after its sequence number. Any thread.</summary>
     public RangeTombstone[] Ranges => Volatile.Read(ref _ranges);
 
+    /// <summary>The same for items.</summary>
+    public RangeTombstone[] ItemRanges => Volatile.Read(ref _itemRanges);
+
     /// <summary>Walks over deleted items have taken more time than the flush that removes these, or range tombstones slow the lookups.</summary>
-    public bool IsWornOut => Ranges.Length >= RangesUntilFlush
+    public bool IsWornOut => Ranges.Length + ItemRanges.Length >= RangesUntilFlush
         || (Volatile.Read(ref _stepsLost) is > StepsLostMin and var lost && lost > StepsLostMin + StepsLostPerByte * Bytes);
 
     /// <summary>Different user keys of all tables, deleted ones included.</summary>
@@ -200,8 +203,12 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
-    /// <summary>Notes that all keys of a pattern are gone. Writer only.</summary>
-    public void DeleteRange(RangeTombstone range) => Volatile.Write(ref _ranges, [.. _ranges, range]);
+    /// <summary>Notes that all keys of a pattern are gone, or a run of items. Writer only.</summary>
+    public void DeleteRange(RangeTombstone range)
+    {
+        ref var ranges = ref range.Table == Tables.Items ? ref _itemRanges : ref _ranges;
+        Volatile.Write(ref ranges, [.. ranges, range]);
+    }
 
     /// <summary>Stores an item of a collection. Writer only.</summary>
     /// <param name="isNew">The collection has no item of this name.</param>
@@ -209,7 +216,9 @@ internal sealed unsafe class WriteBuffer
     {
         Put(sequence, Tables.Items, name, KeyHash.Of(Tables.Items, name), value);
         var key = _pendingKey;
-        if (_isPendingNew && isNew)
+
+        // A lower layer may have an item that a range tombstone hides, and that tombstone may be taken back.
+        if (_isPendingNew && isNew && _itemRanges.Length == 0)
         {
             key->Place = ItemPlace.Fresh;
         }
@@ -223,6 +232,11 @@ internal sealed unsafe class WriteBuffer
         {
             _addedItems.Add(key);
         }
+
+        if (_filled?.Count >= FilledMax)
+        {
+            IndexFilled();
+        }
     }
 
     /// <inheritdoc cref="WriteView.Fill"/>
@@ -230,8 +244,14 @@ internal sealed unsafe class WriteBuffer
 
     public void EndFill()
     {
+        _isFilling = false;
+        IndexFilled();
+    }
+
+    private void IndexFilled()
+    {
         var keys = CollectionsMarshal.AsSpan(_filled);
-        (_filled, _isFilling) = (null, false);
+        _filled = null;
         if (keys.IsEmpty)
         {
             return;
@@ -382,32 +402,26 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>. Writer only.</summary>
-    public void Mark(ulong sequence) => (_marked, _markedAt) = (_marked ?? _spareMarked, sequence);
+    public void Mark(ulong sequence) => (_isMarked, _markedAt) = (true, sequence);
 
     /// <summary>The writes so far stay. Writer only.</summary>
     public void Unmark()
     {
-        if (_marked is not null)
+        if (_isMarked)
         {
             _marked.Clear();
-            _spareMarked = _marked.Capacity > MarkedKeptMax ? [] : _marked;
-            (_marked, _markedAt) = (null, 0);
+            (_isMarked, _markedAt) = (false, 0);
         }
     }
 
     /// <summary>Takes back the writes after a sequence number. There is a mark, and no reader sees them yet.</summary>
     public void UndoTo(ulong sequence)
     {
-        while (_ranges is [.. var earlier, var last] && last.Sequence > sequence)
+        UndoRanges(ref _ranges, DeadKeys, sequence);
+        UndoRanges(ref _itemRanges, DeadItems, sequence);
+        for (var i = 0; i < _marked.Count; i++)
         {
-            // Its keys are back, and no log names them.
-            Volatile.Write(ref _ranges, earlier);
-            DeadKeys.Forget();
-        }
-
-        foreach (var marked in _marked!)
-        {
-            var key = (BufferKey*)marked;
+            var key = _marked[i];
             var version = (nint)BufferKey.VisibleAt(key, sequence);
             if (version != key->Newest)
             {
@@ -458,13 +472,17 @@ internal sealed unsafe class WriteBuffer
         Invariant.Check(left >= 0, "a buffer is released as often as it was referenced");
         if (left == 0)
         {
-            foreach (var table in _outgrown)
-            {
-                table.Free();
-            }
+            _memory.Dispose();
+        }
+    }
 
-            _table.Free();
-            _arena.Dispose();
+    private static void UndoRanges(ref RangeTombstone[] ranges, DeadStretches dead, ulong sequence)
+    {
+        while (ranges is [.. var earlier, var last] && last.Sequence > sequence)
+        {
+            // Its keys are back, and no log names them.
+            Volatile.Write(ref ranges, earlier);
+            dead.Forget();
         }
     }
 
@@ -539,7 +557,11 @@ internal sealed unsafe class WriteBuffer
     private void Publish()
     {
         Volatile.Write(ref _pendingKey->Newest, (nint)_pendingVersion);
-        _marked?.Add((nint)_pendingKey);
+        if (_isMarked)
+        {
+            _marked.Add(_pendingKey);
+        }
+
         if (!_isPendingNew)
         {
             return;
@@ -565,21 +587,23 @@ internal sealed unsafe class WriteBuffer
 
     private void Insert(ulong* slot, ulong hash, BufferKey* key)
     {
-        Volatile.Write(ref *slot, Table.Slot(hash, key));
+        Volatile.Write(ref *slot, BufferTable.Slot(hash, key));
         _table.Count++;
         if (_table.Count > _table.Capacity / 2)
         {
-            Grow();
+            // Outgrown tables stay until the end. Together they are no larger than the last.
+            Volatile.Write(ref _table, _table.Doubled());
+            Volatile.Write(ref _tableBytes, _tableBytes + (_table.Capacity * (long)sizeof(ulong)));
         }
     }
 
     // Each slot is a cache miss, so the slots of several items are fetched together.
     private void InsertAll(ReadOnlySpan<nint> items)
     {
-        Span<ulong> hashes = stackalloc ulong[SlotsAhead];
+        Span<ulong> hashes = stackalloc ulong[BufferTable.SlotsAhead];
         for (; !items.IsEmpty; items = items[hashes.Length..])
         {
-            hashes = hashes[..Math.Min(items.Length, SlotsAhead)];
+            hashes = hashes[..Math.Min(items.Length, BufferTable.SlotsAhead)];
             for (var i = 0; i < hashes.Length; i++)
             {
                 hashes[i] = KeyHash.Of(Tables.Items, BufferKey.Bytes((BufferKey*)items[i]));
@@ -615,92 +639,5 @@ internal sealed unsafe class WriteBuffer
         }
 
         return found;
-    }
-
-    private void Grow()
-    {
-        var old = _table;
-        var larger = new Table(old.Capacity * 2);
-        for (var i = 0; i < old.Capacity; i++)
-        {
-            if (i + SlotsAhead < old.Capacity && old.Slots[i + SlotsAhead] is var ahead and not 0)
-            {
-                CacheLine.Prefetch((void*)(ahead & AddressMask));
-            }
-
-            var slot = old.Slots[i];
-            if (slot != 0)
-            {
-                var key = (BufferKey*)(slot & AddressMask);
-                larger.Insert(KeyHash.Of(key->Table, BufferKey.Bytes(key)), slot);
-            }
-        }
-
-        larger.Count = old.Count;
-        _outgrown.Add(old);
-        Volatile.Write(ref _table, larger);
-        Volatile.Write(ref _tableBytes, _tableBytes + larger.Capacity * (long)sizeof(ulong));
-    }
-
-    /// <summary>Open addressing with linear probing, at most half full; 0 is an empty slot.</summary>
-    private sealed class Table(int capacity)
-    {
-        private readonly uint _mask = (uint)capacity - 1;
-
-        public ulong* Slots { get; } = (ulong*)Libc.MapMemory((nuint)capacity * sizeof(ulong));
-
-        public int Capacity { get; } = capacity;
-
-        public int Count { get; set; }
-
-        [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        public static ulong Slot(ulong hash, BufferKey* key) => (hash & ~AddressMask) | (ulong)key;
-
-        /// <summary>The key, or null and the empty slot where it belongs.</summary>
-        [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        public BufferKey* Find(byte table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty)
-        {
-            for (var i = (uint)hash & _mask; ; i = (i + 1) & _mask)
-            {
-                var slot = Volatile.Read(ref Slots[i]);
-                if (slot == 0)
-                {
-                    empty = &Slots[i];
-                    return null;
-                }
-
-                if (((slot ^ hash) & ~AddressMask) == 0)
-                {
-                    var candidate = (BufferKey*)(slot & AddressMask);
-                    if (candidate->Table == table && BufferKey.Bytes(candidate).SequenceEqual(key))
-                    {
-                        empty = null;
-                        return candidate;
-                    }
-                }
-            }
-        }
-
-        public ulong* FirstSlot(ulong hash) => &Slots[(uint)hash & _mask];
-
-        /// <summary>The key in the first slot if it may be the one with this hash, as it nearly always is; else null.</summary>
-        public BufferKey* FirstKey(ulong hash)
-        {
-            var slot = *FirstSlot(hash);
-            return slot != 0 && ((slot ^ hash) & ~AddressMask) == 0 ? (BufferKey*)(slot & AddressMask) : null;
-        }
-
-        public void Insert(ulong hash, ulong slot)
-        {
-            var i = (uint)hash & _mask;
-            while (Slots[i] != 0)
-            {
-                i = (i + 1) & _mask;
-            }
-
-            Slots[i] = slot;
-        }
-
-        public void Free() => Libc.UnmapMemory((byte*)Slots, (nuint)Capacity * sizeof(ulong));
     }
 }

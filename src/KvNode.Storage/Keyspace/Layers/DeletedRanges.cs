@@ -9,10 +9,25 @@ internal readonly struct DeletedRanges
     private readonly ArraySegment<RangeTombstone> _top;
 
     /// <summary>Takes the tombstones after one sequence number, up to another.</summary>
-    public DeletedRanges(WriteBuffer? flushing, WriteBuffer top, ulong after, ulong upTo) =>
-        (_flushing, _top) = (Between(flushing?.Ranges ?? [], after, upTo), Between(top.Ranges, after, upTo));
+    public DeletedRanges(RangeTombstone[]? flushing, RangeTombstone[] top, ulong after, ulong upTo) =>
+        (_flushing, _top) = (Between(flushing ?? [], after, upTo), Between(top, after, upTo));
 
     public int Count => _flushing.Count + _top.Count;
+
+    /// <summary>They have deleted so many records together.</summary>
+    public long Keys
+    {
+        get
+        {
+            var keys = 0L;
+            for (var i = 0; i < Count; i++)
+            {
+                keys += this[i].Keys;
+            }
+
+            return keys;
+        }
+    }
 
     public RangeTombstone this[int index] => index < _flushing.Count ? _flushing[index] : _top[index - _flushing.Count];
 
@@ -30,13 +45,27 @@ internal readonly struct DeletedRanges
 
     public bool Matches(byte table, ReadOnlySpan<byte> key) => IndexOf(table, key) < Count;
 
+    /// <summary>One of them is of this collection's items.</summary>
+    public bool HasItemsOf(ulong collectionId)
+    {
+        for (var i = 0; i < Count; i++)
+        {
+            if (this[i] is ItemTombstone items && items.CollectionId == collectionId)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>The first one that deletes a value; null if none does.</summary>
-    /// <inheritdoc cref="RangeTombstone.Deletes"/>
+    /// <param name="written">The value's sequence number; 0 for one on disk.</param>
     public RangeTombstone? FindDeleting(byte table, ReadOnlySpan<byte> key, ulong written, ReadOnlySpan<byte> stored)
     {
         for (var i = 0; i < Count; i++)
         {
-            if (this[i] is var range && range.Deletes(written, stored) && range.Matches(table, key))
+            if (this[i] is var range && written < range.Sequence && range.Matches(table, key) && range.Deletes(key, stored))
             {
                 return range;
             }

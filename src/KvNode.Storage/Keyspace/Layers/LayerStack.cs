@@ -12,8 +12,9 @@ internal sealed class LayerStack
     private Layers _layers = null!;
     private int _addedItems;
 
-    // False: no buffer has a range tombstone that this stack sees.
+    // False: no buffer has a range tombstone of user keys, or of items, that this stack sees.
     private bool _hasRanges;
+    private bool _hasItemRanges;
 
     /// <summary>The layer that takes the writes.</summary>
     public WriteBuffer Top => _layers.Active;
@@ -90,6 +91,7 @@ internal sealed class LayerStack
         Changes = state.Changes;
         _addedItems = state.AddedItems;
         _hasRanges = layers.Active.Ranges.Length > 0 || layers.Sealed?.Ranges.Length > 0;
+        _hasItemRanges = layers.Active.ItemRanges.Length > 0 || layers.Sealed?.ItemRanges.Length > 0;
         IsPublished = !isWriter;
         DeletedItemsMax = int.MaxValue;
     }
@@ -112,7 +114,7 @@ internal sealed class LayerStack
         var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.TryGetStored(table, key, hash, out stored) : found == BufferLookup.Value)
-            && !(_hasRanges && IsInDeletedRange(table, key, hash, sequence, stored));
+            && !(_hasRanges && IsInDeletedRange(RangesBetween(0, sequence), table, key, hash, sequence, stored));
     }
 
     /// <summary>As <see cref="TryGetKey(byte, ReadOnlySpan{byte}, out ReadOnlySpan{byte})"/>, but a key on a cold page is not found.</summary>
@@ -121,24 +123,55 @@ internal sealed class LayerStack
         var hash = KeyHash.Of(table, key);
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value)
-            && !(_hasRanges && IsInDeletedRange(table, key, hash, Sequence, stored));
+            && !(_hasRanges && IsInDeletedRange(RangesBetween(0, Sequence), table, key, hash, Sequence, stored));
     }
 
     /// <inheritdoc cref="WriteBuffer.DeleteRange"/>
     public void DeleteRange(RangeTombstone range)
     {
         Top.DeleteRange(range);
-        _hasRanges = true;
+        _hasRanges |= range.Table != Tables.Items;
+        _hasItemRanges |= range.Table == Tables.Items;
     }
 
-    /// <summary>The range tombstones after one sequence number, up to another.</summary>
-    public DeletedRanges RangesBetween(ulong after, ulong upTo) => _hasRanges ? new DeletedRanges(Flushing, Top, after, upTo) : default;
+    /// <summary>The range tombstones of user keys after one sequence number, up to another.</summary>
+    public DeletedRanges RangesBetween(ulong after, ulong upTo) => _hasRanges ? new DeletedRanges(Flushing?.Ranges, Top.Ranges, after, upTo) : default;
 
     /// <summary>The collection is older than the buffers.</summary>
     public bool MayBeOnDisk(ulong collectionId) => collectionId < (_layers.Sealed ?? Top).FirstCollectionId;
 
     /// <summary>An item of a collection. The span lives until the stack is closed.</summary>
-    public bool TryGetItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
+    public bool TryGetItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value) =>
+        TryFindItem(collectionId, name, hash, out value) && !(_hasItemRanges && IsInDeletedRange(ItemRanges, Tables.Items, name, hash, Sequence, value));
+
+    /// <summary>Walks the user keys of a table.</summary>
+    /// <param name="clockMs">Keys that expire by this time are not live.</param>
+    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs)
+    {
+        // The buffer logs the changes of the databases only.
+        var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
+        return ScanKeys(table, range, Sequence, new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending));
+    }
+
+    /// <summary>The same as of an earlier moment, which these layers still show.</summary>
+    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs, ulong sequence) =>
+        ScanKeys(table, range, sequence, new DeadRun(stretches: null, table, new WalkMoment(sequence, Logged: 0, clockMs), range.Descending));
+
+    /// <summary>Walks items of a collection.</summary>
+    public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
+    {
+        var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
+        var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
+        return new MergedCursor(this, Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
+            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending))
+        {
+            Ranges = _hasItemRanges && ItemRanges.HasItemsOf(collectionId) ? new MergedCursor.RangeView(Tables.Items, ItemRanges, Top.FirstSequence) : null,
+        };
+    }
+
+    private DeletedRanges ItemRanges => new(Flushing?.ItemRanges, Top.ItemRanges, after: 0, Sequence);
+
+    private bool TryFindItem(ulong collectionId, scoped ReadOnlySpan<byte> name, ulong hash, out ReadOnlySpan<byte> value)
     {
         var found = Top.TryGet(Sequence, Tables.Items, name, hash, out value);
 
@@ -160,38 +193,15 @@ internal sealed class LayerStack
         return Disk.TryGetStored(Tables.Items, name, hash, out value);
     }
 
-    /// <summary>Walks the user keys of a table.</summary>
-    /// <param name="clockMs">Keys that expire by this time are not live.</param>
-    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs)
-    {
-        // The buffer logs the changes of the databases only.
-        var moment = new WalkMoment(Sequence, IsPublished ? Changes : Top.Changes, clockMs);
-        return ScanKeys(table, range, Sequence, new DeadRun(table < Tables.KeyTables ? Top.DeadKeys : null, table, moment, range.Descending));
-    }
-
-    /// <summary>The same as of an earlier moment, which these layers still show.</summary>
-    public MergedCursor ScanKeys(byte table, in KeyRange range, long clockMs, ulong sequence) =>
-        ScanKeys(table, range, sequence, new DeadRun(stretches: null, table, new WalkMoment(sequence, Logged: 0, clockMs), range.Descending));
-
-    /// <summary>Walks items of a collection.</summary>
-    public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
-    {
-        var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
-        var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
-        return new MergedCursor(this, Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
-            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending));
-    }
-
     private MergedCursor ScanKeys(byte table, in KeyRange range, ulong sequence, in DeadRun dead) =>
         new(this, Top.OpenCursor(sequence, table), Flushing?.OpenCursor(sequence, table), Disk.OpenCursor(table), range, dead)
         {
-            Ranges = _hasRanges ? new MergedCursor.RangeView(RangesBetween(0, sequence), Top.FirstSequence) : null,
+            Ranges = _hasRanges ? new MergedCursor.RangeView(table, RangesBetween(0, sequence), Top.FirstSequence) : null,
         };
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private bool IsInDeletedRange(byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, ReadOnlySpan<byte> stored)
+    private bool IsInDeletedRange(in DeletedRanges ranges, byte table, ReadOnlySpan<byte> key, ulong hash, ulong sequence, ReadOnlySpan<byte> stored)
     {
-        var ranges = RangesBetween(0, sequence);
         if (!ranges.Matches(table, key))
         {
             return false;

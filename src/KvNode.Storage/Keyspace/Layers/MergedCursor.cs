@@ -38,7 +38,7 @@ internal sealed class MergedCursor(
         Disk,
     }
 
-    /// <summary>Null: there are no range tombstones. Only for a walk over user keys.</summary>
+    /// <summary>Null: there are no range tombstones.</summary>
     public RangeView? Ranges { get; init; }
 
     /// <summary>A short record of the disk is verified with its key.</summary>
@@ -100,7 +100,7 @@ internal sealed class MergedCursor(
         if (Ranges is not null && isFound && !IsTombstone)
         {
             var written = _current == Layer.Top ? _top!.Sequence : _current == Layer.Flushing ? _flushing!.Sequence : 0;
-            _deletedBy = Ranges.Tombstones.FindDeleting(_disk!.Table, KeyOf(_current), written, StoredHead);
+            _deletedBy = Ranges.Tombstones.FindDeleting(Ranges.Table, KeyOf(_current), written, StoredHead);
         }
 
         if (isFound && IsTombstone)
@@ -161,7 +161,8 @@ internal sealed class MergedCursor(
         {
             JumpTo(target);
         }
-        else if (deletedBy is { IsSolid: true } && (_current == Layer.Disk || (_current == Layer.Flushing && deletedBy.Sequence > Ranges!.TopAfter)))
+        else if (deletedBy is not null && deletedBy.IsSolidAt(KeyOf(_current))
+            && (_current == Layer.Disk || (_current == Layer.Flushing && deletedBy.Sequence > Ranges!.TopAfter)))
         {
             // The layers below a tombstone have no live key in its range. Its own buffer may have later writes there.
             var deleted = deletedBy.Range;
@@ -281,5 +282,5 @@ internal sealed class MergedCursor(
     private bool StepDisk() => _descending ? _disk!.MovePrevious() : _disk!.MoveNext();
 
     /// <param name="TopAfter">Later sequence numbers are of the top buffer.</param>
-    internal sealed record RangeView(DeletedRanges Tombstones, ulong TopAfter);
+    internal sealed record RangeView(byte Table, DeletedRanges Tombstones, ulong TopAfter);
 }

@@ -62,13 +62,15 @@ internal sealed class FlushPass
     public void Write(WriteBuffer buffer, Action<double> progress)
     {
         using var ranges = new RangeFlush(buffer, _writer, _databases);
-        var records = (double)buffer.Records + ranges.KeysMax;
+        var itemRanges = new DeletedRanges(flushing: null, buffer.ItemRanges, after: 0, ulong.MaxValue);
+        var records = (double)buffer.Records + ranges.KeysMax + itemRanges.Keys;
         WriteKeys(buffer, ranges, done => progress(done / records));
         _written.Sort();
         DeleteRanges(ranges, done => progress((buffer.Keys + done) / records));
         WriteExpiries();
         var before = buffer.Keys + ranges.KeysMax;
-        WriteItems(buffer, done => progress((before + done) / records));
+        DeleteItemRanges(buffer, done => progress((before + Math.Min(done, itemRanges.Keys)) / records));
+        WriteItems(buffer, itemRanges, done => progress((before + itemRanges.Keys + done) / records));
         ListLost();
     }
 
@@ -289,7 +291,39 @@ internal sealed class FlushPass
         keys.Clear();
     }
 
-    private void WriteItems(WriteBuffer buffer, Action<long> progress)
+    /// <summary>It comes before the buffer's items, which may have the same names again.</summary>
+    private void DeleteItemRanges(WriteBuffer buffer, Action<long> progress)
+    {
+        var (doomed, done) = (new KeyList(), 0L);
+        foreach (var tombstone in buffer.ItemRanges)
+        {
+            // A collection without a head loses all its items later, in steps.
+            if (tombstone is not ItemTombstone range || _written.BinarySearch(range.CollectionId) < 0)
+            {
+                continue;
+            }
+
+            using var items = _writer.Before.OpenCursor(Tables.Items);
+            for (var more = items.SeekAtOrAfter(range.Range.Start); more && items.Key.SequenceCompareTo(range.Range.End) < 0; more = items.MoveNext(), done++)
+            {
+                doomed.Add(Tables.Items, items.Key);
+                if (range.Twins.Kind != 0)
+                {
+                    doomed.Add(Tables.Items, range.TwinOf(items.Key));
+                }
+
+                if (doomed.IsFull)
+                {
+                    Visit(doomed, (table, key) => _writer.Delete(table, key));
+                    progress(done);
+                }
+            }
+        }
+
+        Visit(doomed, (table, key) => _writer.Delete(table, key));
+    }
+
+    private void WriteItems(WriteBuffer buffer, in DeletedRanges ranges, Action<long> progress)
     {
         var items = new FlushItems(buffer, _written);
         var ahead = new FlushItems(buffer, _written);
@@ -301,7 +335,7 @@ internal sealed class FlushPass
             }
 
             ReportIfDue(progress, done, items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
-            if (!items.Current.IsTombstone)
+            if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
                 _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);
             }

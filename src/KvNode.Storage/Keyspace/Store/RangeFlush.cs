@@ -5,24 +5,12 @@ namespace KvNode.Storage;
 /// <param name="databases">A table that none of them has is emptied anyway, in steps.</param>
 internal sealed class RangeFlush(WriteBuffer buffer, DiskWriter writer, DatabaseTables databases) : IDisposable
 {
-    private readonly DeletedRanges _ranges = new(flushing: null, buffer, after: 0, ulong.MaxValue);
+    private readonly DeletedRanges _ranges = new(flushing: null, buffer.Ranges, after: 0, ulong.MaxValue);
     private DiskCursor? _keys;
     private int _index = -1;
 
     /// <summary>The walk finds at most so many keys.</summary>
-    public long KeysMax
-    {
-        get
-        {
-            var keys = 0L;
-            foreach (var range in buffer.Ranges)
-            {
-                keys += range.Keys;
-            }
-
-            return keys;
-        }
-    }
+    public long KeysMax => _ranges.Keys;
 
     public byte Table => _keys!.Table;
 

@@ -277,7 +277,7 @@ public sealed partial class Store
             return null;
         }
 
-        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index)
+        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index, _spill)
         {
             Notes = _layers.Active.Notes,
         };

@@ -319,7 +319,7 @@ public sealed partial class Store
         Volatile.WriteBarrier();
         lock (_gate)
         {
-            _layers = new Layers(new WriteBuffer(state.State.NextCollectionId), Sealed: null, disk);
+            _layers = new Layers(new WriteBuffer(state.State.NextCollectionId, spill: _spill), Sealed: null, disk);
             _durable = _sealedState = state;
             _flushError = null;
         }

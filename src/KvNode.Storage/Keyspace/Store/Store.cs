@@ -23,6 +23,7 @@ public sealed partial class Store : IDisposable
     private readonly StoreOptions _options;
     private readonly string _directory;
     private readonly DirectoryLock _lock;
+    private readonly MemorySpill _spill;
 
     // Held by the applying thread from BeginBatch to Publish, and by the flush thread while it seals: a buffer is only
     // ever sealed between batches.
@@ -95,13 +96,14 @@ public sealed partial class Store : IDisposable
         _directory = directory;
         _options = options;
         _pace = new FlushPace(options.WriteBufferBytes);
+        _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory);
         _lock = directoryLock;
         _durable = _sealedState = ReadDurable(disk, out _tablesTaken, _notes);
         _tablesAtSeal = _tablesTaken;
         _published = _durable.State;
         _pinned = _published.Pinned;
         _publishedEngine.Set(_durable.EngineState.Span);
-        _layers = new Layers(new WriteBuffer(_published.NextCollectionId), Sealed: null, disk);
+        _layers = new Layers(new WriteBuffer(_published.NextCollectionId, spill: _spill), Sealed: null, disk);
         _writer = new WriteView(_notes, Layouts);
         Compactor = new StoreCompactor(this);
         _flushThread = new Thread(RunFlushes) { IsBackground = true, Name = "kv-flush" };
@@ -325,6 +327,7 @@ public sealed partial class Store : IDisposable
                     AppliedTerm = published.Term,
                     DurableIndex = durable.Index,
                     BufferBytes = layers.Active.Bytes + (layers.Sealed?.Bytes ?? 0),
+                    SpilledBytes = layers.Active.SpilledBytes + (layers.Sealed?.SpilledBytes ?? 0),
                     BufferKeys = layers.Active.Keys + (layers.Sealed?.Keys ?? 0),
                     FileBytes = disk.FileBytes,
                     LiveBytes = disk.LiveBytes,

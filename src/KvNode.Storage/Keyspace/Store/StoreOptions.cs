@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Storage;
 
 /// <summary>How a store is opened.</summary>
@@ -11,6 +13,10 @@ public sealed record StoreOptions
     /// once. The larger, the fewer pages LMDB writes per SET; the smaller, the less there is to replay after a crash.
     /// </summary>
     public long WriteBufferBytes { get; init; } = 128L * 1024 * 1024;
+
+    /// <summary>One batch may take so much memory beside a full buffer. The rest of it goes into a file (<see cref="SpillingMemory"/>).</summary>
+    /// <remarks>A batch cannot be flushed before its end, and a node cannot refuse a committed entry.</remarks>
+    public long BatchBytesInMemory { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>The first buffer is sealed at this part of that size. Nodes that choose it at random do not flush at the same moments.</summary>
     public double FirstBufferPart { get; init; } = 1;

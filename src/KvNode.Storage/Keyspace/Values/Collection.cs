@@ -246,14 +246,11 @@ public ref struct Collection
     public void DeleteKnown(byte kind, scoped ReadOnlySpan<byte> member)
     {
         var writer = Writer();
-        writer.Meter.Write(member.Length);
+        writer.Meter.RemoveItem(member.Length);
         if (!TryDraft(writer) || !_inline.TryDelete(kind, member))
         {
             MoveToRecords(writer);
-            var layers = writer.Layers;
-            var name = writer.NameItem(_id, kind, member);
-            layers.Top.DeleteItem(++layers.Sequence, name);
-            layers.Top.Notes.NoteDeleted(layers.Sequence, _id, name);
+            writer.Removal.Delete(_id, kind, writer.NameItem(_id, kind, member));
         }
 
         Items--;
@@ -261,6 +258,10 @@ public ref struct Collection
         _isNewToWatcher |= Items == 0;
         ItemWatcher?.DeleteItem(Watched, kind, member);
     }
+
+    /// <summary>Until the result is disposed, the caller deletes neighbors of a kind, in one direction and without a gap, each before its twin.
+    /// It stores no item meanwhile, and looks at none that it has deleted. Any number of them then takes the same memory.</summary>
+    public readonly ItemRun BeginRun(byte kind, ItemTwins twins = default) => Writer().Removal.BeginRun(kind, twins);
 
     /// <summary>Makes an empty collection where there is none.</summary>
     public void Create()

@@ -77,7 +77,7 @@ public static class PatternRemoval
 
         if (ranged > 0)
         {
-            view.DeleteRange(new RangeTombstone(table, matcher, range) { Sequence = ++layers.Sequence, ClockMs = view.ClockMs, Keys = ranged });
+            view.DeleteRange(new PatternTombstone(table, matcher, range, view.ClockMs) { Sequence = ++layers.Sequence, Keys = ranged });
         }
 
         // The tombstones differ between nodes, so only the walk is charged.

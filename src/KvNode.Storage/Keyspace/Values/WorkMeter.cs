@@ -27,6 +27,7 @@ public sealed class WorkMeter
     private long _bytesMax = long.MaxValue;
     private long _freeWork;
     private long _freeBytes;
+    private bool _sparesRemovals;
 
     /// <summary>Units of work since <see cref="Start"/>.</summary>
     public long Work { get; private set; }
@@ -40,10 +41,15 @@ public sealed class WorkMeter
     /// <summary>There is a budget, and no pause. Without one, nobody need work to find a price.</summary>
     public bool IsOn => _workMax != long.MaxValue;
 
+    /// <summary>A command may copy so many bytes of items that stay, in place of removing the others one by one.</summary>
+    public long KeptBytesMax => IsOn && _sparesRemovals ? (_bytesMax - WrittenBytes - HeldBytes) / 2 : long.MaxValue;
+
     /// <summary>Counts from zero. Without arguments there is no budget.</summary>
     /// <param name="bytesMax">For written and held bytes together.</param>
-    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue)
+    /// <param name="sparesRemovals">From cluster level 3 on: deleted items take none of these bytes.</param>
+    public void Start(long workMax = long.MaxValue, long bytesMax = long.MaxValue, bool sparesRemovals = false)
     {
+        _sparesRemovals = sparesRemovals;
         (_workMax, _bytesMax, Work, WrittenBytes, HeldBytes) = (workMax, bytesMax, 0, 0, 0);
         (_freeWork, _freeBytes) = (0, 0);
         _ranked.Clear();
@@ -77,6 +83,24 @@ public sealed class WorkMeter
         WrittenBytes += (count * RecordBytes) + bytes;
         Charge((count * WritePrice) + (bytes / BytesPerUnit));
         CheckBytes();
+    }
+
+    /// <summary>An item with a name of this length is deleted.</summary>
+    public void RemoveItem(int nameBytes)
+    {
+        _bytesMax += _sparesRemovals && _bytesMax != long.MaxValue ? (long)RecordBytes + nameBytes : 0;
+        Write(nameBytes);
+    }
+
+    /// <summary>The reply gets an item that the command removes. It must not be lost, so it counts where the removal does not.</summary>
+    public void HoldRemoved(int bytes)
+    {
+        const int FrameBytes = 16;
+        if (_sparesRemovals)
+        {
+            HeldBytes += (long)bytes + FrameBytes;
+            CheckBytes();
+        }
     }
 
     /// <summary>Bytes of a value are read, compared or copied.</summary>

@@ -35,7 +35,7 @@ public sealed partial class WriteView : KeyspaceView
     private long _revisionBeforeBudget;
 
     internal WriteView(StoreNotes notes, ValueLayouts layouts)
-        : base(layouts) => _notes = notes;
+        : base(layouts) => (_notes, Removal) = (notes, new ItemRemoval(Layers));
 
     /// <summary>A write command runs. No walk shows it deleted or expired records: each node forgets them at its own time, and the command
     /// must do the same on all.</summary>
@@ -62,6 +62,8 @@ public sealed partial class WriteView : KeyspaceView
     internal ulong Sequence => Layers.Sequence;
 
     internal InlineDrafts Drafts { get; } = new();
+
+    internal ItemRemoval Removal { get; }
 
     internal ulong NextCollectionId { get; private set; }
 
@@ -112,10 +114,11 @@ public sealed partial class WriteView : KeyspaceView
     public void RaiseRevision(long revision) => Revision = Math.Max(Revision, revision);
 
     /// <summary>Starts the meter. Until it is stopped, all writes can be taken back to the result.</summary>
-    public WriteMark BeginBudget(long workMax, long bytesMax)
+    /// <inheritdoc cref="WorkMeter.Start"/>
+    public WriteMark BeginBudget(long workMax, long bytesMax, bool sparesRemovals = false)
     {
         Layers.Top.Unmark();
-        Meter.Start(workMax, bytesMax);
+        Meter.Start(workMax, bytesMax, sparesRemovals);
         _revisionBeforeBudget = Revision;
         return Mark();
     }

@@ -1,0 +1,112 @@
+using Microsoft.Win32.SafeHandles;
+using static KvNode.Native.Linux;
+
+namespace KvNode.Native;
+
+/// <summary>The bound of a <see cref="SpillingMemory"/>, and the place of its file.</summary>
+/// <param name="FromBytes">It takes at most so much memory of the process, as long as the disk has room.</param>
+public sealed record MemorySpill(string Directory, long FromBytes);
+
+/// <summary>Memory that is given back as a whole: the process's own up to a bound, and beyond it a mapped file without a name.</summary>
+/// <remarks>The kernel can write the file's pages out and take them back, so a small node can hold far more than its limit. Nobody syncs the file.
+/// One thread maps.</remarks>
+/// <param name="spill">Null: there is no bound.</param>
+public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
+{
+    private static readonly delegate* unmanaged<int, long, long, int> AllocatePointer =
+        (delegate* unmanaged<int, long, long, int>)Libc.Export("posix_fallocate");
+
+    private readonly List<(nint Memory, nuint Bytes)> _mappings = [];
+    private SafeFileHandle? _file;
+    private long _ownBytes;
+    private long _spilledBytes;
+
+    /// <summary>Bytes in the file. Any thread.</summary>
+    public long SpilledBytes => Volatile.Read(ref _spilledBytes);
+
+    /// <summary>Zeros that stay at their address until <see cref="Dispose"/>.</summary>
+    /// <exception cref="InsufficientMemoryException">Neither the kernel nor the disk has room.</exception>
+    public byte* Map(long bytes)
+    {
+        var memory = _ownBytes + bytes > spill?.FromBytes ? TrySpill(bytes) : null;
+        try
+        {
+            _ownBytes += memory is null ? bytes : 0;
+            memory = memory is null ? Libc.MapMemory((nuint)bytes) : memory;
+        }
+        catch (InsufficientMemoryException)
+        {
+            if ((memory = TrySpill(bytes)) is null)
+            {
+                throw;
+            }
+        }
+
+        _mappings.Add(((nint)memory, (nuint)bytes));
+        return memory;
+    }
+
+    /// <summary>Any thread, also one that serves clients: a file's blocks are freed on the thread pool.</summary>
+    public void Dispose()
+    {
+        if (_file is not { } file)
+        {
+            Unmap();
+            return;
+        }
+
+        _file = null;
+        _ = Task.Run(() =>
+        {
+            Unmap();
+            file.Dispose();
+        });
+    }
+
+    private void Unmap()
+    {
+        foreach (var (memory, bytes) in _mappings)
+        {
+            Libc.UnmapMemory((byte*)memory, bytes);
+        }
+
+        _mappings.Clear();
+    }
+
+    private byte* TrySpill(long bytes)
+    {
+        try
+        {
+            // A page without a block raises SIGBUS on a full disk. A copy-on-write file system needs a new one for each page that is written again.
+            if (spill is null || new DriveInfo(spill.Directory).AvailableFreeSpace < _spilledBytes + (2 * bytes))
+            {
+                return null;
+            }
+
+            using var file = new Descriptor(_file ??= CreateNameless(spill.Directory));
+            int error;
+            do
+            {
+                error = AllocatePointer(file.Number, _spilledBytes, bytes);
+            }
+            while (error == EINTR);
+
+            var memory = error == 0 ? Libc.TryMap((nuint)bytes, MAP_SHARED, file.Number, _spilledBytes) : null;
+            var pages = memory is null ? 0 : (bytes + Environment.SystemPageSize - 1) / Environment.SystemPageSize;
+            Volatile.Write(ref _spilledBytes, _spilledBytes + (pages * Environment.SystemPageSize));
+            return memory;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
+    private static SafeFileHandle CreateNameless(string directory)
+    {
+        var path = Path.Combine(directory, $"spill-{Guid.NewGuid():n}");
+        var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        File.Delete(path);
+        return file;
+    }
+}
