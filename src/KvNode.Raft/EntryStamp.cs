@@ -7,14 +7,16 @@ namespace KvNode.Raft;
 /// </summary>
 /// <param name="Level">The cluster level in force when the entry was made: it decides what its commands mean.</param>
 /// <param name="TimeMs">The leader's time, milliseconds since 1970.</param>
-/// <remarks>PERSISTED, little-endian: <code>0 u16 level   2 u8[6] zero   8 i64 time</code></remarks>
-public readonly record struct EntryStamp(int Level, long TimeMs)
+/// <param name="Memory">The bound of the member with the least memory, as the leader knew it.</param>
+/// <remarks>PERSISTED, little-endian: <code>0 u16 level   2 u16 zero   4 u32 memory   8 i64 time</code></remarks>
+public readonly record struct EntryStamp(int Level, long TimeMs, WriteMemory Memory = default)
 {
     internal const int Bytes = 16;
 
     internal void Encode(Span<byte> target)
     {
-        BinaryPrimitives.WriteUInt64LittleEndian(target, (ushort)Level);
+        BinaryPrimitives.WriteUInt32LittleEndian(target, (ushort)Level);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[4..], Memory.MiB);
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], TimeMs);
     }
 
@@ -23,9 +25,10 @@ public readonly record struct EntryStamp(int Level, long TimeMs)
     {
         var span = payload.Span;
         Invariant.Check(span.Length >= Bytes, "an entry begins with its stamp");
-        var front = BinaryPrimitives.ReadUInt64LittleEndian(span);
+        var front = BinaryPrimitives.ReadUInt32LittleEndian(span);
         Invariant.Check(front <= ushort.MaxValue, "an entry's stamp has only the fields that this program knows");
-        var stamp = new EntryStamp((int)front, BinaryPrimitives.ReadInt64LittleEndian(span[8..]));
+        var memory = new WriteMemory(BinaryPrimitives.ReadUInt32LittleEndian(span[4..]));
+        var stamp = new EntryStamp((int)front, BinaryPrimitives.ReadInt64LittleEndian(span[8..]), memory);
         payload = payload[Bytes..];
         return stamp;
     }

@@ -43,6 +43,9 @@ public interface IConsensusEngine : IAsyncDisposable
     /// <summary>The cluster level in force: what goes into the log must be known at it. Cheap.</summary>
     int ClusterLevel { get; }
 
+    /// <summary>The least of all members, as far as this node knows. Cheap.</summary>
+    WriteMemory WriteMemory => default;
+
     /// <summary>Why this leader takes no writes: its disk is full. Null while it takes them, and while another node leads. Cheap.</summary>
     string? WriteRefusal => null;
 

@@ -184,6 +184,9 @@ public enum MembershipChangeKind
 
     /// <summary>A member runs a build of another cluster level. The leader notes it; nobody asks for it.</summary>
     NoteLevel,
+
+    /// <summary>A member has told another <see cref="WriteMemory"/>. The leader notes it too.</summary>
+    NoteMemory,
 }
 
 /// <param name="NodeId">0 for the node at the address.</param>

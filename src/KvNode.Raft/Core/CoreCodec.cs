@@ -63,6 +63,13 @@ internal ref struct CoreReader(ReadOnlySpan<byte> bytes)
 
     public ulong Number() => BinaryPrimitives.ReadUInt64LittleEndian(Take(sizeof(ulong)));
 
+    public WriteMemory Memory()
+    {
+        var number = Number();
+        Expect(number <= uint.MaxValue, "a bound of memory beyond its range");
+        return new WriteMemory((uint)number);
+    }
+
     /// <summary>A count of things that take at least this many bytes each, so that it cannot be absurd.</summary>
     public int Count(int bytesEach)
     {

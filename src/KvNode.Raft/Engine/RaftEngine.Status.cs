@@ -87,6 +87,9 @@ public sealed partial class RaftEngine
     public int ClusterLevel => _driver?.Membership.Level ?? 1;
 
     /// <inheritdoc/>
+    public WriteMemory WriteMemory => _driver?.WriteMemory ?? default;
+
+    /// <inheritdoc/>
     public bool CanReadLocally(ReadLevel level)
     {
         if (level == ReadLevel.Local)

@@ -373,6 +373,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         LogBytesMax = _options.LogBytesMax,
         ArchivedIndex = _options.ArchivedIndex,
         CacheBytesMax = _options.UncommittedBytesMax / 2,
+        Memory = _options.Memory,
         ApplyInline = _options.ApplyInline,
         EntryBytesSoft = _options.EntryBytesSoft,
     };

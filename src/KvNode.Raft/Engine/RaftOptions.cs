@@ -18,6 +18,9 @@ public sealed record RaftOptions
     /// </summary>
     public int Level { get; init; } = 1;
 
+    /// <summary>The memory that this node can afford for one write.</summary>
+    public WriteMemory Memory { get; init; }
+
     /// <summary>A member of the cluster to join, as HOST:PORT, or <see cref="WaitToBeAdded"/>; null: a new directory becomes
     /// a new cluster. Without effect on a node that is in a cluster.</summary>
     public string? Join { get; init; }

@@ -101,6 +101,9 @@ internal enum NoteKind : byte
     Question = 1,
 
     Answer = 2,
+
+    /// <summary>For the engine itself. The number is the sender's <see cref="WriteMemory"/>.</summary>
+    Memory = 3,
 }
 
 /// <param name="Number">The asking node's number of a question, and of its answer.</param>

@@ -20,7 +20,8 @@ internal enum ChangeTransition : byte
 /// <summary>One node's part of a change. PERSISTED in entries.</summary>
 /// <param name="Address">The node's address; empty when the kind needs none.</param>
 /// <param name="Level">The cluster level of the node's build, 1 to 255, where the kind adds a node or notes its level.</param>
-internal readonly record struct NodeChange(MembershipChangeKind Kind, ulong NodeId, string Address, int Level = 1);
+/// <param name="Memory">Where the kind notes it.</param>
+internal readonly record struct NodeChange(MembershipChangeKind Kind, ulong NodeId, string Address, int Level = 1, WriteMemory Memory = default);
 
 /// <summary>The payload of a <see cref="EntryKind.Configuration"/> entry. No changes: leave the joint configuration.</summary>
 internal sealed record ConfigurationChange(ChangeTransition Transition, IReadOnlyList<NodeChange> Changes)
@@ -30,7 +31,7 @@ internal sealed record ConfigurationChange(ChangeTransition Transition, IReadOnl
     private const byte FormatVersion = 2;
 
     /// <summary>Bytes, little-endian: version u8 = 2; transition u8; count u32; then each part as kind u8, level u8, node id u64,
-    /// address (length u16 and UTF-8). PERSISTED.</summary>
+    /// address (length u16 and UTF-8), and in a note of memory its MiB u64. PERSISTED.</summary>
     public byte[] Encode()
     {
         var writer = new CoreWriter();
@@ -43,6 +44,10 @@ internal sealed record ConfigurationChange(ChangeTransition Transition, IReadOnl
             writer.Byte((byte)change.Level);
             writer.Number(change.NodeId);
             writer.Text(change.Address);
+            if (change.Kind == MembershipChangeKind.NoteMemory)
+            {
+                writer.Number(change.Memory.MiB);
+            }
         }
 
         return writer.ToArray();
@@ -60,9 +65,10 @@ internal sealed record ConfigurationChange(ChangeTransition Transition, IReadOnl
         foreach (ref var change in changes.AsSpan())
         {
             var kind = reader.Byte();
-            reader.Expect(kind <= (byte)MembershipChangeKind.NoteLevel, "an unknown kind of change");
+            reader.Expect(kind <= (byte)MembershipChangeKind.NoteMemory, "an unknown kind of change");
             var level = reader.Byte();
             change = new NodeChange((MembershipChangeKind)kind, reader.Number(), reader.Text(), level);
+            change = change.Kind == MembershipChangeKind.NoteMemory ? change with { Memory = reader.Memory() } : change;
         }
 
         reader.End();

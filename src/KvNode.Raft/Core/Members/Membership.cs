@@ -55,6 +55,9 @@ internal sealed partial class Membership : IEquatable<Membership>
     /// </summary>
     public int Level { get; private init; } = 1;
 
+    /// <summary>The bounds that members have told, by node id. So a new leader knows those of members that are down.</summary>
+    public IReadOnlyDictionary<ulong, WriteMemory> Memories { get; private init; } = new Dictionary<ulong, WriteMemory>();
+
     public bool IsJoint => Outgoing.Count > 0;
 
     /// <summary>A configuration of these voters, as a new cluster starts with.</summary>
@@ -138,6 +141,7 @@ internal sealed partial class Membership : IEquatable<Membership>
         && _learnersNext.AsSpan().SequenceEqual(other._learnersNext)
         && Level == other.Level
         && Same(Levels, other.Levels)
+        && Same(Memories, other.Memories)
         && Same(Addresses, other.Addresses);
 
     public override bool Equals(object? obj) => Equals(obj as Membership);
@@ -181,6 +185,7 @@ internal sealed partial class Membership : IEquatable<Membership>
             Learners = [.. _learners, .. _learnersNext],
             Addresses = Only(Addresses, members),
             Levels = Only(Levels, members),
+            Memories = Only(Memories, members),
             Level = LevelAfter(Levels, members),
         };
     }
@@ -211,6 +216,7 @@ internal sealed partial class Membership : IEquatable<Membership>
                 Learners = learners,
                 Addresses = Only(draft.Addresses, members),
                 Levels = Only(draft.Levels, members),
+                Memories = Only(draft.Memories, members),
                 Level = LevelAfter(draft.Levels, members),
             };
         }
@@ -233,6 +239,7 @@ internal sealed partial class Membership : IEquatable<Membership>
             AutoLeave = transition != ChangeTransition.JointExplicit,
             Addresses = Only(draft.Addresses, all),
             Levels = Only(draft.Levels, all),
+            Memories = Only(draft.Memories, all),
             Level = LevelAfter(draft.Levels, all),
         };
     }
@@ -254,7 +261,10 @@ internal sealed partial class Membership : IEquatable<Membership>
         var kept = new Dictionary<ulong, T>();
         foreach (var id in members)
         {
-            kept[id] = all[id];
+            if (all.TryGetValue(id, out var value))
+            {
+                kept[id] = value;
+            }
         }
 
         return kept;
@@ -291,6 +301,8 @@ internal sealed partial class Membership : IEquatable<Membership>
 
         public Dictionary<ulong, int> Levels { get; } = new(before.Levels);
 
+        public Dictionary<ulong, WriteMemory> Memories { get; } = new(before.Memories);
+
         /// <summary>Null, or why the change is not possible.</summary>
         public string? Apply(NodeChange change)
         {
@@ -320,9 +332,13 @@ internal sealed partial class Membership : IEquatable<Membership>
                 case MembershipChangeKind.NoteLevel when isMember:
                     Levels[id] = change.Level;
                     break;
+                case MembershipChangeKind.NoteMemory when isMember:
+                    Memories[id] = change.Memory;
+                    break;
                 case MembershipChangeKind.Promote:
                 case MembershipChangeKind.Demote:
                 case MembershipChangeKind.NoteLevel:
+                case MembershipChangeKind.NoteMemory:
                     return $"node {id} is not a member";
                 default:
                     return $"there is no change {(int)change.Kind}";

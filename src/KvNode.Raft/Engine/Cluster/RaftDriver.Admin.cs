@@ -282,6 +282,15 @@ internal sealed partial class RaftDriver
         }
     }
 
+    private void NoteMemories()
+    {
+        _memories.Update(_membership);
+        if (_core.MayChange && _memories.FindNews(_membership) is { } news && _core.ProposeChange(news, out _, out _) == ProposeResult.Accepted)
+        {
+            Drain();
+        }
+    }
+
     /// <summary>Forgets promotions of nodes that are no longer learners. A kept one would undo a later demotion.</summary>
     private void ForgetPromotions()
     {

@@ -479,6 +479,9 @@ public sealed partial class RaftEngine
                 case NoteKind.Answer:
                     engine._questions.OnAnswer(tag.Number, note);
                     break;
+                case NoteKind.Memory:
+                    engine._mailbox.Post(new Event { Kind = EventKind.Memory, Peer = from, Index = tag.Number });
+                    break;
                 default:
                     engine.NotesReader?.OnNote(from, note);
                     break;

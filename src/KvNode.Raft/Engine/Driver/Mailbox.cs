@@ -24,6 +24,9 @@ internal enum EventKind : byte
     /// <summary>Peer and Level.</summary>
     Connected,
 
+    /// <summary>Peer, and its <see cref="WriteMemory"/> as the Index.</summary>
+    Memory,
+
     /// <summary>A proposal that may be overtaken, sealed. Payload: its bytes, in memory that the log can keep; State: the proposal.</summary>
     Large,
 

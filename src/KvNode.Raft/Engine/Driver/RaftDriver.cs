@@ -26,6 +26,7 @@ internal sealed partial class RaftDriver
     private readonly PersistStage _persist;
     private readonly ApplyStage _apply;
     private readonly ProposalSteps _steps;
+    private readonly MemberMemories _memories;
     private readonly EntryArena _arena = new();
     private readonly LeaderClock _clock = new();
     private long _nextClockEntry;
@@ -62,6 +63,7 @@ internal sealed partial class RaftDriver
         _persist = parts.Persist;
         _apply = parts.Apply;
         _steps = new ProposalSteps(parts.Pending, parts.Start);
+        _memories = new MemberMemories(_core.NodeId, options.Memory, _links);
         _tickNs = (long)options.Tick.TotalNanoseconds;
         _now = now;
         _nextTick = now + _tickNs;
@@ -75,6 +77,9 @@ internal sealed partial class RaftDriver
 
     /// <summary>The configuration in force. Any thread.</summary>
     public Membership Membership => Volatile.Read(ref _membership);
+
+    /// <inheritdoc cref="IConsensusEngine.WriteMemory"/>
+    public WriteMemory WriteMemory => _memories.Least;
 
     /// <summary>Does everything that is there to be done now; never blocks but, in a cluster of one, on the log.</summary>
     public void Turn(long now, LogWriter writer = LogWriter.Turn)
@@ -172,6 +177,9 @@ internal sealed partial class RaftDriver
                 break;
             case EventKind.Connected:
                 OnConnected(item.Peer, item.Level);
+                break;
+            case EventKind.Memory:
+                _memories.OnTold(item.Peer, new WriteMemory((uint)item.Index), _membership);
                 break;
             case EventKind.Large:
                 AddAhead((Proposal)item.State!, item.Payload);
@@ -297,6 +305,7 @@ internal sealed partial class RaftDriver
         CorrectClock();
         MoveClock();
         NoteLevels();
+        NoteMemories();
         RetryReads();
         FailExpired();
         WatchDisk();
@@ -584,6 +593,7 @@ internal sealed partial class RaftDriver
     {
         var wasAlone = _alone;
         var before = _membership.Addresses;
+        _memories.Update(_core.Membership);
         Volatile.Write(ref _membership, _core.Membership);
         _alone = _membership.Voters.Count == 1 && _membership.Voters[0] == _core.NodeId && !_membership.IsJoint
             && _membership.Learners.Count == 0;
@@ -608,6 +618,7 @@ internal sealed partial class RaftDriver
     private void OnConnected(ulong peer, int level)
     {
         _levels[peer] = level;
+        _memories.OnConnected(peer, level);
         // Messages on the earlier connection may be lost, and the peer may have lost entries too.
         _core.ReportConnected(peer);
 #if PLANTED_BUGS

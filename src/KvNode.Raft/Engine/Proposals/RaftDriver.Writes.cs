@@ -344,7 +344,7 @@ internal sealed partial class RaftDriver
 #if PLANTED_BUGS
         timeMs = Planted.Is(Bug.TrustsItsClock) ? _parts.ClockMs() : timeMs;
 #endif
-        var stamp = new EntryStamp(_membership.Level, timeMs);
+        var stamp = new EntryStamp(_membership.Level, timeMs, _memories.Least);
         if (LargePayload.TryGet(_gathered[0].Payload, out var large))
         {
             Span<byte> head = stackalloc byte[EntryStamp.Bytes + EntryPart.HeaderBytes];

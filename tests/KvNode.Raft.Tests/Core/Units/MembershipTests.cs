@@ -104,6 +104,17 @@ public sealed class MembershipTests
     }
 
     [Fact]
+    public void TheMemoryOfAMemberIsKeptUntilItLeaves()
+    {
+        var note = new ConfigurationChange(ChangeTransition.Auto, [new NodeChange(MembershipChangeKind.NoteMemory, 2, "", Memory: new WriteMemory(64))]);
+        Assert.Equal("0200" + "01000000" + "06" + "01" + "0200000000000000" + "0000" + "4000000000000000", Convert.ToHexString(note.Encode()));
+        var members = Three.TryApply(ConfigurationChange.Decode(note.Encode()), out _)!;
+        Assert.EndsWith("01000000" + "0200000000000000" + "4000000000000000", Convert.ToHexString(members.Encode()), StringComparison.Ordinal);
+        Assert.Equal(new WriteMemory(64), Membership.Decode(members.Encode()).Memories[2]);
+        Assert.Empty(members.TryApply(new ConfigurationChange(ChangeTransition.Auto, [new NodeChange(MembershipChangeKind.Remove, 2, "")]), out _)!.Memories);
+    }
+
+    [Fact]
     public void TheLevelRisesWhenTheLastMemberHasANewerProgramAndNeverGoesDown()
     {
         var members = Note(Note(Three, 1, 3), 2, 2);

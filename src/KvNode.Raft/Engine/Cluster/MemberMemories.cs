@@ -1,0 +1,83 @@
+using KvNode.Raft.Core;
+using KvNode.Raft.Transport;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>Finds the least <see cref="WriteMemory"/> of all members.</summary>
+/// <remarks>A node tells its own on each new connection. A lower one counts from that moment on, and a higher one when the configuration has it.
+/// Within a turn.</remarks>
+internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport links)
+{
+    private readonly Dictionary<ulong, WriteMemory> _told = [];
+
+    // Peers whose connection has not taken the note yet.
+    private readonly List<ulong> _owed = [];
+    private uint _leastMiB;
+
+    /// <summary>As of the last <see cref="Update"/>. Any thread.</summary>
+    public WriteMemory Least => new(Volatile.Read(ref _leastMiB));
+
+    /// <param name="level">Of the peer's program. An older one would give the note to its host.</param>
+    public void OnConnected(ulong peer, int level)
+    {
+        if (own != default && level >= WriteMemory.FirstLevel && !TryTell(peer) && !_owed.Contains(peer))
+        {
+            _owed.Add(peer);
+        }
+    }
+
+    public void OnTold(ulong peer, WriteMemory memory, Membership members)
+    {
+        _told[peer] = memory;
+        Update(members);
+    }
+
+    /// <summary>After a change of the configuration, and with each tick.</summary>
+    public void Update(Membership members)
+    {
+        for (var i = _owed.Count - 1; i >= 0; i--)
+        {
+            if (!links.IsConnected(_owed[i]) || TryTell(_owed[i]))
+            {
+                _owed.RemoveAt(i);
+            }
+        }
+
+        var least = own;
+        foreach (var (member, _) in members.Addresses)
+        {
+            if (member != self)
+            {
+                least = WriteMemory.Least(least, WriteMemory.Least(members.Memories.GetValueOrDefault(member), PresentOf(member)));
+            }
+        }
+
+        Volatile.Write(ref _leastMiB, members.Level < WriteMemory.FirstLevel ? 0 : least.MiB);
+    }
+
+    /// <summary>A change for the leader to propose; null when the configuration knows all. A single node needs none.</summary>
+    public ConfigurationChange? FindNews(Membership members)
+    {
+        if (members.Level < WriteMemory.FirstLevel || members.Addresses.Count == 1)
+        {
+            return null;
+        }
+
+        List<NodeChange>? news = null;
+        foreach (var (member, _) in members.Addresses)
+        {
+            if (PresentOf(member) is var memory && memory != default && memory != members.Memories.GetValueOrDefault(member))
+            {
+                (news ??= []).Add(new NodeChange(MembershipChangeKind.NoteMemory, member, "", Memory: memory));
+            }
+        }
+
+        return news is null ? null : new ConfigurationChange(ChangeTransition.Auto, news);
+    }
+
+    /// <summary>A member without a connection may have started again with other memory, and have told another leader.</summary>
+    private WriteMemory PresentOf(ulong member) =>
+        member == self ? own : _told.TryGetValue(member, out var told) && links.IsConnected(member) ? told : default;
+
+    private bool TryTell(ulong peer) => links.SendNote(peer, new NoteTag(NoteKind.Memory, own.MiB), []);
+}
