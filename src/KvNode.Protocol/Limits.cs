@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Protocol;
 
 /// <summary>The bounds of the wire formats and of the client. Sizes are bytes, and times are seconds unless the name says otherwise.</summary>
@@ -11,6 +13,9 @@ internal static class ProtocolLimits
     /// before the node starts. It differs between nodes, so these bounds must not decide the result of a log entry.
     /// </summary>
     public static int Halvings { get; set; }
+
+    /// <summary>For a compressed string of a payload, which can be 88 times as long as the payload. It is set with <see cref="Halvings"/>.</summary>
+    public static MemorySpill? TextSpill { get; set; }
 
     /// <summary>Most arguments of a command before the client has logged in, as in Redis.</summary>
     public const int StrangerArgumentsMax = 10;

@@ -17,6 +17,7 @@ internal readonly ref struct ScriptRun
     private readonly ScriptEnvironment _environment;
     private readonly int _protocol;
     private readonly string _name;
+    private readonly string? _bytesOrigin;
 
     /// <param name="environment">The globals.</param>
     /// <param name="host">The server.</param>
@@ -28,7 +29,7 @@ internal readonly ref struct ScriptRun
         _spare = null;
         _environment = environment;
         _protocol = settings.Protocol;
-        _name = name;
+        (_name, _bytesOrigin) = (name, settings.BytesOrigin);
         Machine.Begin(environment, host, settings);
     }
 
@@ -114,6 +115,8 @@ internal readonly ref struct ScriptRun
         var (end, text) = e switch
         {
             LuaException error => (ScriptEnd.Failed, Describe(error)),
+            BudgetException { IsMemory: true } when _bytesOrigin is not null =>
+                (ScriptEnd.OutOfBudget, Encoding.Latin1.GetBytes($"ERR script used more than {_bytesOrigin} script: {_name}")),
             BudgetException => (ScriptEnd.OutOfBudget, Encoding.Latin1.GetBytes($"ERR {e.Message} script: {_name}")),
             _ => (ScriptEnd.Defect, Encoding.Latin1.GetBytes(InternalError)),
         };

@@ -9,6 +9,9 @@ public readonly record struct ScriptSettings
     /// <summary>The memory of the script: all that it has allocated, without the garbage that was found.</summary>
     public required long BytesMax { get; init; }
 
+    /// <summary>Names <see cref="BytesMax"/> in the error; null: it is the setting <c>script-memory</c>.</summary>
+    public string? BytesOrigin { get; init; }
+
     /// <summary>False, as at cluster level 1: garbage counts until the run ends.</summary>
     public bool FindsGarbage { get; init; }
 

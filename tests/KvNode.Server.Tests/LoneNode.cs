@@ -119,6 +119,12 @@ internal sealed class LoneNode : IDisposable
     }
 
     /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
+    /// <summary>The bound that the next entries carry.</summary>
+    public uint WriteMiB
+    {
+        set => _engine.WriteMemory = new WriteMemory(value);
+    }
+
     public bool IsLastLeader
     {
         set => _engine.IsLastLeader = value;
@@ -331,6 +337,8 @@ internal sealed class LoneNode : IDisposable
 
         public int ClusterLevel { get; set; } = KvNode.Commands.ClusterLevel.OfThisProgram;
 
+        public WriteMemory WriteMemory { get; set; }
+
         public long TimeMs { get; set; }
 
         public string? WriteRefusal { get; set; }
@@ -453,7 +461,7 @@ internal sealed class LoneNode : IDisposable
 
             MostWrites = Math.Max(MostWrites, EntryHeader.Read(payload.Span).Count);
             IsLastLong = _machine.IsLong(payload.Span);
-            _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs))], []);
+            _machine.Apply([new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, payload, batch, new EntryStamp(ClusterLevel, StampMs, WriteMemory))], []);
             var took = Posix.ThreadTime() - began;
             _worked += took;
             Longest = took > Longest ? took : Longest;

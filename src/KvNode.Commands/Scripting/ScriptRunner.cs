@@ -105,7 +105,7 @@ internal sealed class ScriptRunner : IFeature
             return;
         }
 
-        var budget = WorkBudget.In(cx.Db);
+        var budget = WorkBudget.In(cx.Db, _state.OwnMemory);
         cx.Db.Meter.Start(budget.WorkMax, budget.BytesMax);
         try
         {
@@ -140,6 +140,8 @@ internal sealed class ScriptRunner : IFeature
 
         var isFirstLevel = level < ClusterLevel.Second;
         var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
+        var memoryBytes = (writes is null ? _state.OwnMemory : _state.EntryMemory).ScriptBytes;
+        settings = memoryBytes < settings.BytesMax ? settings with { BytesMax = memoryBytes, BytesOrigin = MemoryBound.Describe(memoryBytes) } : settings;
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
         var host = TakeHost();

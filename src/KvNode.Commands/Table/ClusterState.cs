@@ -78,6 +78,12 @@ internal sealed class ClusterState
     /// <summary>The cluster level of that entry.</summary>
     public int EntryLevel { get; set; }
 
+    /// <summary>The bound that the present entry carries. The apply thread's.</summary>
+    public MemoryBound EntryMemory { get; set; }
+
+    /// <summary>This node's own, for reads. It is set before the node starts.</summary>
+    public MemoryBound OwnMemory { get; set; }
+
     /// <summary>Hears that a client of this node has deleted many keys, and how. Apply thread.</summary>
     public Action<ClientInfo, string>? MassDeleted { get; set; }
 

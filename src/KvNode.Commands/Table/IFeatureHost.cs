@@ -36,6 +36,9 @@ internal interface IFeatureHost
     /// <summary>The longest value that this node stores.</summary>
     int ValueBytesMax { get; }
 
+    /// <summary>The bound that the next entry will carry, as far as this node knows.</summary>
+    MemoryBound WriteMemory => default;
+
     /// <summary>The cluster's time: milliseconds since 1970.</summary>
     long TimeMs { get; }
 

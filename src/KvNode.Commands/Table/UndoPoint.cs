@@ -20,11 +20,11 @@ internal readonly struct UndoPoint
     private readonly bool _wasStreamWhole;
 
     /// <summary>Starts the view's meter.</summary>
-    public UndoPoint(WriteView view, ClusterState state, Channels channels)
+    public UndoPoint(WriteView view, ClusterState state, Channels channels, int level)
     {
         (_view, _state, _channels) = (view, state, channels);
-        Budget = state.Budget ??= WorkBudget.In(view);
-        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax);
+        Budget = (state.Budget ??= WorkBudget.In(view, default)) with { Memory = state.EntryMemory };
+        _writes = view.BeginBudget(Budget.WorkMax, Budget.BytesMax, sparesRemovals: level >= ClusterLevel.Third);
         _messages = channels.Mark();
         _tracked = channels.Tracking.Mark();
         _wasStreamWhole = state.Sink is { IsBroken: false };

@@ -6,7 +6,8 @@ namespace KvNode.Commands.Table;
 
 /// <summary>The setting <c>work-budget</c> in the units of a <see cref="WorkMeter"/>.</summary>
 /// <param name="Milliseconds">About so long Redis would take.</param>
-internal readonly record struct WorkBudget(long Milliseconds)
+/// <param name="Memory">It lowers the bytes that the setting allows.</param>
+internal readonly record struct WorkBudget(long Milliseconds, MemoryBound Memory)
 {
     public const string SettingName = "work-budget";
 
@@ -14,9 +15,9 @@ internal readonly record struct WorkBudget(long Milliseconds)
 
     public long WorkMax => Milliseconds * UnitsPerMillisecond;
 
-    public long BytesMax => Milliseconds * CommandLimits.BudgetBytesPerMillisecond;
+    public long BytesMax => Math.Min(Milliseconds * CommandLimits.BudgetBytesPerMillisecond, Memory.Bytes);
 
-    public static WorkBudget In(KeyspaceView view) => new(ClusterSettings.In(view).WorkBudgetMs);
+    public static WorkBudget In(KeyspaceView view, MemoryBound memory) => new(ClusterSettings.In(view).WorkBudgetMs, memory);
 
     /// <summary>The error for a command that has met the end of the budget.</summary>
     /// <param name="step">The kind of step that the budget was for.</param>
@@ -26,9 +27,10 @@ internal readonly record struct WorkBudget(long Milliseconds)
         var what = cause.IsMemory ? $"more than the {BytesMax} bytes of memory" : "more work than";
         var allows = cause.IsMemory ? $"that the setting {SettingName}" : $"the setting {SettingName}";
         var effect = step == BudgetStep.Read ? "" : ", so nothing was changed";
-        return Encoding.UTF8.GetBytes(
-            $"{code} '{command.DisplayName}' needs {what} {allows} ({Milliseconds}) allows{effect}; "
-            + "split the work into smaller steps, or raise the setting with CONFIG SET");
+        return Encoding.UTF8.GetBytes(cause.IsMemory && BytesMax == Memory.Bytes
+            ? $"{code} '{command.DisplayName}' needs more than {MemoryBound.Describe(BytesMax)}{effect}; {MemoryBound.Remedy}"
+            : $"{code} '{command.DisplayName}' needs {what} {allows} ({Milliseconds}) allows{effect}; "
+                + "split the work into smaller steps, or raise the setting with CONFIG SET");
     }
 }
 

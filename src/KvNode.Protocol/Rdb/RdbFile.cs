@@ -33,6 +33,12 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     /// <summary>Values that this program does not have come as they are. Otherwise only their keys come, in bounded memory.</summary>
     public bool CopiesUnknown { get; init; }
 
+    /// <summary>A value or a piece that is longer in the file ends the reading with a <see cref="ReplyTooLargeException"/>.</summary>
+    public int ValueBytesMax
+    {
+        init => _value.BytesMax = _body.BytesMax = value;
+    }
+
     /// <summary>Decides about the key or library in hand; null: all are wanted.</summary>
     public Func<RdbFile, bool>? Wants { get; init; }
 

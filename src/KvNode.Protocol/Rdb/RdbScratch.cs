@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using KvNode.Native;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Protocol.Rdb;
@@ -9,10 +10,18 @@ internal sealed class RdbScratch : IDisposable
     private const int NumberBytesMax = 20;
 
     private byte[] _bytes = [];
+    private SpillingMemory? _long;
 
     /// <summary>Makes room for a text. The text before it is gone.</summary>
-    public Span<byte> Take(int length)
+    public unsafe Span<byte> Take(int length)
     {
+        if (ProtocolLimits.TextSpill is { } spill && length > spill.FromBytes)
+        {
+            Dispose();
+            _long = new SpillingMemory(spill);
+            return new Span<byte>(_long.Map(length), length);
+        }
+
         if (length > _bytes.Length)
         {
             Dispose();
@@ -31,6 +40,8 @@ internal sealed class RdbScratch : IDisposable
 
     public void Dispose()
     {
+        _long?.Dispose();
+        _long = null;
         if (_bytes.Length > 0)
         {
             BufferPool.Return(_bytes);

@@ -36,6 +36,9 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     /// <summary>The writer throws <see cref="ReplyTooLargeException"/> rather than grow beyond.</summary>
     public int BytesMax { get; set; } = ProtocolLimits.ReplyBytesMax;
 
+    /// <summary>The reply to a write is lost beyond this too. Handlers do not look at it.</summary>
+    public int WriteBytesMax { get; init; } = int.MaxValue;
+
     /// <summary>A handler throws the same rather than write a reply of more items: short ones take longer than their bytes.</summary>
     public int ItemsMax { get; set; } = int.MaxValue;
 
@@ -49,6 +52,8 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public IErrorCounter? Client { get; set; }
 
     public ReadOnlySpan<byte> Written => _buffer.AsSpan(0, _length);
+
+    private int PresentBytesMax => _writeAt < 0 ? BytesMax : Math.Min(BytesMax, WriteBytesMax);
 
     /// <summary>Forgets what was gathered.</summary>
     public void Reset()
@@ -293,7 +298,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
     public bool TryExtend(int bytes, out Span<byte> added)
     {
         added = default;
-        if (_writeAt >= 0 && _buffer.Length - _length < bytes && (long)_length + bytes > BytesMax)
+        if (_writeAt >= 0 && _buffer.Length - _length < bytes && (long)_length + bytes > PresentBytesMax)
         {
             (_isLost, _length) = (true, _writeAt);
             return false;
@@ -361,7 +366,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
 
     private void Grow(int bytes)
     {
-        if ((long)_length + bytes > BytesMax)
+        if ((long)_length + bytes > PresentBytesMax)
         {
             if (_writeAt < 0)
             {
@@ -376,7 +381,7 @@ internal sealed class RespWriter(int protocol = 2, int firstBytes = RespWriter.I
             }
         }
 
-        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(BytesMax, ProtocolLimits.ReplyBytesMax), Array.MaxLength));
+        var wanted = Math.Min(Math.Max(firstBytes, (long)_buffer.Length * 2), Math.Min(Math.Max(PresentBytesMax, ProtocolLimits.PooledBufferBytesMax), Array.MaxLength));
         var larger = BufferPool.Rent<byte>((int)Math.Max(wanted, (long)_length + bytes));
         _buffer.AsSpan(0, _length).CopyTo(larger);
         if (_buffer.Length > 0)

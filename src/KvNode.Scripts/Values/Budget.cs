@@ -96,7 +96,7 @@ internal class Budget
     }
 
     [DoesNotReturn]
-    public static void ThrowOutOfMemory() => throw new BudgetException("script used more than its budget of memory (the setting script-memory)");
+    public static void ThrowOutOfMemory() => throw new BudgetException("script used more than its budget of memory (the setting script-memory)") { IsMemory = true };
 
     protected void Refill(long steps, long bytes)
     {
@@ -109,4 +109,7 @@ internal class Budget
 }
 
 /// <summary>The run ends here. No <c>pcall</c> of the script catches it.</summary>
-internal sealed class BudgetException(string message) : Exception(message);
+internal sealed class BudgetException(string message) : Exception(message)
+{
+    public bool IsMemory { get; init; }
+}

@@ -64,7 +64,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     public List<int> PendingSlots { get; } = [];
 
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
-    public RespWriter Replies { get; } = new();
+    public RespWriter Replies { get; } = new() { WriteBytesMax = owner.ReplyBytesMax };
 
     public ref readonly BatchTimes Times => ref _times;
 

@@ -59,7 +59,7 @@ internal sealed partial class Executor
     private bool RunWithinBudget(CommandsAhead commands, uint count, ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var replyAt = replies.Batch?.MarkReplies(replies.Run) ?? default;
-        var before = new UndoPoint(view, State, Channels);
+        var before = new UndoPoint(view, State, Channels, level);
         State.Users.BeginTransaction();
         var hasRefused = RunCommands(commands, ref count, ref rest, view, replies, level, before.Budget, out var refusal);
         if (refusal is null)
@@ -163,7 +163,7 @@ internal sealed partial class Executor
             if (budget is null)
             {
                 view.Meter.Stop();
-                budget = WorkBudget.In(view);
+                budget = WorkBudget.In(view, State.OwnMemory);
                 view.Meter.Start(budget.Value.WorkMax, budget.Value.BytesMax);
             }
 

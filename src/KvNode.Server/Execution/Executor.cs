@@ -124,7 +124,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public void Apply(ReadOnlySpan<byte> payload, CommandBatch? batch, WriteView view, RespWriter discard, EntryStamp stamp)
     {
         var header = EntryHeader.Read(payload);
-        (State.EntryTimeMs, State.EntryLevel) = (stamp.TimeMs, stamp.Level);
+        (State.EntryTimeMs, State.EntryLevel, State.EntryMemory) = (stamp.TimeMs, stamp.Level, new MemoryBound(stamp.Memory.MiB));
         view.UsesSecondLevelForms = stamp.Level >= ClusterLevel.Second;
         MoveClock(view, stamp.TimeMs);
         State.Indexes.TakeExpired(view);
@@ -340,7 +340,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)
     {
         var replyAt = replies.Writer.Length;
-        var before = new UndoPoint(view, State, Channels);
+        var before = new UndoPoint(view, State, Channels, level);
         try
         {
             Write(command, args, view, replies, level);
@@ -425,7 +425,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         Stats.NoteSizes(command, args, reply, reply.Length - replyAt);
         if (!reply.TryEndWrite())
         {
-            replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {reply.BytesMax} bytes");
+            replies.Batch?.Runs[replies.Run].Sink.CutOff($"a reply is longer than {Math.Min(reply.BytesMax, reply.WriteBytesMax)} bytes");
         }
 
         if (began != 0 || errors != reply.Errors)
@@ -459,7 +459,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     /// <summary>Runs a read for a client that is cut off if the reply is too long.</summary>
     private bool TryRead(CommandSpec spec, CommandArgs args, KeyspaceView view, in Replies replies, SharedScriptBudget? scriptBudget = null)
     {
-        var mark = replies.Writer.Length;
+        var (mark, bytesMax) = (replies.Writer.Length, replies.Writer.BytesMax);
+        replies.Writer.BytesMax = Math.Min(bytesMax, replies.Writer.WriteBytesMax);
         try
         {
             if (spec is ReadCommand read)
@@ -479,6 +480,10 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             replies.Writer.Truncate(mark);
             replies.Batch.Runs[replies.Run].Sink.CutOff(e.Message);
             return false;
+        }
+        finally
+        {
+            replies.Writer.BytesMax = bytesMax;
         }
     }
 

@@ -2,6 +2,7 @@ using KvNode.Archive;
 using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -16,7 +17,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     : IReplicatedStateMachine, IDisposable
 {
     // Replies of entries that nobody on this node waits for.
-    private readonly RespWriter _discard = new();
+    private readonly RespWriter _discard = new() { WriteBytesMax = (int)Limits.OutputBufferBytes.Min };
 
     // One for the engine's turns, one for the apply thread.
     private readonly EntryWarmer _lookout = new(store, executor.Table);
@@ -25,11 +26,20 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     // Of the last applied entry.
     private ulong _term;
 
+    // The payload of the entry that is being applied; 0: none is.
+    private volatile int _presentBytes;
+    private EntryId _present;
+
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
 
     /// <summary>The entry that is being applied. Apply thread.</summary>
-    public ulong PresentIndex { get; private set; }
+    public ulong PresentIndex => _present.Index;
+
+    /// <summary>The need of the entry that is being applied; null: none is. For a warning, from any thread.</summary>
+    public EntryNeed? PresentNeed => _presentBytes is > 0 and var bytes
+        ? EntryNeed.Of(_present, bytes, new WorkBudget(executor.Stats.Settings.WorkBudgetMs, executor.State.EntryMemory), store.Status.BufferBytes)
+        : null;
 
     /// <summary>Followers ask for it; null: the node does not archive.</summary>
     public IArchiveReport? Archive { get; init; }
@@ -145,13 +155,19 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         ReleaseKeys(hasHeard: waiting is not null && !haveSlotsLeft);
     }
 
+    /// <exception cref="EntryMemoryException">This node needs more memory.</exception>
     /// <exception cref="EntryFailedException">The program is wrong. Every node ends here, and again at each start.</exception>
     private void Apply(in CommittedEntry entry, CommandBatch? batch, WriteView view)
     {
-        PresentIndex = entry.Id.Index;
+        (_present, _presentBytes) = (entry.Id, entry.Payload.Length);
         try
         {
             executor.Apply(entry.Payload.Span, batch, view, _discard, entry.Stamp);
+            _presentBytes = 0;
+        }
+        catch (OutOfMemoryException e)
+        {
+            throw new EntryMemoryException(PresentNeed.GetValueOrDefault(), e);
         }
         catch (Exception e) when (EntryFailedException.IsDefect(e))
         {

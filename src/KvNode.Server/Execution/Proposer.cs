@@ -1,5 +1,7 @@
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Execution;
@@ -25,6 +27,9 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 
     /// <summary>Answers what does not get executed.</summary>
     public FailureReplies Failures { get; } = failures;
+
+    /// <summary>The node has no memory for a longer reply of one operation. Its client is cut off.</summary>
+    public int ReplyBytesMax { get; init; } = int.MaxValue;
 
     /// <summary>Null: nobody measures.</summary>
     public BatchLatency? Latency { get; init; }
@@ -57,6 +62,12 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// nothing more until it is answered. Not within a turn: others need not wait while the bytes are copied.</summary>
     public void AddLargeWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
+        if (new MemoryBound(engine.WriteMemory.MiB).CommandBytes is var bytesMax && raw.Length > bytesMax)
+        {
+            RefuseLarge(sink, raw.Length, bytesMax);
+            return;
+        }
+
         var batch = new CommandBatch(this);
         batch.AddLargeWrite(sink, raw, cost);
         NoteCost(batch, raw, cost);
@@ -204,6 +215,17 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
                 _pool.Push(batch);
             }
         }
+    }
+
+    /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
+    private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)
+    {
+        using var reply = new RespWriter { Client = sink.Counter };
+        reply.Error(Encoding.ASCII.GetBytes(
+            $"ERR a write of {bytes} bytes is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; {MemoryBound.Remedy}"));
+
+        // Not here: the session may go on within the call.
+        _ = ThreadPool.UnsafeQueueUserWorkItem(static to => to.Sink.Deliver(to.Reply, operations: 1, isPart: false), (Sink: sink, Reply: reply.Written.ToArray()), preferLocal: false);
     }
 
     private void NoteCost(CommandBatch batch, ReadOnlySpan<byte> raw, in WriteCost cost)

@@ -32,6 +32,8 @@ internal sealed record Failure(int ExitCode, string Message)
     {
         SyncFailedException => new(ExitCodes.SyncFailed, exception.Message),
         EntryFailedException => new(ExitCodes.Internal, $"{exception.Message}. This is a defect of kvnode, please report it: {exception.InnerException}"),
+        EntryMemoryException => new(ExitCodes.System, exception.Message),
+        OutOfMemoryException => new(ExitCodes.System, $"the system has refused memory: set --memory to this process's limit, or raise that ({exception.Message})"),
         JoinRefusedException or LevelTooLowException => new(ExitCodes.JoinRefused, exception.Message),
         NodeRemovedException => new(ExitCodes.Removed, exception.Message),
         NativeLibraryMissingException or DllNotFoundException => new(ExitCodes.LibraryMissing, exception.Message),

@@ -32,8 +32,16 @@ internal sealed partial class FatalExit
             IsBackground = true,
             Name = "fatal",
         };
-        message.Start();
-        message.Join(MessageMillisecondsMax);
+        try
+        {
+            message.Start();
+            message.Join(MessageMillisecondsMax);
+        }
+        catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
+        {
+            // There is no memory for a thread's stack.
+            Console.Error.WriteLine(text);
+        }
 
         // Not Environment.Exit: that runs the handlers of a clean stop, and this is none.
         ExitNow(exitCode);
@@ -47,7 +55,7 @@ internal sealed partial class FatalExit
     /// <summary>The text for an ending, with the stack only where it helps: a refusal by the cluster or wrong data on
     /// disk needs none.</summary>
     internal static string Text(Exception cause, int exitCode) =>
-        $"kvnode: fatal: {cause.Message} (exit code {exitCode})"
+        $"kvnode: fatal: {(cause is OutOfMemoryException ? Failure.Of(cause).Message : cause.Message)} (exit code {exitCode})"
         + (exitCode is ExitCodes.JoinRefused or ExitCodes.Removed or ExitCodes.BadData ? "" : $"\n{cause}");
 
     [LibraryImport("libc", EntryPoint = "_exit")]

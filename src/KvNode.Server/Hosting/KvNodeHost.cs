@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands;
+using KvNode.Native;
 using KvNode.Protocol;
 
 namespace KvNode.Server.Hosting;
@@ -12,6 +13,7 @@ internal static class KvNodeHost
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
         ProtocolLimits.Halvings = options.Memory.Halvings;
+        ProtocolLimits.TextSpill = new MemorySpill(options.DataDirectory, options.Memory.SpillFromBytes);
         var (sink, logging) = LogSink.Open(options);
         using var sinkEnd = sink;
         using var loggingEnd = logging;

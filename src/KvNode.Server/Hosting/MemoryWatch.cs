@@ -1,5 +1,6 @@
 using KvNode.Native;
 using KvNode.Server.Admin;
+using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
@@ -25,15 +26,19 @@ internal sealed class MemoryWatch : IDisposable
     private readonly long _boundBytes;
     private readonly long _stepBytes;
     private readonly ClientList _clients;
+    private readonly Func<EntryNeed?> _presentNeed;
+    private readonly ILogger _log;
     private readonly ManualResetEventSlim _stop = new(initialState: false, spinCount: 0);
     private readonly Thread _thread;
 
     // The least that the process has had since it was shrunk, and the heap since it was collected.
     private long _inUseBytes;
     private long _heapBytes;
+    private long _warnedAtMs = long.MinValue / 2;
 
-    public MemoryWatch(MemoryPlan plan, long boundBytes, ClientList clients)
+    public MemoryWatch(MemoryPlan plan, long boundBytes, ClientList clients, Func<EntryNeed?> presentNeed, ILogger log)
     {
+        (_presentNeed, _log) = (presentNeed, log);
         (_limitBytes, _boundBytes, _stepBytes, _clients) = (plan.Limit.Bytes, boundBytes, 2 * plan.QueueBytes, clients);
         _thread = new Thread(Run) { IsBackground = true, Name = "kv-memory" };
         _thread.Start();
@@ -56,6 +61,7 @@ internal sealed class MemoryWatch : IDisposable
             busyLooks = Math.Abs(bytes - last) > BusyBytes ? BusyLooks : Math.Max(0, busyLooks - 1);
             last = bytes;
             _inUseBytes = Math.Min(_inUseBytes, bytes);
+            WarnNearLimit(bytes);
 
             // Both ways stop all threads. So each waits until it has enough to gain, also when more than the bound is in use.
             var gain = Math.Max(_stepBytes, _inUseBytes / 8);
@@ -72,6 +78,17 @@ internal sealed class MemoryWatch : IDisposable
             }
 
             _heapBytes = Math.Min(_heapBytes, GC.GetTotalMemory(forceFullCollection: false));
+        }
+    }
+
+    /// <summary>The kernel kills a process beyond the limit of its control group without a word. So the log names the entry before that.</summary>
+    private void WarnNearLimit(long bytes)
+    {
+        const int PauseMilliseconds = 10_000;
+        if (bytes > _limitBytes / 8 * 7 && Environment.TickCount64 - _warnedAtMs > PauseMilliseconds && _presentNeed() is { } need)
+        {
+            _warnedAtMs = Environment.TickCount64;
+            Log.MemoryNearLimit(_log, bytes >> 20, _limitBytes >> 20, need);
         }
     }
 

@@ -69,6 +69,7 @@ internal sealed class Node : IAsyncDisposable
         {
             Layouts = DataTypes.Layouts,
             WriteBufferBytes = options.WriteBufferBytes,
+            BatchBytesInMemory = options.Memory.SpillFromBytes,
             FirstBufferPart = double.Lerp(1.0 / 3, 1, Random.Shared.NextDouble()),
             EnsureLogDurable = index => _engine!.EnsureLogDurable(index),
             Fatal = e =>
@@ -82,6 +83,7 @@ internal sealed class Node : IAsyncDisposable
         _answers = new ChunkedReplies(
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
+        _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
         _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log) { VerifyState = VerifiedBackup.Verify };
         _machine = new KvStateMachine(_store, _executor) { Archive = _archiver, SkippedEntry = options.SkippedEntry };
@@ -108,7 +110,7 @@ internal sealed class Node : IAsyncDisposable
         _machine.Disk = () => _probes.OwnDisk;
         _listeners = new Listeners(options, _clients, log);
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
-        _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients);
+        _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
@@ -177,6 +179,7 @@ internal sealed class Node : IAsyncDisposable
         DataDirectory = options.DataDirectory,
         Address = options.Advertise,
         Level = ClusterLevel.OfThisProgram,
+        Memory = new WriteMemory(options.Memory.WriteMiB),
         Join = options.Join,
         Durability = options.Durability,
         Follower = options.Follower switch
@@ -288,6 +291,7 @@ internal sealed class Node : IAsyncDisposable
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved))
         {
             Pending = _machine.Pending,
+            ReplyBytesMax = _options.Memory.BufferBytesMax,
             Latency = new BatchLatency(CommandTable.Default, _stats),
         };
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
@@ -310,9 +314,9 @@ internal sealed class Node : IAsyncDisposable
             _executor,
             _control,
             _stats,
-            new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
+            new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = Math.Min(_options.QueryBufferBytes, _options.Memory.BufferBytesMax) },
             new SessionSettings(
-                _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
+                Math.Min(_options.OutputBufferBytes, _options.Memory.BufferBytesMax), _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
                 _options.Security.IsProtected, _options.HangsUp)
             {
                 HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),

@@ -90,6 +90,8 @@ internal sealed class NodeControl(
 
     public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => OwnReply.ToAsync(proposer, writes);
 
+    public MemoryBound WriteMemory => new(engine.WriteMemory.MiB);
+
     public StoreReadView OpenPresentView()
     {
         var view = store.OpenView();

@@ -11,7 +11,8 @@ namespace KvNode.Transfer.ReplicaOf;
 /// <summary>All keys of a source, on their way into the log. They replace the cluster's own when all are there.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the full sync.</param>
 /// <param name="level">The cluster's level.</param>
-internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level) : ISourceCopy
+/// <param name="valueBytesMax">A longer string or stream ends the full sync, and is never skipped.</param>
+internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, SkippedData? skipped, int level, int valueBytesMax) : ISourceCopy
 {
     private readonly SourceFile _input = new(connection);
     private readonly List<byte[]> _libraries = [];
@@ -32,11 +33,11 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf);
+        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { ValueBytesMax = valueBytesMax };
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
         log.Commit(position);
-        while (file.MoveNext())
+        while (MoveNext(file))
         {
             if (Problem(file) is not { } problem)
             {
@@ -67,6 +68,19 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
         }
 
         log.Commit(position with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
+    }
+
+    private bool MoveNext(RdbFile file)
+    {
+        try
+        {
+            return file.MoveNext();
+        }
+        catch (ReplyTooLargeException)
+        {
+            throw new SourceException(
+                $"its key '{SourceCommands.NameOf(file.Key)}' is longer than {MemoryBound.Describe(valueBytesMax)}: give that member more memory");
+        }
     }
 
     private static string? Problem(RdbFile file) =>

@@ -177,8 +177,19 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         using var stream = new SourceStream(connection, log.Position.Offset, log.Position.Database, writes, () => _host.TimeMs)
         {
             HasFieldTimes = _host.Level >= ClusterLevel.Second,
+            CommandBytesMax = log.WriteBytesMax,
         };
-        stream.Run();
+        try
+        {
+            stream.Run();
+        }
+        catch (LongWriteException e)
+        {
+            // A full sync brings the same keys in pieces.
+            log.Discard();
+            log.Commit(log.Position with { Phase = SourcePhase.Connect });
+            throw new SourceException($"{e.Message}, so all keys are copied anew");
+        }
     }
 
     /// <summary>As in Redis, the node's own files serve for TLS unless the settings name others.</summary>
@@ -198,7 +209,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
 
     private void Copy(PsyncConnection connection, SourceLog log, SkippedData? skipped, string id, long offset)
     {
-        var copy = new FullSyncLoader(connection, log, skipped, _host.Level);
+        var copy = new FullSyncLoader(connection, log, skipped, _host.Level, log.WriteBytesMax);
         _state.Progress = new SourceProgress { IsConnected = true, Copy = copy };
         TransferLog.SourceCopyBegins(_log, log.Position.Address);
         copy.Run(id, offset);

@@ -29,7 +29,18 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
 
     public int Bytes => _commands.Length;
 
+    /// <summary>The members have memory for a value, a command or a transaction of this length, with the others that share its entry.</summary>
+    public int WriteBytesMax => (int)Math.Clamp(
+        host.WriteMemory.CommandBytes - TransferLimits.SourceEntryBytes - CommandLimits.KeyBytesMax - PositionBytesMax, TransferLimits.SourceEntryBytes, Array.MaxLength);
+
     public void Dispose() => _commands.Dispose();
+
+    /// <summary>Forgets the commands that were added and not sent.</summary>
+    public void Discard()
+    {
+        _commands.Reset();
+        (_count, _database) = (0, 0);
+    }
 
     /// <summary>Adds a command that was read whole.</summary>
     public void Add(int database, ReadOnlySpan<byte> raw)
@@ -119,8 +130,7 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         transaction.Raw(_commands.Written);
         var raw = transaction.Written.ToArray();
         TransactionHeader.WriteCount(raw.AsSpan(countAt), _count + 1);
-        _commands.Reset();
-        (_count, _database) = (0, 0);
+        Discard();
 
         var outcome = new Outcome(raw);
         _open.Enqueue((outcome, host.ProposeAsync(raw, isLong: true, outcome.TakePart)));
@@ -207,6 +217,9 @@ internal sealed class SourceLog(IFeatureHost host) : IDisposable
         }
     }
 }
+
+/// <summary>A command or a transaction of the source is beyond <see cref="SourceLog.WriteBytesMax"/>.</summary>
+internal sealed class LongWriteException(long bytesMax) : IOException($"it has sent a command or a transaction that is longer than {MemoryBound.Describe(bytesMax)}");
 
 /// <summary>The cluster cannot go on with its source now.</summary>
 internal sealed class SourceException(string message) : Exception(message)

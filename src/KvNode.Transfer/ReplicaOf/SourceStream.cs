@@ -31,7 +31,6 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
 {
     private static readonly TimeSpan IdlePause = TimeSpan.FromSeconds(1);
 
-    private readonly CommandReader _reader = new(new RespLimits { ValueBytesMax = (int)CommandLimits.ValueBytes.Max, CommandBytesMax = int.MaxValue });
     private readonly RespWriter _rewritten = new();
     private long _taken = offset;
 
@@ -43,16 +42,16 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
     /// <summary>The target has TTLs of hash fields.</summary>
     public bool HasFieldTimes { get; init; }
 
-    public void Dispose()
-    {
-        _reader.Dispose();
-        _rewritten.Dispose();
-    }
+    /// <summary>A longer command is not kept: <see cref="LongWriteException"/>.</summary>
+    public int CommandBytesMax { get; init; } = int.MaxValue;
+
+    public void Dispose() => _rewritten.Dispose();
 
     /// <summary>Stores what comes until the connection ends, or until it is enough.</summary>
     /// <exception cref="SourceException">The source has sent what cannot be stored.</exception>
     public void Run()
     {
+        using var reader = new CommandReader(new RespLimits { ValueBytesMax = (int)Math.Min(CommandLimits.ValueBytes.Max, CommandBytesMax), CommandBytesMax = CommandBytesMax });
         while (true)
         {
             var isIdle = connection.IsIdle;
@@ -67,16 +66,20 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
             }
 
             connection.Input.Fill();
-            var status = _reader.TryRead(connection.Input.Buffered, out var taken, out var args);
+            var status = reader.TryRead(connection.Input.Buffered, out var taken, out var args);
             _taken += taken;
             if (status == ReadStatus.Command)
             {
                 TakePlain(args);
                 _offset = _isWithinTransaction ? _offset : _taken;
             }
+            else if (status == ReadStatus.TooLarge)
+            {
+                throw new LongWriteException(CommandBytesMax);
+            }
             else if (status != ReadStatus.NeedMore)
             {
-                throw new SourceException($"its stream is damaged: {Encoding.Latin1.GetString(_reader.Error)}");
+                throw new SourceException($"its stream is damaged: {Encoding.Latin1.GetString(reader.Error)}");
             }
 
             connection.Input.Take(taken);

@@ -31,6 +31,11 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
             return;
         }
 
+        if (log.WriteBytesMax is var bytesMax && (long)log.Bytes + args.Raw.Length - TransferLimits.SourceEntryBytes > bytesMax)
+        {
+            throw new LongWriteException(bytesMax);
+        }
+
         if (SlotMigration.IsTrim(args) || SlotMigration.IsFlush(args))
         {
             log.Commit(log.Position with { Phase = SourcePhase.Connect });

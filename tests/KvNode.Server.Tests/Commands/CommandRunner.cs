@@ -194,7 +194,7 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
             return;
         }
 
-        var before = new UndoPoint(db, _state, write.Channels);
+        var before = new UndoPoint(db, _state, write.Channels, Level);
         try
         {
             command.Run(ref write);

@@ -78,6 +78,7 @@ internal static class ListCommands
         {
             while (elements.MoveNext())
             {
+                cx.Db.Meter.HoldRemoved(elements.Value.Length);
                 cx.Reply.Bulk(elements.Value);
             }
         }

@@ -160,7 +160,8 @@ internal ref struct ListValue : ICollectionValue
     /// <param name="level">Of the log entry. It decides which positions the elements have afterwards.</param>
     public void Trim(long first, long count, int level)
     {
-        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, (Count - count) * WorkMeter.RecordBytes)))
+        var keptBytesMax = Math.Min((Count - count) * WorkMeter.RecordBytes, _items.Meter.KeptBytesMax - (count * (WorkMeter.RecordBytes + sizeof(long))));
+        if (Count - count <= count || (level >= ClusterLevel.Second && !IsShort(first, count, keptBytesMax)))
         {
             KeepMiddle(first, Count - first - count);
             return;
@@ -242,16 +243,18 @@ internal ref struct ListValue : ICollectionValue
 
     private void RemoveEnds(long first, long last)
     {
-        Span<byte> name = stackalloc byte[sizeof(long)];
-        for (; last > 0; last--)
-        {
-            _items.DeleteKnown(Element, NameOf(name, Count - 1));
-        }
+        RemoveEnd(last, isFront: false);
+        RemoveEnd(first, isFront: true);
+    }
 
-        for (; first > 0; first--)
+    private void RemoveEnd(long count, bool isFront)
+    {
+        Span<byte> name = stackalloc byte[sizeof(long)];
+        using var run = _items.BeginRun(Element);
+        for (; count > 0; count--)
         {
-            _items.DeleteKnown(Element, NameOf(name, 0));
-            SetFirst(_first + 1);
+            _items.DeleteKnown(Element, NameOf(name, isFront ? 0 : Count - 1));
+            SetFirst(isFront ? _first + 1 : _first);
         }
     }
 

@@ -82,6 +82,7 @@ internal static class SortedSetPopCommands
         }
 
         using var members = set.Scan(ScoreRange.All, isLast);
+        using var run = set.BeginRun();
         for (; count > 0 && members.MoveNext(); count--)
         {
             if (arePairs)
@@ -89,6 +90,7 @@ internal static class SortedSetPopCommands
                 cx.Reply.ArrayHeader(2);
             }
 
+            cx.Db.Meter.HoldRemoved(members.Member.Length + RespDouble.TextBytesMax);
             cx.Reply.Bulk(members.Member);
             cx.Reply.Double(members.Score);
             set.Remove(members.Member, members.Score);

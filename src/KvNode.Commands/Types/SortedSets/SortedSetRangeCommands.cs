@@ -192,6 +192,7 @@ internal static class SortedSetRangeCommands
 
         range.Orient(form, set.Count);
         using var members = new MemberWalk(set, range);
+        using var run = set.BeginRun();
         var removed = 0L;
         for (; members.MoveNext(); removed++)
         {

@@ -75,6 +75,9 @@ internal ref struct SortedSetValue : IMemberValue
         _items.Changes?.Add("ZREM"u8, _items.Key, member);
     }
 
+    /// <summary>Until the result is disposed, the caller only removes the members of a walk by scores, without a gap.</summary>
+    public readonly ItemRun BeginRun() => _items.BeginRun(ByScore, new ItemTwins(Collection.Member, ScoreBytes.Length));
+
     /// <summary>Walks the members of a range by their scores, as they are now.</summary>
     /// <param name="descending">From the greatest score to the least.</param>
     public readonly ScoreCursor Scan(in ScoreRange range, bool descending = false)

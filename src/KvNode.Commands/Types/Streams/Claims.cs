@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using System.Text;
 using KvNode.Protocol.Resp;
 
@@ -125,11 +126,11 @@ internal struct ClaimRequest
 }
 
 /// <summary>Gives entries to one consumer, and writes them to the reply.</summary>
-internal ref struct Claims(int level)
+internal ref struct Claims(int level, MemoryBound memory)
 {
     // Its number is 0 until it was seen.
     private StreamConsumer _consumer;
-    private DeliveryRoom _room = new(level);
+    private DeliveryRoom _room = new(level, memory);
 
     public required ReadOnlySpan<byte> Name { get; init; }
 

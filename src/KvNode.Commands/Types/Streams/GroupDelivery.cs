@@ -11,7 +11,7 @@ internal ref struct GroupDelivery(scoped in WriteContext cx, StreamReadRequest r
     private readonly RespWriter _reply = cx.Reply;
     private readonly long _nowMs = cx.NowMs;
     private readonly int _level = cx.Level;
-    private DeliveryRoom _room = new(cx.Level);
+    private DeliveryRoom _room = new(cx.Level, cx.State.EntryMemory);
 
     // Of the stream in hand.
     private StreamGroup _group;

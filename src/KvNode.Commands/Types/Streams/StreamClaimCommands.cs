@@ -53,7 +53,7 @@ internal static class StreamClaimCommands
             && ClaimRequest.TryRead(cx.Args, latestMs, cx.Reply, out var request) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
             group.LastId = request.LastId > group.LastId ? request.LastId : group.LastId;
-            var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
+            var claims = new Claims(cx.Level, cx.State.EntryMemory) { Name = cx.Args[3], Reply = cx.Reply, NowMs = Math.Max(cx.NowMs, request.DeliveredMs), Request = request };
             Begin(ref claims, ref stream, ref group, cx);
             var start = cx.Reply.Length;
             for (var i = 5; i < request.IdsEnd && !claims.IsFull; i++)
@@ -79,7 +79,7 @@ internal static class StreamClaimCommands
         var stream = cx.Stream(cx.Args[1]);
         if (!stream.IsWrongType && TryFindGroup(stream, ref cx, out var group) && ShortNames.Fit(cx.Args[3], cx.Level, cx.Reply))
         {
-            var claims = new Claims(cx.Level) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
+            var claims = new Claims(cx.Level, cx.State.EntryMemory) { Name = cx.Args[3], Reply = cx.Reply, NowMs = cx.NowMs, Request = request };
             Begin(ref claims, ref stream, ref group, cx);
             ClaimFrom(ref stream, ref group, ref claims, first, cx.Level < ClusterLevel.Second ? Math.Min(count, StreamCaps.AutoClaimedMax) : count);
             claims.Save(ref stream, ref group);

@@ -371,6 +371,7 @@ internal ref partial struct StreamValue
     private void RemoveAll(byte kind, ulong group)
     {
         using var items = ScanNumber(kind, group);
+        using var run = _items.BeginRun(kind);
         while (items.MoveNext())
         {
             _items.DeleteKnown(kind, items.Name);

@@ -171,6 +171,7 @@ internal ref partial struct StreamValue : ICollectionValue
         if (removed <= FewEntries || !TryKeepRest(removed))
         {
             using var entries = Scan(default, last);
+            using var run = _items.BeginRun(EntryKind);
             for (removed = 0; removed < most && entries.MoveNext(); removed++)
             {
                 RemoveKnown(entries.Id);
@@ -278,7 +279,7 @@ internal ref partial struct StreamValue : ICollectionValue
     private bool IsRestShort(long removed, out StreamId? first)
     {
         first = null;
-        var bytesLeft = (removed * (WorkMeter.RecordBytes + StreamId.Bytes)) - ((_items.Items - removed) * WorkMeter.RecordBytes);
+        var bytesLeft = Math.Min(removed * (WorkMeter.RecordBytes + StreamId.Bytes), _items.Meter.KeptBytesMax) - ((_items.Items - removed) * WorkMeter.RecordBytes);
         using var entries = Scan(default, StreamId.Last, isDescending: true);
         for (var left = Length - removed; left > 0 && bytesLeft >= 0 && entries.MoveNext(); left--)
         {

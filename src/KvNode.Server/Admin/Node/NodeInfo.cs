@@ -5,6 +5,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;
@@ -87,6 +88,8 @@ internal static class NodeInfo
         to.AddBytes("memory_limit", node.Stats.Memory.LimitBytes);
         to.Add("memory_limit_source", node.Stats.Memory.Source);
         to.AddBytes("memory_bound", node.Stats.Memory.BoundBytes);
+        to.AddBytes("memory_write_max", new WorkBudget(settings.WorkBudgetMs, node.WriteMemory).BytesMax);
+        to.AddBytes("memory_spilled", node.Store.Status.SpilledBytes);
         to.AddBytes("maxmemory", settings.MaxMemoryBytes);
         to.Add("maxmemory_policy", settings.EvictionPolicy);
         to.Add("mem_fragmentation_ratio", (double)process.Resident / Math.Max(1, data));

@@ -1,7 +1,7 @@
 namespace KvNode.Server.Hosting;
 
 /// <summary>How a node divides its memory. docs/operation.md has the formula.</summary>
-/// <remarks>The plan differs between nodes, so no result of a log entry may depend on it.</remarks>
+/// <remarks>The plan differs between nodes, so no result of a log entry may depend on it. An entry carries the least <see cref="WriteMiB"/>.</remarks>
 internal sealed record MemoryPlan(MemoryLimit Limit)
 {
     private const long MiB = 1024 * 1024;
@@ -44,6 +44,15 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
 
     /// <summary>All clients together may hold so much in unread commands and unsent replies.</summary>
     public long ClientBytes => Limit.Source == MemoryLimit.OfMachine && Halvings == 0 ? Limit.Bytes / 2 : Limit.Bytes / 8 * 3;
+
+    /// <summary>This node can afford so much for one write: a quarter of the first 2 GiB, and half of the rest.</summary>
+    public uint WriteMiB => (uint)Math.Clamp(Math.Max(Limit.Bytes / 4, (Limit.Bytes - (1024 * MiB)) / 2) / MiB, 1, uint.MaxValue);
+
+    /// <summary>One client's unread command, and its reply unless that leaves in pieces. Each is in memory about twice on its way.</summary>
+    public int BufferBytesMax => (int)Math.Min((WriteMiB + 1L) * MiB, int.MaxValue);
+
+    /// <summary>Of a write's records, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>
+    public long SpillFromBytes => WriteMiB * MiB / 4;
 
     /// <summary>The most memory that the node itself takes under any load of writes, without its clients' buffers.</summary>
     public long BoundBytes(int writeBufferBytes) => FixedBytes + (WriteBuffers * (long)writeBufferBytes) + (Queues * QueueBytes);

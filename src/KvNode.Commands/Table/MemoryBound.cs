@@ -1,0 +1,22 @@
+using System.Globalization;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>The memory that one write may take on the member that has the least. The default is no bound, as below cluster level 3.</summary>
+internal readonly record struct MemoryBound(uint MiB)
+{
+    /// <summary>The remedy in each error that this bound causes.</summary>
+    public const string Remedy = "split the work into smaller steps, or give that member more memory";
+
+    public long Bytes => MiB == 0 ? long.MaxValue : (long)MiB << 20;
+
+    /// <summary>The values of a script take about twice the memory that the interpreter counts. PERSISTED: it decides what entries do.</summary>
+    public long ScriptBytes => Bytes / 2;
+
+    /// <summary>A command is in memory several times before it is applied.</summary>
+    public long CommandBytes => Bytes / 2;
+
+    /// <summary>Names a part of this bound in an error.</summary>
+    public static string Describe(long bytes) =>
+        string.Create(CultureInfo.InvariantCulture, $"the {bytes} bytes that the member with the least memory allows");
+}
