@@ -91,7 +91,7 @@ internal readonly ref struct ScriptRun
         }
         catch (BudgetException e)
         {
-            return "ERR " + e.Message;
+            return "ERR " + TextOf(e);
         }
         catch (Exception e) when (IsOurs(e))
         {
@@ -115,9 +115,7 @@ internal readonly ref struct ScriptRun
         var (end, text) = e switch
         {
             LuaException error => (ScriptEnd.Failed, Describe(error)),
-            BudgetException { IsMemory: true } when _bytesOrigin is not null =>
-                (ScriptEnd.OutOfBudget, Encoding.Latin1.GetBytes($"ERR script used more than {_bytesOrigin} script: {_name}")),
-            BudgetException => (ScriptEnd.OutOfBudget, Encoding.Latin1.GetBytes($"ERR {e.Message} script: {_name}")),
+            BudgetException budget => (ScriptEnd.OutOfBudget, Encoding.Latin1.GetBytes($"ERR {TextOf(budget)} script: {_name}")),
             _ => (ScriptEnd.Defect, Encoding.Latin1.GetBytes(InternalError)),
         };
 
@@ -135,6 +133,8 @@ internal readonly ref struct ScriptRun
         var position = error.Position ?? SourcePosition.Native;
         return [.. TextOf(error), .. Encoding.Latin1.GetBytes($" script: {_name}, on {position.Chunk}:{position.Line}.")];
     }
+
+    private string TextOf(BudgetException e) => e.IsMemory && _bytesOrigin is not null ? $"script used more than {_bytesOrigin}" : e.Message;
 
     /// <summary>The text of an error as the client sees it. Redis puts the usual code before errors that are no tables.</summary>
     private static byte[] TextOf(LuaException error)

@@ -107,6 +107,11 @@ public sealed class SmallMemoryTests : IDisposable
         Until(() => client.Text("LLEN", "l") == ":4000");
         _ = node.LogWith("that the member with the least memory allows, so all keys are copied anew");
 
+        // It gathers the elements, and then a copy of each for each pattern.
+        Assert.Equal(":8000", source.Text("SORT", "l", "BY", "nosort", "GET", "#", "GET", "#", "STORE", "sorted"));
+        Until(() => client.Text("LLEN", "sorted") == ":8000");
+        _ = node.LogWith("(SORT): it needs more than");
+
         Assert.Equal("+OK", source.Text("CONFIG", "SET", "rdbcompression", "no"));
         Assert.Equal(":40000000", source.Text("APPEND", "long", new string('x', 40_000_000)));
         _ = node.LogWith("its key 'long' is longer than");

@@ -177,6 +177,7 @@ internal static class FunctionCommands
     public static ScriptSettings BudgetOf(in WriteContext cx)
     {
         var settings = ClusterSettings.In(cx.Db).ForScripts with { FollowsRedis70 = cx.Level < ClusterLevel.Second, HasFullPrices = cx.Level >= ClusterLevel.Third };
+        settings = cx.State.EntryMemory.Limit(settings);
         return cx.ScriptBudget?.Writes.Limit(settings) ?? settings;
     }
 

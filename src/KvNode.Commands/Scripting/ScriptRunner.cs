@@ -140,8 +140,7 @@ internal sealed class ScriptRunner : IFeature
 
         var isFirstLevel = level < ClusterLevel.Second;
         var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
-        var memoryBytes = (writes is null ? _state.OwnMemory : _state.EntryMemory).ScriptBytes;
-        settings = memoryBytes < settings.BytesMax ? settings with { BytesMax = memoryBytes, BytesOrigin = MemoryBound.Describe(memoryBytes) } : settings;
+        settings = (writes is null ? _state.OwnMemory : _state.EntryMemory).Limit(settings);
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
         var host = TakeHost();

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Scripts;
 
 namespace KvNode.Commands.Table;
 
@@ -10,11 +11,12 @@ internal readonly record struct MemoryBound(uint MiB)
 
     public long Bytes => MiB == 0 ? long.MaxValue : (long)MiB << 20;
 
-    /// <summary>The values of a script take about twice the memory that the interpreter counts. PERSISTED: it decides what entries do.</summary>
-    public long ScriptBytes => Bytes / 2;
-
     /// <summary>A command is in memory several times before it is applied.</summary>
     public long CommandBytes => Bytes / 2;
+
+    /// <summary>The values of a script take about twice the memory that the interpreter counts. PERSISTED: it decides what entries do.</summary>
+    public ScriptSettings Limit(in ScriptSettings settings) =>
+        Bytes / 2 < settings.BytesMax ? settings with { BytesMax = Bytes / 2, BytesOrigin = Describe(Bytes / 2) } : settings;
 
     /// <summary>Names a part of this bound in an error.</summary>
     public static string Describe(long bytes) =>

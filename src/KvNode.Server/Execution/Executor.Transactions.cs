@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
@@ -137,10 +138,27 @@ internal sealed partial class Executor
             // The transaction is the node's own. It may hold writes that a source has done already, and nobody could send them again.
             view.Meter.Stop();
         }
+        else if (State.IsReplaying)
+        {
+            // Its records can go into a file, but not what it gathers before it writes, as SORT does.
+            view.Meter.BoundHeld(State.EntryMemory.Bytes);
+        }
 
+        var replyAt = replies.Writer.Length;
         try
         {
             Write(command, args, view, replies, level, scriptBudget);
+            return null;
+        }
+        catch (OverBudgetException) when (State.IsReplaying)
+        {
+            (State.ReplayLacksMemory, view.IsWriting) = (true, false);
+            view.Meter.Stop();
+            view.Meter.EndCommand();
+            State.Indexes.EndCommand();
+            _ = replies.Writer.TryEndWrite();
+            replies.Writer.Truncate(replyAt);
+            replies.Writer.Error(Encoding.ASCII.GetBytes($"ERR it needs more than {MemoryBound.Describe(State.EntryMemory.Bytes)}, so all keys are copied anew"));
             return null;
         }
         catch (OverBudgetException e)

@@ -52,6 +52,14 @@ public sealed class WriteMemoryTests : IDisposable
     }
 
     [Fact]
+    public void TheLoadOfALibraryHasHalfOfItToo()
+    {
+        _node.WriteMiB = 4;
+        Assert.Contains(
+            "more than the 2097152 bytes", _client.Ask("FUNCTION", "LOAD", "#!lua name=l\nlocal s = 'x' for i = 1, 22 do s = s .. s end"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void ALongCommandDoesNotEnterTheLog()
     {
         _node.WriteMiB = 4;

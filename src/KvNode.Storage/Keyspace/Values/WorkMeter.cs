@@ -25,6 +25,7 @@ public sealed class WorkMeter
     private readonly HashSet<ulong> _ranked = [];
     private long _workMax = long.MaxValue;
     private long _bytesMax = long.MaxValue;
+    private long _heldMax = long.MaxValue;
     private long _freeWork;
     private long _freeBytes;
     private bool _sparesRemovals;
@@ -51,7 +52,7 @@ public sealed class WorkMeter
     {
         _sparesRemovals = sparesRemovals;
         (_workMax, _bytesMax, Work, WrittenBytes, HeldBytes) = (workMax, bytesMax, 0, 0, 0);
-        (_freeWork, _freeBytes) = (0, 0);
+        (_freeWork, _freeBytes, _heldMax) = (0, 0, long.MaxValue);
         _ranked.Clear();
     }
 
@@ -69,7 +70,10 @@ public sealed class WorkMeter
     public void EndCommand() => HeldBytes = 0;
 
     /// <summary>Lifts the budget, and keeps the counts.</summary>
-    public void Stop() => (_workMax, _bytesMax) = (long.MaxValue, long.MaxValue);
+    public void Stop() => (_workMax, _bytesMax, _heldMax) = (long.MaxValue, long.MaxValue, long.MaxValue);
+
+    /// <summary>For commands without a budget: until <see cref="Stop"/>, each may <see cref="Hold"/> only so much.</summary>
+    public void BoundHeld(long bytes) => _heldMax = bytes;
 
     /// <summary>A key or an item is looked up by a name of this length, whether it exists or not.</summary>
     public void Lookup(int nameBytes) => Charge(LookupPrice + ((uint)nameBytes / BytesPerUnit));
@@ -112,6 +116,10 @@ public sealed class WorkMeter
         HeldBytes += bytes;
         Charge(bytes / BytesPerUnit);
         CheckBytes();
+        if (HeldBytes > _heldMax)
+        {
+            Throw(isMemory: true);
+        }
     }
 
     public void Release(long bytes) => HeldBytes -= bytes;
@@ -184,16 +192,16 @@ public sealed class WorkMeter
     public readonly ref struct Paused
     {
         private readonly WorkMeter _meter;
-        private readonly (long, long, long, long, long) _before;
+        private readonly (long, long, long, long, long, long) _before;
 
         internal Paused(WorkMeter meter)
         {
             _meter = meter;
-            _before = (meter._workMax, meter._bytesMax, meter.Work, meter.WrittenBytes, meter.HeldBytes);
+            _before = (meter._workMax, meter._bytesMax, meter._heldMax, meter.Work, meter.WrittenBytes, meter.HeldBytes);
             meter.Stop();
         }
 
-        public void Dispose() => (_meter._workMax, _meter._bytesMax, _meter.Work, _meter.WrittenBytes, _meter.HeldBytes) = _before;
+        public void Dispose() => (_meter._workMax, _meter._bytesMax, _meter._heldMax, _meter.Work, _meter.WrittenBytes, _meter.HeldBytes) = _before;
     }
 }
 
