@@ -124,6 +124,27 @@ public sealed class SyncScanTests : IDisposable
         Assert.Contains("its slot is moving", SyncOnce(cluster[0], target, exitCode: 74), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void AShardOfKvNodeStandsForAllShards()
+    {
+        using var one = NodeProcess.Start(_directory.Sub("one"), "--cluster-mode");
+        using var other = NodeProcess.Start(_directory.Sub("other"), "--cluster-mode");
+        using var first = one.Connect(Patience);
+        using var second = other.Connect(Patience);
+        Assert.Equal("+OK", second.Text("CLUSTER", "MEET", "127.0.0.1", one.Port));
+        Until(() => first.Text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 8191, "NODE", second.Call("CLUSTER", "MYID").Text) == "+OK");
+        Until(() => first.Call("CLUSTER", "SLOTS").Count == 2 && second.Call("CLUSTER", "SLOTS").Count == 2);
+
+        var (source, back, shard) = (_servers.Start(), _servers.Start(), $"127.0.0.1:{one.Port}");
+        AddSmall(source.Port);
+        LoadLibrary(source);
+        _ = Program(0, "sync", Address(source), shard, "--once");
+        Run(source.Port, "INCR number; RPUSH list x; SET {a}1 1; SET {b}1 1");
+        _ = Program(0, "sync", Address(source), shard, "--once");
+        Assert.Contains("all its 2 masters", Program(0, "sync", shard, Address(back), "--scan"), StringComparison.Ordinal);
+        Assert.All([shard, Address(back)], copy => Assert.StartsWith("12 keys compared", Program(0, "compare", copy, Address(source)), StringComparison.Ordinal));
+    }
+
     private static void LoadLibrary(RedisProcess server)
     {
         using var client = server.Connect(Patience);

@@ -151,6 +151,11 @@ internal sealed class ClusterNodes(TargetAddresses addresses, string name) : IDi
         }
     }
 
+    /// <summary>Whether a server has only some of the slots. A KvNode with --cluster-mode has all of them until it has met other shards.</summary>
+    /// <returns>Null: its INFO does not say it.</returns>
+    public static bool? IsMember(ServerReply info) =>
+        info.Field("kvnode_version") is not null ? info.Field("shard_id") is not null : info.Field("cluster_enabled") is { } flag ? flag == "1" : null;
+
     /// <param name="sender">The node that has answered CLUSTER SLOTS.</param>
     public static ServerAddress AddressOf(ServerReply node, ServerAddress sender) =>
         sender with { Host = node.Items[0].ToString() is { Length: > 0 } host ? host : sender.Host, Port = Number(node.Items[1]) };

@@ -72,11 +72,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     {
         var key = SyncKeys.OwnPrefix + options.Name;
         using var connection = progress.WhileBusy(() => addresses.Connect(out _));
-
-        // A KvNode with --cluster-mode has no slots of its own.
-        var about = connection.Ask("INFO");
         var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
-        return about.Field("cluster_enabled") == "1" && about.Field("kvnode_version") is null
+        return ClusterNodes.IsMember(connection.Ask("INFO")) == true
             ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
             : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams };
     }

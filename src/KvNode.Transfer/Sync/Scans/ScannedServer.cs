@@ -48,11 +48,8 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
     {
         var named = RespClient.Open(address);
         _masters.Add(named);
-        var info = named.Ask("INFO");
-
-        // A KvNode with --cluster-mode has all keys until it has met other shards.
-        var isCluster = info.Field("kvnode_version") is null ? info.Field("cluster_enabled") : info.Field("shard_id") is null ? "0" : "1";
-        if (isAlone || isCluster == "0")
+        var isCluster = isAlone ? false : ClusterNodes.IsMember(named.Ask("INFO"));
+        if (isCluster == false)
         {
             return;
         }
@@ -62,7 +59,7 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
         {
             OpenMasters(slots);
         }
-        else if (isCluster == "1")
+        else if (isCluster == true)
         {
             throw new IOException($"{address} belongs to a Redis Cluster, and CLUSTER SLOTS names no masters: {slots}");
         }
