@@ -57,7 +57,7 @@ internal static partial class Log
     public static partial void SettingsDiffer(ILogger logger, string names);
 
     [LoggerMessage(1034, LogLevel.Warning, "The node uses {UsedMiB} of its {LimitMiB} MiB. If the system ends it now: {Need}")]
-    public static partial void MemoryNearLimit(ILogger logger, long usedMiB, long limitMiB, Execution.EntryNeed need);
+    public static partial void MemoryNearLimit(ILogger logger, long usedMiB, long limitMiB, string need);
 
     [LoggerMessage(1013, LogLevel.Information, "Handing over and ending the clients took {ClientsMs} ms, the log {LogMs} ms, the store {StoreMs} ms")]
     public static partial void Ended(ILogger logger, long clientsMs, long logMs, long storeMs);

@@ -78,7 +78,7 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
         try
         {
             // A page without a block raises SIGBUS on a full disk. A copy-on-write file system needs a new one for each page that is written again.
-            if (spill is null || new DriveInfo(spill.Directory).AvailableFreeSpace < _spilledBytes + (2 * bytes))
+            if (spill is null || new DriveInfo(spill.Directory).AvailableFreeSpace < _spilledBytes + bytes + bytes)
             {
                 return null;
             }

@@ -88,7 +88,7 @@ internal sealed class MemoryWatch : IDisposable
         if (bytes > _limitBytes / 8 * 7 && Environment.TickCount64 - _warnedAtMs > PauseMilliseconds && _presentNeed() is { } need)
         {
             _warnedAtMs = Environment.TickCount64;
-            Log.MemoryNearLimit(_log, bytes >> 20, _limitBytes >> 20, need);
+            Log.MemoryNearLimit(_log, bytes >> 20, _limitBytes >> 20, need.ToString());
         }
     }
 

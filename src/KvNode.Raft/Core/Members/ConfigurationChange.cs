@@ -20,7 +20,7 @@ internal enum ChangeTransition : byte
 /// <summary>One node's part of a change. PERSISTED in entries.</summary>
 /// <param name="Address">The node's address; empty when the kind needs none.</param>
 /// <param name="Level">The cluster level of the node's build, 1 to 255, where the kind adds a node or notes its level.</param>
-/// <param name="Memory">Where the kind notes it.</param>
+/// <param name="Memory">Only a note of memory has it.</param>
 internal readonly record struct NodeChange(MembershipChangeKind Kind, ulong NodeId, string Address, int Level = 1, WriteMemory Memory = default);
 
 /// <summary>The payload of a <see cref="EntryKind.Configuration"/> entry. No changes: leave the joint configuration.</summary>
