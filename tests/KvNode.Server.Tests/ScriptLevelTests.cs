@@ -40,6 +40,7 @@ public sealed class ScriptLevelTests
             "ERR Unknown Redis command called from script, KvNode lacks the commands of JSON"),
         ("return redis.call('COMMAND', 'GETKEYS', 'PING')", "ERR Wrong number of args", "ERR This Redis command is not allowed"),
         ("return redis.call('COMMAND', 'GETKEYSANDFLAGS', 'GET', 'k')", "ERR Unknown Redis command", "ERR This Redis command is not allowed"),
+        ("return redis.call('RAFTBACKUP')", "ERR Unknown Redis command", "ERR This Redis command is not allowed"),
         ("return redis.pcall('DEL', 'k').err", "ERR The user executing the script can't run this command or subcommand",
             "ERR ACL failure in script: User u has no permissions to run the 'del' command"),
     ];
@@ -59,6 +60,29 @@ public sealed class ScriptLevelTests
                 var (reply, expected) = (client.Say("EVAL", one.Script, "0"), level == ClusterLevel.First ? one.First : one.Second);
                 Assert.True(reply == Bulk(expected) || reply.StartsWith($"-{expected}", StringComparison.Ordinal), $"level {level}: {reply}");
             });
+        }
+    }
+
+    /// <summary>The first result is that of release 1.0.0. The user may write keys, and not read them.</summary>
+    [Theory]
+    [InlineData("SET k v IFDEQ 0123456789abcdef", "true ERR syntax error", "false ERR ACL failure")]
+    [InlineData("SET k v IFDNE 0123456789abcdef", "true ERR syntax error", "false ERR ACL failure")]
+    [InlineData("DELEX k IFDEQ 0123456789abcdef", "true ERR syntax error", "false ERR ACL failure")]
+    [InlineData("DELEX k IFDNE 0123456789abcdef", "true ERR syntax error", "false ERR ACL failure")]
+    [InlineData("SET k v IFEQ v", "false ERR The user executing", "false ERR ACL failure")]
+    [InlineData("SLOTSMGRT-EXEC-WRAPPER k HTTL k FIELDS 1 f", "true ERR This Redis command", "false ERR This Redis command")]
+    [InlineData("SLOTSMGRT-EXEC-WRAPPER k ZRANK k m WITHSCORE", "true ERR This Redis command", "false ERR This Redis command")]
+    public void WordsOfALaterLevelAskForNoRight(string command, string first, string second)
+    {
+        const string Script = "return tostring(redis.acl_check_cmd(unpack(ARGV))) .. ' ' .. redis.pcall(unpack(ARGV)).err";
+        using var node = new LoneNode();
+        using var client = node.Connect();
+        Assert.Equal("+OK\r\n", client.Say("ACL", "SETUSER", "u", "on", "nopass", "%W~*", "+@all", "(~* +slotsmgrt-exec-wrapper)"));
+        Assert.Equal("+OK\r\n", client.Say("AUTH", "u", "x"));
+        foreach (var (level, expected) in ((int, string)[])[(ClusterLevel.First, first), (ClusterLevel.Second, second)])
+        {
+            node.Level = level;
+            Assert.StartsWith(expected, client.Say(["EVAL", Script, "0", .. command.Split(' ')]).Split("\r\n")[1], StringComparison.Ordinal);
         }
     }
 

@@ -123,7 +123,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     {
         var args = ArgumentsOf(command);
         return !table.TryFindAtLevel(args, _level, out var spec) ? null
-            : _restricted is null || (ArityFits(spec, args) ? _restricted.Check(spec, args, out _) == Denial.None : _restricted.MayRun(spec, args));
+            : _restricted is null || (ArityFits(spec, args) ? _restricted.Check(spec, args, out _, _level) == Denial.None : _restricted.MayRun(spec, args));
     }
 
     public void Dispose() => _reply.Dispose();
@@ -149,8 +149,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         return new CommandArgs(command.Raw, _ranges.AsSpan(0, command.Count));
     }
 
-    private bool ArityFits(CommandSpec spec, CommandArgs args) =>
-        _level < ClusterLevel.Second ? FirstCommands.ArityFits(spec, args.Count) : spec.ArityFits(args.Count);
+    private bool ArityFits(CommandSpec spec, CommandArgs args) => FirstArity.Fits(spec, args.Count, _level);
 
     /// <summary>Why a script may not run this command; empty when it may.</summary>
     private ReadOnlySpan<byte> Refusal(CommandArgs args, out CommandSpec? spec)
@@ -173,7 +172,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return "ERR This Redis command is not allowed from script"u8;
         }
 
-        if (_restricted is not null && _restricted.Check(spec, args, out var at) is var denial and not Denial.None)
+        if (_restricted is not null && _restricted.Check(spec, args, out var at, _level) is var denial and not Denial.None)
         {
             Watch.Deny(denial, spec, args, at);
             return Refusals.InScript(denial, spec, _user, _level);

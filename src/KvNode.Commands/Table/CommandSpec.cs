@@ -160,7 +160,8 @@ internal abstract class CommandSpec(
         : KeyAccess.None;
 
     /// <summary>With <see cref="KeyAccess.Variable"/>: the access that a user needs for these arguments; null: <see cref="KeyAccess"/>.</summary>
-    public Func<CommandArgs, KeyAccess?>? AccessWith { get; init; }
+    /// <remarks>The number is the cluster level. An option of a later level asks for no right, because it is a syntax error.</remarks>
+    public Func<CommandArgs, int, KeyAccess?>? AccessWith { get; init; }
 
     /// <summary>A write that stores a string's old bytes again, or bytes that its arguments only stand for: however short it is, it
     /// costs them in memory and time.</summary>

@@ -16,14 +16,14 @@ internal static class CommandKeys
         public bool IsWritten => (Access & Writing) != KeyAccess.None;
     }
 
-    public static List<Place> Of(CommandSpec spec, CommandArgs args)
+    public static List<Place> Of(CommandSpec spec, CommandArgs args, int level = ClusterLevel.OfThisProgram)
     {
         var places = new List<Place>();
         foreach (var at in new KeyPositions(spec, args))
         {
             var access = spec.KeyCountAt > 0 && at > spec.KeyCountAt ? spec.CountedAccess
                 : at > spec.Keys.First && spec.FurtherAccess != KeyAccess.None ? spec.FurtherAccess
-                : spec.AccessWith?.Invoke(args) ?? spec.KeyAccess;
+                : spec.AccessWith?.Invoke(args, level) ?? spec.KeyAccess;
             if (!access.HasFlag(KeyAccess.NotKey))
             {
                 places.Add(new Place(at, access));

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -94,7 +95,7 @@ internal sealed class Selector(bool isStrict, int level)
     }
 
     /// <param name="at">The key or the channel that is the reason.</param>
-    public Denial Check(CommandSpec command, CommandArgs args, out int at)
+    public Denial Check(CommandSpec command, CommandArgs args, int entryLevel, out int at)
     {
         at = 0;
         if (!command.Flags.HasFlag(CommandFlags.NoAuth) && !Commands.Contains(command, args))
@@ -102,12 +103,12 @@ internal sealed class Selector(bool isStrict, int level)
             return Denial.Command;
         }
 
-        if (command.InnerCommandAt > 0 && !HasInner(args.From(command.InnerCommandAt)))
+        if (command.InnerCommandAt > 0 && !HasInner(args.From(command.InnerCommandAt), entryLevel))
         {
             return Denial.Command;
         }
 
-        if (!HasAllKeys && !HasKeys(command, args, ref at))
+        if (!HasAllKeys && !HasKeys(command, args, entryLevel, ref at))
         {
             return Denial.Key;
         }
@@ -132,9 +133,9 @@ internal sealed class Selector(bool isStrict, int level)
     /// <summary>Whether the user may run a command that stands within another one.</summary>
     /// <remarks>A script in there would run with all rights, because nothing tells it the user. The outer command itself refuses one that
     /// has a further one within.</remarks>
-    private bool HasInner(CommandArgs args) =>
-        !CommandTable.Default.TryFindForClients(args, out var inner) || !inner.ArityFits(args.Count) || inner.InnerCommandAt > 0
-        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestricted : Check(inner, args, out _) == Denial.None);
+    private bool HasInner(CommandArgs args, int entryLevel) =>
+        !CommandTable.Default.TryFindAtLevel(args, entryLevel, out var inner) || !FirstArity.Fits(inner, args.Count, entryLevel) || inner.InnerCommandAt > 0
+        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestricted : Check(inner, args, entryLevel, out _) == Denial.None);
 
     private string Describe(string commands) => string.Join(
         ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), commands]);
@@ -192,14 +193,14 @@ internal sealed class Selector(bool isStrict, int level)
         return null;
     }
 
-    private bool HasKeys(CommandSpec command, CommandArgs args, ref int at)
+    private bool HasKeys(CommandSpec command, CommandArgs args, int entryLevel, ref int at)
     {
         if (command.NeedsAllKeys?.Invoke(args) == true)
         {
             return false;
         }
 
-        foreach (var place in CommandKeys.Of(command, args))
+        foreach (var place in CommandKeys.Of(command, args, entryLevel))
         {
             at = place.At;
             if (!HasKey(args[at], place))

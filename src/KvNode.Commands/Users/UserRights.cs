@@ -180,13 +180,14 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     }
 
     /// <param name="at">The key or the channel that is the reason.</param>
-    public Denial Check(CommandSpec command, CommandArgs args, out int at)
+    /// <param name="entryLevel">Within a log entry, its cluster level: each node must decide alike.</param>
+    public Denial Check(CommandSpec command, CommandArgs args, out int at, int entryLevel = ClusterLevel.OfThisProgram)
     {
         var reason = Denial.Command;
         at = 0;
         foreach (var selector in Selectors)
         {
-            var denial = selector.Check(command, args, out var place);
+            var denial = selector.Check(command, args, entryLevel, out var place);
             if (denial == Denial.None)
             {
                 return Denial.None;

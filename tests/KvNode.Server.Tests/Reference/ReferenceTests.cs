@@ -82,6 +82,16 @@ public sealed class ReferenceTests : IDisposable
         Assert.True(missing.Length == 0, $"budgets.txt lacks these lines:\n{string.Join('\n', missing)}");
     }
 
+    /// <summary>A script can find out whether a command exists, even one that it may not call.</summary>
+    [Fact]
+    public void EachCommandHasTheLevelOfTheReleaseThatBroughtIt()
+    {
+        var released = File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "commands.txt"));
+        string[] rows = [.. CommandTable.Default.All.Where(static row => row.Level <= ReferenceFiles.ReleasedLevel).Select(static row => $"{row.Level} {row.Name}")];
+        Assert.Empty(rows.Except(released, StringComparer.Ordinal));
+        Assert.Empty(released.Except(rows, StringComparer.Ordinal));
+    }
+
     private static IEnumerable<int> LevelsFrom(int first) => Enumerable.Range(first, ClusterLevel.OfThisProgram - first + 1);
 
     private static WriteCommand? RowOf(byte[][] command, out CommandArgs args)

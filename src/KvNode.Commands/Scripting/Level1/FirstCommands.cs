@@ -6,13 +6,6 @@ namespace KvNode.Commands.Scripting.Level1;
 /// <summary>The command table as a script of cluster level 1 sees it.</summary>
 internal static class FirstCommands
 {
-    public static bool ArityFits(CommandSpec spec, int count) => spec.Name switch
-    {
-        "ZRANK" or "ZREVRANK" => count == 3,
-        "COMMAND|GETKEYS" => count >= 4,
-        _ => spec.ArityFits(count),
-    };
-
     public static bool IsForbidden(CommandSpec spec) =>
         spec.Name is "BLPOP" or "BRPOP" or "BLMOVE" or "BRPOPLPUSH" or "BZPOPMIN" or "BZPOPMAX" or "WAIT" or "WAITAOF";
 

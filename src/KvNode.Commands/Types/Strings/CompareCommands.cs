@@ -20,7 +20,7 @@ internal static class CompareCommands
             Level1Check = FirstConditionFits,
             HasSecondLevelOption = static args => TryReadCondition(args, out var condition) && condition.IsOfDigest,
             Event = KeyEvent.Deleted,
-            AccessWith = static args => KeyCondition.Compares(args, 2) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
+            AccessWith = static (args, level) => KeyCondition.Compares(args, 2, level) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
         },
         new WriteCommand("DELIFEQ", 3, KeySpec.At(1), CommandFlags.Fast, "string", "Deletes a key if it has a value; returns 1 if it did.",
             static (ref cx) => Delete(ref cx, new KeyCondition(KeyConditionKind.HasValue, OperandAt: 2), RespError.WrongType))
@@ -31,7 +31,7 @@ internal static class CompareCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Event = KeyEvent.Deleted,
-            AccessWith = static _ => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
+            AccessWith = static (_, _) => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
         },
         new ReadCommand("DIGEST", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", Digest)
         {

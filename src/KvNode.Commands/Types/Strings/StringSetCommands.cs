@@ -23,7 +23,7 @@ internal static class StringSetCommands
             HasSecondLevelOption = HasDigest,
             IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
             Event = NotifySet,
-            AccessWith = static args => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3) ? null : KeyAccess.Overwrite | KeyAccess.Update,
+            AccessWith = static (args, level) => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3, level) ? null : KeyAccess.Overwrite | KeyAccess.Update,
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Sets the string value of a key that does not exist.", SetMissing)

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -20,6 +21,7 @@ internal static class BackupCommand
     {
         Complexity = "O(N) where N is the number of keys.",
         CatchesUp = static _ => true,
+        Level = ClusterLevel.Second,
     };
 
     private static void HandOver(ref LocalContext cx)

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.Shards.Records;
@@ -14,12 +15,15 @@ internal static class MigrationCommands
     [
         MembershipCommands.Row(
             "MIGRATESLOTS", -4, "slotsrange argument [argument ...]",
-            "Moves slots with their keys to other shards. It takes groups of the form SLOTSRANGE first last [first last ...] NODE node-id.", OrdersOf, since: "9.0.0"),
+            "Moves slots with their keys to other shards. It takes groups of the form SLOTSRANGE first last [first last ...] NODE node-id.", OrdersOf,
+            since: "9.0.0", ClusterLevel.Second),
         MembershipCommands.Row(
-            "CANCELSLOTMIGRATIONS", 2, "", "Ends this shard's moves, unless their target has taken the slots.", static _ => [ShardWords.Of(MoveWords.Cancel)], since: "9.0.0"),
+            "CANCELSLOTMIGRATIONS", 2, "", "Ends this shard's moves, unless their target has taken the slots.", static _ => [ShardWords.Of(MoveWords.Cancel)],
+            since: "9.0.0", ClusterLevel.Second),
         new AsyncCommand("CLUSTER|GETSLOTMIGRATIONS", 2, KeySpec.None, MembershipCommands.Admin, "cluster", "Lists this shard's moves, the newest first.", ListAsync)
         {
             Since = "9.0.0",
+            Level = ClusterLevel.Second,
         },
     ];
 

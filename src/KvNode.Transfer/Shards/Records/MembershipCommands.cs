@@ -24,8 +24,9 @@ internal static class MembershipCommands
     ];
 
     /// <param name="forLeader">Makes the <see cref="ShardCommand"/>, or throws an <see cref="IOException"/>.</param>
-    public static AsyncCommand Row(string name, int arity, string syntax, string summary, Func<byte[][], byte[][]> forLeader, string since = "3.0.0") =>
-        new($"CLUSTER|{name}", arity, KeySpec.None, Admin, "cluster", summary, cx => RunAsync(cx, forLeader)) { Syntax = syntax, Since = since };
+    public static AsyncCommand Row(
+        string name, int arity, string syntax, string summary, Func<byte[][], byte[][]> forLeader, string since = "3.0.0", int level = ClusterLevel.First) =>
+        new($"CLUSTER|{name}", arity, KeySpec.None, Admin, "cluster", summary, cx => RunAsync(cx, forLeader)) { Syntax = syntax, Since = since, Level = level };
 
     private static async ValueTask RunAsync(AsyncContext cx, Func<byte[][], byte[][]> forLeader)
     {

@@ -25,7 +25,7 @@ internal static class BitFieldCommands
             Parts = FindParts,
             Check = Fits,
             Event = KeyEvent.Plain("setbit"),
-            AccessWith = static args => args.HasWord(2, "SET"u8) || args.HasWord(2, "INCRBY"u8) ? null : KeyAccess.ReadOnly | KeyAccess.Access,
+            AccessWith = static (args, _) => args.HasWord(2, "SET"u8) || args.HasWord(2, "INCRBY"u8) ? null : KeyAccess.ReadOnly | KeyAccess.Access,
         },
         new ReadCommand("BITFIELD_RO", -2, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Reads numbers of 1 to 64 bits in a string.", Read)
         {
