@@ -111,6 +111,20 @@ public sealed class CompareTests : IDisposable
         }
     }
 
+    [Fact]
+    public void SettingsOfAStreamCountThoughANodeHidesItsDefaults()
+    {
+        using var node = NodeProcess.Start(_directory.Sub("data"));
+        var (redis, valkey) = (_servers.Start(Oracle.Redis8).Port, _servers.Start(Oracle.Valkey9).Port);
+        Array.ForEach([redis, valkey, node.Port], static port => Run(port, "XADD s 1-1 f v"));
+        _ = Program(0, "compare", Plain(redis), Plain(node.Port));
+        Run(redis, "XCFGSET s IDMP-MAXSIZE 7");
+        Assert.Equal(["s"], Named(Program(1, "compare", Plain(redis), Plain(node.Port))));
+        _ = Program(0, "compare", Plain(redis), Plain(valkey));
+        Run(node.Port, "XCFGSET s IDMP-MAXSIZE 7");
+        _ = Program(0, "compare", Plain(redis), Plain(node.Port));
+    }
+
     private static string Plain(int port) => $"127.0.0.1:{port}";
 
     private static string Limited(int port) => $"redis://reader:secret@127.0.0.1:{port}";

@@ -37,7 +37,7 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
     [InlineData(3)]
     public void RandomCommandsAnswerAsRedis8Does(int protocol) => Seeds.Run($"{nameof(RandomCommandsAnswerAsRedis8Does)}({protocol})", random =>
     {
-        using var node = fixture.Node.Connect();
+        using var node = WithAllFields(fixture.Node.Connect());
         using var redis = fixture.Server(Oracle.Redis8).Connect();
         Assert.Equal(node.Call("HELLO", $"{protocol}").Type, redis.Call("HELLO", $"{protocol}").Type);
         var end = DateTime.UtcNow + Soak.Time(TimeSpan.Zero);
@@ -87,14 +87,14 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
         using var directory = new TempDirectory("streams");
         using var node = NodeProcess.Start(directory.Sub("data"));
         using var follower = NodeProcess.Start(directory.Sub("follower"));
-        using var client = node.Connect();
+        using var client = WithAllFields(node.Connect());
         var random = new Random(1);
         Run(client, Commands(client, ExactForms, random, count: 150).Append("XCFGSET s IDMP-DURATION 500").Append("XADD s IDMP p0 first * f v"));
 
         // The full sync has the first half of the commands.
         var oracles = (Oracle[])[Oracle.Redis8, Oracle.Redis7, Oracle.Valkey9];
         var replicas = oracles.Select(oracle => servers.Start(oracle, "--replicaof", "127.0.0.1", $"{node.Port}")).ToArray();
-        using var following = follower.Connect();
+        using var following = WithAllFields(follower.Connect());
         Assert.Equal("+OK", following.Text("REPLICAOF", "127.0.0.1", $"{node.Port}"));
         Array.ForEach(replicas, WaitForLink);
         Until(() => following.Text("EXISTS", "s") == ":1");
@@ -135,7 +135,7 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
         using var servers = new RedisServers();
         using var directory = new TempDirectory("streams");
         using var node = NodeProcess.Start(directory.Sub("data"));
-        using var client = node.Connect();
+        using var client = WithAllFields(node.Connect());
         var source = servers.Start(Oracle.Redis8);
         using var redis = source.Connect();
         var random = new Random(2);
@@ -167,6 +167,13 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
         {
             _ = Call(client, command);
         }
+    }
+
+    /// <summary>XINFO has the form of Redis 8.8 also for a stream that has used neither IDMP nor XNACK.</summary>
+    private static RespClient WithAllFields(RespClient node)
+    {
+        Assert.Equal("+OK", node.Text("CONFIG", "SET", "xinfo-fields", "all"));
+        return node;
     }
 
     private static string Last(RespClient client) => client.Call("XINFO", "STREAM", "s").Field("last-generated-id")!.Text;

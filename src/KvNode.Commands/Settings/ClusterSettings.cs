@@ -21,6 +21,9 @@ internal sealed record ClusterSettings
         "latency-tracking", "Whether nodes note the times of commands for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
         static settings => settings.TracksLatency ? "yes" : "no", static (settings, value) => settings with { TracksLatency = value == "yes" });
 
+    /// <summary>PERSISTED. In the order of <see cref="XInfoFields"/>.</summary>
+    private static string[] XInfoWords { get; } = ["used", "all", "oldest"];
+
     /// <summary>One row a setting.</summary>
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
@@ -99,6 +102,11 @@ internal sealed record ClusterSettings
             static settings => KeyEventText.Write(settings.KeyEvents),
             static (settings, text) => KeyEventText.Parse(text) is { } kinds
                 ? (settings with { KeyEvents = kinds }, "") : (null, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")),
+        ClusterSetting.Word(
+            "xinfo-fields", XInfoWords,
+            "With `used`, `XINFO` has the fields of Redis 7.4, and those of `IDMP` and `XNACK` where they were used. `all` is the form of Redis 8.8 and release 1.1.0, and `oldest` that of Redis 7.0 and release 1.0.0.",
+            static settings => XInfoWords[(int)settings.XInfoFields],
+            static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, only clients on the same machine are served. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
@@ -158,6 +166,8 @@ internal sealed record ClusterSettings
     public long ScriptMemoryBytes { get; private init; } = CommandLimits.ScriptMemoryBytes.Default;
 
     public KeyEventKinds KeyEvents { get; private init; }
+
+    public XInfoFields XInfoFields { get; private init; }
 
     /// <summary>The rule that gives the user <c>default</c> its password, as CONFIG SET said last; empty for none.</summary>
     public string Password { get; private init; } = "";

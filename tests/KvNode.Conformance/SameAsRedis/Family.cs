@@ -31,7 +31,6 @@ public sealed record Family(string Name, string[] Scripts, string[] Random)
         SizeFamily.Family,
         GeoFamily.Family,
         StreamFamily.Family,
-        StreamFamily.BesideValkey,
         StreamFamily.OfRedis8,
         TransactionFamily.Family,
         ScriptFamily.Family,

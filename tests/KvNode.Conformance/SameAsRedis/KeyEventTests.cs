@@ -149,8 +149,7 @@ public sealed class KeyEventTests(NodeFixture fixture) : IClassFixture<NodeFixtu
 
     /// <summary>The others change settings and users, which ends connections.</summary>
     private static bool HasKeys(Family family) =>
-        family != ConnectionFamily.Family && family != MessageFamily.Family && family != OperationsFamily.Family && family != UserFamily.Family
-        && family != StreamFamily.BesideValkey;
+        family != ConnectionFamily.Family && family != MessageFamily.Family && family != OperationsFamily.Family && family != UserFamily.Family;
 
     /// <summary>One connection sends commands to an emptied server, another hears of their events.</summary>
     private sealed class Listener : IDisposable

@@ -27,7 +27,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     [MemberData(nameof(FamiliesOfScripts))]
     public void ScriptsAnswerAsRedisDoes(string family, int protocol, Oracle oracle)
     {
-        RemoveUsers(oracle);
+        Prepare(oracle);
         var report = new StringBuilder();
         foreach (var script in FamilyOf(family).ScriptsBeside(oracle))
         {
@@ -54,7 +54,7 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
             using var node = fixture.Node.Connect();
             using var redis = fixture.Server(oracle).Connect();
             Empty(node, redis);
-            RemoveUsers(oracle);
+            Prepare(oracle);
             Assert.Equal(node.Call("HELLO", $"{protocol}").Type, redis.Call("HELLO", $"{protocol}").Type);
             var forms = FamilyOf(family).Random;
             var end = DateTime.UtcNow + (Soak.Time(TimeSpan.Zero) / Families.Count);
@@ -81,9 +81,11 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
         Assert.Equal(difference.KvNode, LastReply(node, script));
     }
 
-    /// <summary>The node may have the users of a test beside another oracle.</summary>
-    private void RemoveUsers(Oracle oracle)
+    /// <summary>The node may have the users and the form of XINFO of a test beside another oracle.</summary>
+    private void Prepare(Oracle oracle)
     {
+        using var node = fixture.Node.Connect();
+        Assert.Equal("+OK", node.Text("CONFIG", "SET", "xinfo-fields", oracle == Oracle.Redis8 ? "all" : "used"));
         foreach (var client in (RespClient[])[fixture.Node.Connect(), fixture.Server(oracle).Connect()])
         {
             using (client)

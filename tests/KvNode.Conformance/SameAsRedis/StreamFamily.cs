@@ -58,14 +58,7 @@ internal static class StreamFamily
             "XPENDING {key} g", "XPENDING {key} h", "XCLAIM {key} g {field} 0 {id} {ms} {ms} {ms}", "XCLAIM {key} g {field} 0 {ms} {id} FORCE JUSTID LASTID {id}", "XAUTOCLAIM {key} g {field} 0 {id} COUNT 2",
             "XAUTOCLAIM {key} g {field} 0 - JUSTID", "XINFO GROUPS {key}", "XINFO STREAM {key}", "DEL {key}", "COPY {key} {key} REPLACE", "RENAME {key} {key}",
         ])
-    { Oracles = [Oracle.Redis8] };
-
-    /// <summary>The same without XINFO STREAM, which has fewer fields in Valkey.</summary>
-    public static Family BesideValkey { get; } = new(
-        "streams-valkey",
-        [.. Family.Scripts.Select(static script => string.Join("; ", script.Split("; ").Where(IsInValkey)))],
-        [.. Family.Random.Where(IsInValkey)])
-    { Oracles = [Oracle.Valkey9] };
+    { Oracles = [Oracle.Redis8, Oracle.Valkey9] };
 
     /// <summary>The commands and options of Redis 8. <see cref="StreamStateTests"/> has the replies with times.</summary>
     public static Family OfRedis8 { get; } = new(
@@ -88,6 +81,4 @@ internal static class StreamFamily
             "XNACK {key} g FAIL IDS 3 {id} {ms} {ms} FORCE", "XNACK {key} g SILENT IDS 2 {ms} {ms}", "XREAD STREAMS {key} {key} + {id}",
         ])
     { Oracles = [Oracle.Redis8] };
-
-    private static bool IsInValkey(string command) => !command.StartsWith("XINFO STREAM", StringComparison.Ordinal);
 }

@@ -39,7 +39,7 @@ internal static partial class ReferenceFiles
         {
             var (parts, at) = (results[int.Parse(change[0], CultureInfo.InvariantCulture) - 1], int.Parse(change[1], CultureInfo.InvariantCulture));
             parts.AddRange(Enumerable.Repeat("", Math.Max(0, at + 1 - parts.Count)));
-            parts[at] = change[2];
+            parts[at] = change[2][..^1];
         }
 
         return Array.ConvertAll(results, static parts => string.Concat(parts));
@@ -53,7 +53,7 @@ internal static partial class ReferenceFiles
         {
             var old = PartsOf(before[line]);
             return PartsOf(result).Index().Where(part => part.Item != old.ElementAtOrDefault(part.Index))
-                .Select(part => FormattableString.Invariant($"{line + 1}:{part.Index}:{part.Item}\n"));
+                .Select(part => FormattableString.Invariant($"{line + 1}:{part.Index}:{part.Item};\n"));
         });
         File.WriteAllText(Path.Combine(Folder, $"{NameOf(log, level)}.txt"), string.Concat(changes));
     }

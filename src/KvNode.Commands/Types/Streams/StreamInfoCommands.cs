@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
@@ -51,6 +52,14 @@ internal static class StreamInfoCommands
     public static bool IsThere(in StreamValue stream, RespWriter reply) =>
         !stream.IsWrongType && (stream.Exists || reply.Refuse(RespError.NoSuchKey));
 
+    /// <summary>The setting is a part of the replicated state, so each node gives a script the same reply.</summary>
+    private static XInfoFields FieldsOf(in ReadContext cx) => cx.Level switch
+    {
+        ClusterLevel.First => XInfoFields.Oldest,
+        ClusterLevel.Second => XInfoFields.All,
+        _ => ClusterSettings.In(cx.Db).XInfoFields,
+    };
+
     private static void Consumers(ref ReadContext cx)
     {
         using var stream = cx.Stream(cx.Args[2]);
@@ -65,16 +74,17 @@ internal static class StreamInfoCommands
             return;
         }
 
+        var hasActiveTimes = FieldsOf(cx) != XInfoFields.Oldest;
         cx.Reply.ArrayHeader(group.ConsumerCount);
         using var consumers = stream.ScanConsumers(group);
         while (consumers.MoveNext())
         {
             var consumer = stream.ConsumerAt(group, consumers.Number);
-            cx.Reply.MapHeader(cx.Level < ClusterLevel.Second ? 3 : 4);
+            cx.Reply.MapHeader(hasActiveTimes ? 4 : 3);
             cx.Reply.Pair("name"u8, consumers.Name);
             cx.Reply.Pair("pending"u8, consumer.PendingCount);
             cx.Reply.Pair("idle"u8, Math.Max(cx.NowMs - consumer.SeenMs, 0));
-            if (cx.Level >= ClusterLevel.Second)
+            if (hasActiveTimes)
             {
                 cx.Reply.Pair("inactive"u8, consumer.ActiveMs == StreamConsumer.Never ? -1 : Math.Max(cx.NowMs - consumer.ActiveMs, 0));
             }
@@ -109,7 +119,10 @@ internal static class StreamInfoCommands
         var stream = cx.Stream(cx.Args[2]);
         if (IsThere(stream, cx.Reply) && TryReadOptions(cx.Args, cx.Reply, out var isFull, out var count))
         {
-            cx.Reply.MapHeader((isFull ? 9 : 10) + (cx.Level < ClusterLevel.Second ? 0 : 6));
+            var fields = FieldsOf(cx);
+            var producers = fields == XInfoFields.Oldest ? default : StreamProducers.Of(ref stream);
+            var hasProducers = fields == XInfoFields.All || (fields == XInfoFields.Used && !producers.IsUnused);
+            cx.Reply.MapHeader((isFull ? 9 : 10) + (hasProducers ? 6 : 0));
             var nodes = (stream.Length + NodeEntriesMax - 1) / NodeEntriesMax;
             cx.Reply.Pair("length"u8, stream.Length);
             cx.Reply.Pair("radix-tree-keys"u8, nodes);
@@ -118,14 +131,14 @@ internal static class StreamInfoCommands
             PairOfId(cx.Reply, "max-deleted-entry-id"u8, stream.GreatestDeletedId);
             cx.Reply.Pair("entries-added"u8, stream.EntriesAdded);
             PairOfId(cx.Reply, "recorded-first-entry-id"u8, stream.FirstId);
-            if (cx.Level >= ClusterLevel.Second)
+            if (hasProducers)
             {
-                WriteProducers(ref stream, cx.Reply, cx.NowMs);
+                WriteProducers(ref stream, producers, cx.Reply, cx.NowMs);
             }
 
             if (isFull)
             {
-                WriteContent(ref stream, cx.Reply, count, cx.Level);
+                WriteContent(ref stream, cx.Reply, count, cx.Level, fields);
             }
             else
             {
@@ -142,9 +155,8 @@ internal static class StreamInfoCommands
         stream.Dispose();
     }
 
-    private static void WriteProducers(ref StreamValue stream, RespWriter reply, long nowMs)
+    private static void WriteProducers(ref StreamValue stream, in StreamProducers producers, RespWriter reply, long nowMs)
     {
-        var producers = StreamProducers.Of(ref stream);
         var live = producers.CountLive(ref stream, nowMs);
         reply.Pair("idmp-duration"u8, producers.DurationSeconds);
         reply.Pair("idmp-maxsize"u8, producers.MessagesMax);
@@ -154,7 +166,7 @@ internal static class StreamInfoCommands
         reply.Pair("iids-duplicates"u8, producers.Duplicates);
     }
 
-    private static void WriteContent(ref StreamValue stream, RespWriter reply, long count, int level)
+    private static void WriteContent(ref StreamValue stream, RespWriter reply, long count, int level, XInfoFields fields)
     {
         reply.Bulk("entries"u8);
         using (var entries = stream.Scan(default, StreamId.Last))
@@ -168,13 +180,14 @@ internal static class StreamInfoCommands
         while (groups.MoveNext())
         {
             var group = stream.GroupAt(groups.Number);
-            reply.MapHeader(level < ClusterLevel.Second ? 7 : 8);
+            var hasReleased = fields == XInfoFields.All || (fields == XInfoFields.Used && stream.HasEverReleased(group));
+            reply.MapHeader(hasReleased ? 8 : 7);
             reply.Pair("name"u8, groups.Name);
             PairOfId(reply, "last-delivered-id"u8, group.LastId);
             PairOrNull(reply, "entries-read"u8, group.EntriesRead == StreamGroup.UnknownCount ? null : group.EntriesRead);
             PairOrNull(reply, "lag"u8, stream.LagOf(group, level));
             reply.Pair("pel-count"u8, group.PendingCount);
-            if (level >= ClusterLevel.Second)
+            if (hasReleased)
             {
                 reply.Pair("nacked-count"u8, ReleasedEntries.CountOf(stream, group));
             }
@@ -183,21 +196,21 @@ internal static class StreamInfoCommands
             using var pending = stream.ScanPending(group, default, StreamId.Last);
             WritePending(stream, group, pending, reply, count, withConsumer: true);
             reply.Bulk("consumers"u8);
-            WriteConsumers(stream, group, reply, count, level);
+            WriteConsumers(stream, group, reply, count, hasActiveTimes: fields != XInfoFields.Oldest);
         }
     }
 
-    private static void WriteConsumers(in StreamValue stream, in StreamGroup group, RespWriter reply, long count, int level)
+    private static void WriteConsumers(in StreamValue stream, in StreamGroup group, RespWriter reply, long count, bool hasActiveTimes)
     {
         reply.ArrayHeader(group.ConsumerCount);
         using var consumers = stream.ScanConsumers(group);
         while (consumers.MoveNext())
         {
             var consumer = stream.ConsumerAt(group, consumers.Number);
-            reply.MapHeader(level < ClusterLevel.Second ? 4 : 5);
+            reply.MapHeader(hasActiveTimes ? 5 : 4);
             reply.Pair("name"u8, consumers.Name);
             reply.Pair("seen-time"u8, consumer.SeenMs);
-            if (level >= ClusterLevel.Second)
+            if (hasActiveTimes)
             {
                 reply.Pair("active-time"u8, consumer.ActiveMs);
             }

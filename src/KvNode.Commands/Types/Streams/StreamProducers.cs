@@ -14,6 +14,7 @@ internal struct StreamProducers
     public const byte Kind = (byte)'i';
     public const long DurationSecondsMax = 86_400;
     public const long MessagesMaxMax = 10_000;
+    public const long SettingDefault = 100;
 
     // The first byte of an item's name. A snapshot has each producer before its messages.
     public const byte StateMark = 0;
@@ -34,7 +35,6 @@ internal struct StreamProducers
     private const int LookupNameBytes = 1 + (2 * HashBytes);
     private const int MessageNameBytes = LookupNameBytes + StreamId.Bytes;
     private const int StateBytes = (6 * sizeof(long)) + StreamId.Bytes;
-    private const long SettingDefault = 100;
 
     // A new message removes so many that have expired.
     private const int ExpiredAtOnce = 8;

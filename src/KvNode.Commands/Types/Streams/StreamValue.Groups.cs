@@ -124,6 +124,15 @@ internal ref partial struct StreamValue
         };
     }
 
+    /// <summary>XNACK has released an entry of the group, though somebody may have claimed it since.</summary>
+    public readonly bool HasEverReleased(in StreamGroup group)
+    {
+        Span<byte> name = stackalloc byte[(2 * NumberBytes) + 1];
+        WriteNumbers(name, group.Number, StreamConsumer.Nobody);
+        name[^1] = StateMark;
+        return group.Queues.IsUsed && _items.TryGet(GroupKind, name, out _);
+    }
+
     /// <summary>It is free: a command must not cost more while a replica follows.</summary>
     public readonly ReadOnlySpan<byte> NameOfGroup(in StreamGroup group)
     {

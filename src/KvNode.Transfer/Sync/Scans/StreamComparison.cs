@@ -8,13 +8,13 @@ namespace KvNode.Transfer.Sync.Scans;
 /// <remarks>Idle times and the counters of deliveries and reads do not count. Redis's own replicas differ from their master in these.</remarks>
 internal sealed class StreamComparison(KeyComparison servers, string key)
 {
-    // A field counts if both servers have it.
-    private static readonly string[] StreamFields = ["last-generated-id", "idmp-duration", "idmp-maxsize"];
+    private static readonly string[] Settings = ["idmp-duration", "idmp-maxsize"];
+    private static readonly string SettingDefault = StreamProducers.SettingDefault.ToString(CultureInfo.InvariantCulture);
 
     public async Task<bool> IsSameAsync()
     {
         var (one, other) = await servers.AskBothAsync("XINFO", "STREAM", key);
-        if (Array.Exists(StreamFields, name => one.ValueOf(name) is { } value && (other.ValueOf(name) ?? value) != value)
+        if ((one.ValueOf("last-generated-id") is { } last && (other.ValueOf("last-generated-id") ?? last) != last) || !await HasSameSettingsAsync(one, other)
             || !await HasSameRangeAsync((from, count) => ["XRANGE", key, from, "+", "COUNT", count]))
         {
             return false;
@@ -34,6 +34,23 @@ internal sealed class StreamComparison(KeyComparison servers, string key)
         }
 
         return true;
+    }
+
+    /// <summary>KvNode does not show settings that have their defaults. They do not count beside a server that cannot store them.</summary>
+    private async Task<bool> HasSameSettingsAsync(ServerReply one, ServerReply other)
+    {
+        if (Array.TrueForAll(Settings, name => (one.ValueOf(name) ?? SettingDefault) == (other.ValueOf(name) ?? SettingDefault)))
+        {
+            return true;
+        }
+
+        if (one.ValueOf(Settings[0]) is not null && other.ValueOf(Settings[0]) is not null)
+        {
+            return false;
+        }
+
+        var (first, second) = await servers.AskBothAsync("COMMAND", "INFO", "XCFGSET");
+        return first.Items is not [{ IsNull: false }] || second.Items is not [{ IsNull: false }];
     }
 
     private static StreamId IdOf(ServerReply entry)
