@@ -120,7 +120,7 @@ public sealed class ArchiveToolTests : LetterArchive
         Assert.Equal("abcde", Restore(ToEnd with { KeyFile = KeyFile("21"), BeforeEntry = 6 }));
         Refuse(ExitCodes.Usage, "--allow-unencrypted", ToEnd with { KeyFile = KeyFile("21"), BeforeEntry = 4 });
         Assert.Equal("abc", Restore(ToEnd with { KeyFile = KeyFile("2"), BeforeEntry = 4, AllowsUnencrypted = true }));
-        Check(ExitCodes.Ok, "objects from entry 2 to 3 are not encrypted", KeyFile("21"));
+        Check(ExitCodes.Ok, "objects from entry 2 to 4 are not encrypted", KeyFile("21"));
         Check(ExitCodes.Usage, "can be restored: entry 8", KeyFile("2"));
         Assert.Equal("345678", List(ExitCodes.Ok, "some segments are not encrypted", new LogQuery(Store.Location) { KeyFile = KeyFile("21") }));
     }

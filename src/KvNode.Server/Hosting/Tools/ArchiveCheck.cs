@@ -18,7 +18,7 @@ internal sealed class ArchiveCheck : IDisposable
     private readonly KeyedStore _store;
     private readonly HashSet<string> _said = new(StringComparer.Ordinal);
 
-    // Of the history in hand: the indexes at which the objects of each key begin, and the last entry that cannot be read.
+    // Of the history in hand: the entries that the objects of each key cover, and the last entry that cannot be read.
     private readonly ConcurrentDictionary<string, (ulong First, ulong Last)> _objectsByKey = new(StringComparer.Ordinal);
     private ulong _lastUnread;
     private bool _isDamaged;
@@ -95,9 +95,11 @@ internal sealed class ArchiveCheck : IDisposable
 
     private void NoteKey(string name, ulong? key)
     {
-        var index = ulong.Parse(Path.GetFileName(name).Split('-')[0], CultureInfo.InvariantCulture);
+        var numbers = Path.GetFileName(name).Split('-');
+        var first = ulong.Parse(numbers[0], CultureInfo.InvariantCulture);
+        var last = name.EndsWith(Segment.Ending, StringComparison.Ordinal) ? ulong.Parse(numbers[1], CultureInfo.InvariantCulture) : first;
         _ = _objectsByKey.AddOrUpdate(
-            ArchiveKey.Describe(key), static (_, at) => (at, at), static (_, seen, at) => (Math.Min(seen.First, at), Math.Max(seen.Last, at)), index);
+            ArchiveKey.Describe(key), static (_, own) => own, static (_, seen, own) => (Math.Min(seen.First, own.First), Math.Max(seen.Last, own.Last)), (First: first, Last: last));
     }
 
     private void CheckNames(History history, Inventory? inventory)
