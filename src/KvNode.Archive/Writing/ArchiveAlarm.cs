@@ -4,7 +4,7 @@ namespace KvNode.Archive.Writing;
 
 /// <summary>Logs that the archive has a problem, again each minute, and that it is over. Any thread.</summary>
 /// <param name="warn">Writes the line.</param>
-internal sealed class ArchiveAlarm(ILogger log, Action<ILogger, string> warn)
+internal sealed class ArchiveAlarm(ILogger log, Action<string> warn)
 {
     private readonly Lock _gate = new();
     private long? _warnedMs;
@@ -25,7 +25,7 @@ internal sealed class ArchiveAlarm(ILogger log, Action<ILogger, string> warn)
             }
             else if (_warnedMs is not { } at || Environment.TickCount64 - at >= ArchiveLimits.WarningInterval.TotalMilliseconds)
             {
-                warn(log, problem);
+                warn(problem);
                 _warnedMs = Environment.TickCount64;
             }
         }

@@ -19,8 +19,8 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private static readonly TimeSpan IdleTick = TimeSpan.FromSeconds(1);
 
     private readonly IObjectStore _target = ObjectStore.Open(options.Location);
-    private readonly ArchiveAlarm _alarm = new(log, ArchiveLog.Troubled);
-    private readonly ArchiveAlarm _attention = new(log, ArchiveLog.NeedsAttention);
+    private readonly ArchiveAlarm _alarm = new(log, problem => ArchiveLog.Troubled(log, problem));
+    private readonly ArchiveAlarm _attention = new(log, problem => ArchiveLog.NeedsAttention(log, problem));
     private readonly ArchiveLosses _losses = new(log);
     private readonly MemberSurvey _members = new();
     private readonly Signal _logWake = new();

@@ -2,7 +2,6 @@ using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Raft;
 using KvNode.Raft.Core;
-using KvNode.Raft.Engine;
 using KvNode.Server.Hosting;
 using KvNode.Testing;
 using Xunit;
