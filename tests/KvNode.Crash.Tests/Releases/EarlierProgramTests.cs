@@ -192,9 +192,12 @@ public sealed class EarlierProgramTests
         Environment.GetEnvironmentVariable($"KVNODE_RELEASE_{version.Replace('.', '_')}")
             ?? throw new InvalidOperationException("tests/soak.sh 1 EarlierProgramTests builds the earlier programs");
 
-    private static void Write(NodeProcess node, string key)
-    {
-        using var client = node.Connect(TimeSpan.FromSeconds(60));
-        Waiting.Until(() => client.Text("SET", key, "1") == "+OK", $"the cluster takes no write with {key} upgraded");
-    }
+    /// <summary>A node ends the connection after CLUSTERDOWN or UNKNOWN, so each try has its own.</summary>
+    private static void Write(NodeProcess node, string key) => Waiting.Until(
+        () =>
+        {
+            using var client = node.Connect(TimeSpan.FromSeconds(60));
+            return client.Text("SET", key, "1") == "+OK";
+        },
+        $"the cluster takes no write with {key} upgraded");
 }
