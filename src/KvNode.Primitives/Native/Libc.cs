@@ -190,7 +190,9 @@ public static unsafe class Libc
     private static byte* Map(nuint bytes, byte* at = null)
     {
         var memory = TryMap(bytes, MAP_PRIVATE | MAP_ANONYMOUS | (at == null ? 0 : MAP_FIXED), fd: -1, offset: 0, at);
+#pragma warning disable MA0012 // callers handle it as they handle a full heap
         return memory is null ? throw new InsufficientMemoryException($"mmap of {bytes} bytes failed: {new Win32Exception(*ErrnoPointer()).Message}") : memory;
+#pragma warning restore MA0012
     }
 
     private static nuint RoundUp(nuint value, nuint unit) => (value + unit - 1) / unit * unit;

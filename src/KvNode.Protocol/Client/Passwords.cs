@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace KvNode.Protocol.Client;
 
 /// <summary>Keeps passwords out of messages. A text that is no address may have one too, so nothing here needs a well-formed one.</summary>
@@ -8,6 +10,8 @@ internal static class Passwords
 
     // A shorter password is a part of too many words.
     private const int QuotedLettersMin = 4;
+
+    private static readonly SearchValues<char> NameStarts = SearchValues.Create("?&,;=/");
 
     // Parts of the names of flags and of a URL's options, also of mistyped ones.
     private static readonly string[] SecretNames = ["pas", "secret", "auth", "token"];
@@ -49,7 +53,7 @@ internal static class Passwords
     {
         for (var at = word.IndexOf('='); at >= 0; at = word.IndexOf('=', at + 1))
         {
-            var name = word[(word.AsSpan(0, at).LastIndexOfAny("?&,;=/") + 1)..at];
+            var name = word[(word.AsSpan(0, at).LastIndexOfAny(NameStarts) + 1)..at];
             if (Array.Exists(SecretNames, secret => name.Contains(secret, StringComparison.OrdinalIgnoreCase)))
             {
                 return at + 1;

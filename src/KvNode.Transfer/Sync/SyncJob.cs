@@ -1,5 +1,4 @@
 using KvNode.Commands.Table;
-using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 
