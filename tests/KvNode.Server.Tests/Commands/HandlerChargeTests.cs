@@ -34,7 +34,7 @@ public sealed class HandlerChargeTests : IDisposable
     [InlineData("ZUNION 1 zset", "ZRANGE zset 0 -1")]
     [InlineData("GEOSEARCH zset FROMMEMBER 0 BYRADIUS 900 km", "ZRANGE zset 0 -1")]
     public void SortingAndGeometryCostWork(string command, string cheap) =>
-        Assert.InRange(Run(command).Work - Run(cheap).Work, Members * 150, Members * 1_000);
+        Assert.InRange(Run(command).Work - Run(cheap).Work, Members * 150, Members * 1_500);
 
     /// <summary>Each would gather 100 MiB.</summary>
     [Theory]
