@@ -205,6 +205,9 @@ internal static class Limits
     /// </summary>
     public const int StreamsMax = 1_024;
 
+    /// <summary>A node streams one reply for each so many bytes of its clients' memory. A reply that waits holds about half of this.</summary>
+    public const int StreamClientBytes = 512 * KiB;
+
     /// <summary>The least that a client must take of a streamed reply, in bytes a second.</summary>
     public const int StreamBytesPerSecondMin = 256 * KiB;
 

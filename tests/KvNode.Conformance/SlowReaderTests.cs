@@ -55,8 +55,10 @@ public sealed class SlowReaderTests
         Assert.Equal(2 * Keys, reader.Read().Count);
     }
 
-    [Fact]
-    public void AThousandSilentReadersDoNotKeepAnswersFromOthers()
+    [Theory]
+    [InlineData(2048, 1024)]
+    [InlineData(256, 192)]
+    public void AThousandSilentReadersDoNotKeepAnswersFromOthers(int memoryMiB, int places)
     {
         const int Count = 1_030;
         if (Posix.RaiseOpenFileLimit() < Count + 500)
@@ -65,7 +67,11 @@ public sealed class SlowReaderTests
         }
 
         using var directory = new TempDirectory("silent");
-        using var node = NodeProcess.Start(directory.Sub("data"));
+        using var node = NodeProcess.Start(new NodeOptions
+        {
+            DataDirectory = directory.Sub("data"),
+            Environment = new Dictionary<string, string>(StringComparer.Ordinal) { ["KVNODE_MEMORY"] = $"{memoryMiB}mb" },
+        });
         using var client = node.Connect(Patience);
         WriteAll(client, 0);
         var silent = new List<Socket>(Count);
@@ -76,22 +82,23 @@ public sealed class SlowReaderTests
                 silent.Add(AskAndReadNothing(node.Port));
             }
 
-            // All 1024 places are taken; the last of the silent ones have made room for each other already.
+            // All places are taken; the last of the silent ones have made room for each other already.
             var clock = Stopwatch.StartNew();
-            while (client.Call("CLIENT", "LIST").Text.Count(static c => c == '\n') <= 1024)
+            while (client.Call("CLIENT", "LIST").Text.Count(static c => c == '\n') <= places)
             {
                 Assert.True(clock.Elapsed < Patience, "the silent clients are not let in");
                 Thread.Sleep(20);
             }
 
             Assert.Equal(10, client.Call("KEYS", "k000*").Count);
+            Assert.InRange(node.Process.PrivateMemoryBytes / MiB, 0, memoryMiB);
         }
         finally
         {
             silent.ForEach(static socket => socket.Dispose());
         }
 
-        _ = node.LogWith("it is the slowest of 1024");
+        _ = node.LogWith($"it is the slowest of {places}");
     }
 
     private static void WriteAll(RespClient client, int round)

@@ -81,7 +81,7 @@ internal sealed class Node : IAsyncDisposable
         });
         _store.Compactor.Changed = new CompactionLog(log).Note;
         _answers = new ChunkedReplies(
-            _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System);
+            _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);

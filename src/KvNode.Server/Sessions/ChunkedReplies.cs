@@ -13,14 +13,14 @@ namespace KvNode.Server.Sessions;
 /// <para>Bytes: all views together keep no more than was replaced since the oldest began. So a limit on the age of each,
 /// counted in replaced bytes, limits them all, however many there are. It is the size of the store, and the floor where the
 /// store is smaller. When the views hold more memory than the floor, the floor is the limit.</para>
-/// <para>Number: when <see cref="Limits.StreamsMax"/> are under way, a new one takes the place of the slowest.</para>
+/// <para>Number: when <paramref name="repliesMax"/> are under way, a new one takes the place of the slowest.</para>
 /// </remarks>
 /// <param name="keptBytesFloor">Bytes that the views may always keep.</param>
 #pragma warning disable CA1001 // a semaphore whose wait handle nobody asks for has nothing to free
-internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerStats stats, ILogger log, TimeProvider time)
+internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerStats stats, ILogger log, TimeProvider time, int repliesMax = Limits.StreamsMax)
 #pragma warning restore CA1001
 {
-    private readonly SemaphoreSlim _slots = new(Limits.StreamsMax);
+    private readonly SemaphoreSlim _slots = new(repliesMax);
     private readonly HashSet<ChunkedReply> _replies = [];
 
     // Clients can cause these lines as often as they like.
@@ -113,7 +113,7 @@ internal sealed class ChunkedReplies(Store store, long keptBytesFloor, ServerSta
 
         if (slowest is not null)
         {
-            CutOff(slowest, $"it is the slowest of {Limits.StreamsMax}, and another client waits for its place");
+            CutOff(slowest, $"it is the slowest of {repliesMax}, and another client waits for its place");
         }
     }
 

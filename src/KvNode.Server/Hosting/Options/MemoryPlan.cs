@@ -54,6 +54,9 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>Of a write's records, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>
     public long SpillFromBytes => WriteMiB * MiB / 4;
 
+    /// <summary>Long replies that are streamed at one time.</summary>
+    public int StreamsMax => (int)Math.Clamp(ClientBytes / Limits.StreamClientBytes, 1, Limits.StreamsMax);
+
     /// <summary>The most memory that the node itself takes under any load of writes, without its clients' buffers.</summary>
     public long BoundBytes(int writeBufferBytes) => FixedBytes + (WriteBuffers * (long)writeBufferBytes) + (Queues * QueueBytes);
 
