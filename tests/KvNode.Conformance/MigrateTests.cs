@@ -98,7 +98,7 @@ public sealed class MigrateTests(NodeFixture fixture) : IClassFixture<NodeFixtur
     public void ALongStreamMovesFromNodeToNode(int entries, int bytes)
     {
         using var directory = new TempDirectory("target");
-        using var target = NodeProcess.Start(directory.Sub("data"));
+        using var target = NodeProcess.Start(new NodeOptions { DataDirectory = directory.Sub("data") }.WithMemory(2048));
         using var there = target.Connect();
         using var node = fixture.ConnectEmptied();
         _ = node.Text("EVAL", "local v = string.rep('v', ARGV[2]) for i = 1, ARGV[1] do redis.call('XADD', 'k', i .. '-1', 'f', v) end", "0", $"{entries}", $"{bytes}");

@@ -94,12 +94,13 @@ internal sealed class RedisServers : IDisposable
     public RedisProcess[] StartCluster(int masters, bool hasReplica = false, Oracle oracle = Oracle.Redis7)
     {
         var nodes = Enumerable.Range(0, masters + (hasReplica ? 1 : 0)).Select(_ => Start(oracle, "--cluster-enabled", "yes")).ToArray();
-        for (var i = 0; i < nodes.Length; i++)
+        for (var i = 0; i < masters; i++)
         {
-            _ = i < masters ? Do(nodes[i], $"CLUSTER ADDSLOTSRANGE {i * Slots / masters} {((i + 1) * Slots / masters) - 1}", $"CLUSTER SET-CONFIG-EPOCH {i + 1}") : "";
-            _ = Do(nodes[i], [.. nodes.Select(static other => $"CLUSTER MEET 127.0.0.1 {other.Port}")]);
+            _ = Do(nodes[i], $"CLUSTER ADDSLOTSRANGE {i * Slots / masters} {((i + 1) * Slots / masters) - 1}", $"CLUSTER SET-CONFIG-EPOCH {i + 1}");
         }
 
+        // Only now: Redis takes no epoch once it knows another node.
+        Array.ForEach(nodes, node => Do(node, [.. nodes.Select(static other => $"CLUSTER MEET 127.0.0.1 {other.Port}")]));
         Until(() => Array.TrueForAll(nodes, node => Do(node, "CLUSTER INFO") is var info
             && info.Contains("cluster_state:ok", StringComparison.Ordinal) && info.Contains($"cluster_size:{masters}", StringComparison.Ordinal)));
         if (hasReplica)

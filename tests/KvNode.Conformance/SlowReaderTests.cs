@@ -67,11 +67,7 @@ public sealed class SlowReaderTests
         }
 
         using var directory = new TempDirectory("silent");
-        using var node = NodeProcess.Start(new NodeOptions
-        {
-            DataDirectory = directory.Sub("data"),
-            Environment = new Dictionary<string, string>(StringComparer.Ordinal) { ["KVNODE_MEMORY"] = $"{memoryMiB}mb" },
-        });
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = directory.Sub("data") }.WithMemory(memoryMiB));
         using var client = node.Connect(Patience);
         WriteAll(client, 0);
         var silent = new List<Socket>(Count);

@@ -24,6 +24,10 @@ public sealed record NodeOptions
 
     /// <summary>How long it may take until it answers.</summary>
     public TimeSpan StartTimeout { get; init; } = TimeSpan.FromSeconds(60);
+
+    /// <summary>Sets the node's memory by its variable, which the limit of the rehearsal follows.</summary>
+    public NodeOptions WithMemory(int mebibytes) =>
+        this with { Environment = new Dictionary<string, string>(Environment, StringComparer.Ordinal) { ["KVNODE_MEMORY"] = $"{mebibytes}mb" } };
 }
 
 /// <summary>A KvNode running as its own process on loopback. Killed on dispose.</summary>
