@@ -15,7 +15,7 @@ public sealed class LimitsTests
     public void ValueOf64MiBGoesRoundAndOneByteMoreIsRefusedWithNothingChanged()
     {
         using var directory = new TempDirectory("limits");
-        using var node = NodeProcess.Start(directory.Sub("data"));
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = directory.Sub("data") }.WithMemory(2048));
         using var client = node.Connect(TimeSpan.FromSeconds(60));
         var value = new byte[64 * MiB];
         new Random(3).NextBytes(value);
