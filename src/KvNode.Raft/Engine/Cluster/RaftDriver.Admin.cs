@@ -142,7 +142,8 @@ internal sealed partial class RaftDriver
 
     private void WatchPort()
     {
-        if (_alone || !_port.IsClosed(_links.IsCalled, _now))
+        // A first learner calls nobody until its snapshot has told it the members.
+        if (!_port.IsClosed(_membership.Voters.Count == 1 || _links.IsCalled, _now))
         {
             return;
         }
