@@ -13,6 +13,8 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
     // Peers whose connection has not taken the note yet.
     private readonly List<ulong> _owed = [];
     private uint _leastMiB;
+    private Membership? _listed;
+    private ulong[] _ids = [];
 
     /// <summary>As of the last <see cref="Update"/>. Any thread.</summary>
     public WriteMemory Least => new(Volatile.Read(ref _leastMiB));
@@ -44,7 +46,7 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
         }
 
         var least = own;
-        foreach (var (member, _) in members.Addresses)
+        foreach (var member in IdsOf(members))
         {
             if (member != self)
             {
@@ -64,7 +66,7 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
         }
 
         List<NodeChange>? news = null;
-        foreach (var (member, _) in members.Addresses)
+        foreach (var member in IdsOf(members))
         {
             if (PresentOf(member) is var memory && memory != default && memory != members.Memories.GetValueOrDefault(member))
             {
@@ -78,6 +80,18 @@ internal sealed class MemberMemories(ulong self, WriteMemory own, IPeerTransport
     /// <summary>A member without a connection may have started again with other memory, and have told another leader.</summary>
     private WriteMemory PresentOf(ulong member) =>
         member == self ? own : _told.TryGetValue(member, out var told) && links.IsConnected(member) ? told : default;
+
+    /// <summary>A walk over the configuration's dictionary would allocate at each tick.</summary>
+    private ulong[] IdsOf(Membership members)
+    {
+        if (!ReferenceEquals(members, _listed))
+        {
+            _listed = members;
+            _ids = [.. members.Addresses.Keys];
+        }
+
+        return _ids;
+    }
 
     private bool TryTell(ulong peer) => links.SendNote(peer, new NoteTag(NoteKind.Memory, own.MiB), []);
 }
