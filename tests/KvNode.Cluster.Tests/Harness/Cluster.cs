@@ -243,6 +243,20 @@ internal sealed class Cluster : IDisposable
     /// <inheritdoc cref="DigestOf(ClusterNode)"/>
     public static string DigestOf(NodeProcess node)
     {
+        try
+        {
+            return ReadDigest(node);
+        }
+        catch (EndOfStreamException)
+        {
+            // With the small write buffer of these tests, one flush beside a slow reader ends its long answer. No other cause may.
+            _ = node.LogWith("too slow, for writes have replaced");
+            return ReadDigest(node);
+        }
+    }
+
+    private static string ReadDigest(NodeProcess node)
+    {
         using var client = node.Connect(TimeSpan.FromSeconds(60));
         var only = client.Call("READONLY");
         if (only.IsError)
