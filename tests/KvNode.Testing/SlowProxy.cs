@@ -124,7 +124,7 @@ public sealed class SlowProxy : IDisposable
         _ = _sockets.TryRemove(far, out _);
     }
 
-    /// <summary>Carries one direction until its source ends. What the source has sent still arrives.</summary>
+    /// <summary>Carries one direction until its source ends. The bytes that the source has sent still arrive.</summary>
     private void Carry(Socket source, Socket target)
     {
         using var pieces = new BlockingCollection<Piece>(PiecesMax);
