@@ -149,11 +149,20 @@ internal static class CommandLimits
     /// <summary>All libraries of functions together, with what each costs beside its source.</summary>
     public const long FunctionsBytesMax = 8L * MiB;
 
-    /// <summary>Keys whose use a node remembers for an LRU or LFU policy, in 8 bytes each.</summary>
-    public const int KeyUsesMax = 1 << 20;
+    /// <summary>The first size of the table of uses for an LRU or LFU policy, in words of 8 bytes. It grows to a word for each key.</summary>
+    public const int KeyUsesWordsMin = 1 << 17;
 
-    /// <summary>Keys whose reads a follower reports to the leader in one second, in 8 bytes each.</summary>
-    public const int ReportedReadsMax = 1 << 14;
+    /// <summary>The frequencies of a smaller cache age as if it had so many keys.</summary>
+    public const int KeyUsesAgingKeysMin = 1024;
+
+    /// <summary>Reads that a follower holds until its next report to the leader, in 8 bytes each.</summary>
+    public const int ReportedReadsMax = 1 << 16;
+
+    /// <summary>Keys that the leader holds as the next ones to evict.</summary>
+    public const int EvictionCandidatesMax = 4096;
+
+    /// <summary>Their names together.</summary>
+    public const int EvictionCandidateBytesMax = 4 * MiB;
 
     /// <summary>Most bytes of stored values that one write of cluster level 1 may go through; one value of any length always.</summary>
     public const long WriteCostMax = 128L * MiB;

@@ -85,8 +85,8 @@ public sealed class ClusterLifeTests : IAsyncDisposable
             () =>
             {
                 using var view = a.Store.OpenView();
-                return a.Stats.KeyUses!.WorthOf(view, 0, "hot"u8) >= worthMin
-                    && Enumerable.Range(0, 20_000).Count(i => a.Stats.KeyUses.WorthOf(view, 0, Wire.Bytes($"cold{i}")) > 0) > 10_000;
+                return a.Stats.KeyUses!.WorthOf(view, 0, "hot"u8).Major >= worthMin
+                    && Enumerable.Range(0, 20_000).Count(i => a.Stats.KeyUses.WorthOf(view, 0, Wire.Bytes($"cold{i}")).Major > 0) > 19_900;
             },
             () => "the reads do not arrive");
     }

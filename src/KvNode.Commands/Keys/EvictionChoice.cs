@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -6,177 +7,191 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
-/// <summary>Chooses the keys that <c>maxmemory-policy</c> evicts. It begins with the least used ones of an even sample, as Redis does.</summary>
-/// <remarks>Only a page that is less than a quarter full is freed. Scattered deletions would take most keys before that. So each chosen key takes a
-/// run of its neighbors with it, except those among the most used eighth. The choice is one node's own: the log gets the names of the keys.</remarks>
+/// <summary>Chooses the keys that <c>maxmemory-policy</c> evicts: those in the least valuable quarter of all.</summary>
+/// <remarks>
+/// <para>A small random sample tells the worth at which that quarter ends. A clock hand then takes the keys up to this threshold as it meets them,
+/// which costs about three steps a victim. The sample makes the threshold independent of the order of the keys, and needs no history.</para>
+/// <para>The choice is one node's own: the log gets the names of the keys. One thread at a time.</para>
+/// </remarks>
 /// <param name="uses">Null: only the last write of each key is known.</param>
 internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyUses? uses, Random random)
 {
-    /// <summary>Redis's default of <c>maxmemory-samples</c>.</summary>
-    private const int SamplesOfKey = 5;
-    private const int SamplesMin = 1000;
+    /// <summary>One in so many keys is below the threshold.</summary>
+    private const int VictimShare = 4;
+    private const int Draws = 256;
 
-    /// <summary>A drawn key brings the keys behind it into the sample: they lie in the same page.</summary>
-    private const int KeysOfDraw = 8;
+    /// <summary>With fewer keys in the sample or in the store, all keys are compared.</summary>
+    private const int SampledKeysMin = 32;
+    private const int StoredKeysMin = CommandLimits.EvictionCandidatesMax / 2;
 
-    /// <summary>A run fills several pages, and more than these only as far as the excess asks for.</summary>
-    private const int RunBytesMin = 16 * 1024;
-    private const int RunBytesMax = 256 * 1024;
+    /// <summary>The victims thin out the keys below a threshold. So it holds only while the hand passes one in so many keys.</summary>
+    private const int ThresholdShare = 5;
+    private const int ThresholdStepsMax = 64 * 1024;
 
-    /// <summary>Larger keys free their space one by one.</summary>
-    private const int OwnPagesBytes = 8 * 1024;
+    /// <summary>A walk begins with a seek, so it looks for so many keys at least.</summary>
+    private const int CandidatesMin = 128;
 
-    /// <summary>A run has at most one in so many keys, so that a small store keeps most of its keys.</summary>
-    private const int RunShare = 32;
+    private readonly EvictionOrder _order = settings.EvictionOrder;
+    private readonly bool _evictsAnyKey = settings.EvictsAnyKey;
+    private readonly KeySweep _sweep = new(onlyExpiring: !settings.EvictsAnyKey, isByExpiry: settings.EvictionOrder == EvictionOrder.SoonestExpiry);
 
-    /// <summary>One in so many keys is used too much to go with a run.</summary>
-    private const int KeptShare = 8;
+    // The least valuable first. A key stays until it is gone, or has risen above the threshold.
+    private readonly List<Candidate> _candidates = [];
+    private readonly HashSet<ulong> _candidateHashes = [];
+    private KeyWorth _threshold;
+    private long _thresholdEndsAtStep;
+    private int _agings;
+    private long _salt;
 
-    /// <summary>A view is slow when many keys are newer than it.</summary>
-    private const int DrawsOfView = 25;
+    /// <summary>The work so far, for tests of cost.</summary>
+    public long Steps => _sweep.Steps;
 
-    private readonly List<(ExpiringKey Key, (long Use, long Revision) Worth)> _sample = [];
-    private readonly HashSet<ulong> _seen = [];
-
-    /// <param name="keyBytes">The space that a key takes on average.</param>
-    /// <returns>At most so many keys and one run; none if the policy allows none.</returns>
-    public IReadOnlyList<ExpiringKey> Choose(int count, long keyBytes)
-    {
-        _sample.Clear();
-        _seen.Clear();
-        if (settings.EvictionOrder == EvictionOrder.SoonestExpiry)
-        {
-            using var index = store.OpenView();
-            return HiddenKeys.MayBeIn(index)
-                ? [.. index.FindExpiring(Math.Max(SamplesMin, count * SamplesOfKey)).Where(key => !index.Hides(key.Key)).Take(count)]
-                : index.FindExpiring(count);
-        }
-
-        var wanted = Math.Max(SamplesMin, count * SamplesOfKey);
-        var ends = CountKeys();
-        for (var drawn = 0; drawn < wanted && ends[^1] > 0; drawn += DrawsOfView * KeysOfDraw)
-        {
-            Draw(ends);
-        }
-
-        using var view = store.OpenView();
-
-        // Draws miss the keys that expire if they are few among many.
-        foreach (var key in settings.EvictsAnyKey || _sample.Count >= wanted / 2 ? [] : view.FindExpiring(wanted - _sample.Count))
-        {
-            Add(view, key);
-        }
-
-        var runBytes = Math.Clamp(count * keyBytes, RunBytesMin, RunBytesMax);
-        return Take(view, count, keyBytes > OwnPagesBytes ? 0 : (int)Math.Min(runBytes / keyBytes, ends[^1] / RunShare));
-    }
-
-    /// <param name="run">So many records from each chosen key on may go with it.</param>
-    private List<ExpiringKey> Take(StoreReadView view, int count, int run)
-    {
-        _sample.Sort(static (left, right) => left.Worth.CompareTo(right.Worth));
-        _seen.Clear();
-        var chosen = new List<ExpiringKey>();
-        var passedMax = (long)count * SamplesOfKey;
-        for (var (i, passed) = (0, 0L); i * SamplesOfKey < _sample.Count && chosen.Count < count; i++)
-        {
-            var first = _sample[i].Key;
-            if (!IsNew(first))
-            {
-                continue;
-            }
-
-            chosen.Add(first);
-            var worthMax = _sample[(_sample.Count - 1) * (KeptShare - 1) / KeptShare].Worth;
-            view.Database = first.Database;
-            using var keys = view.Scan(new KeyRange { Start = first.Key, StartExclusive = true });
-            for (var left = passed < passedMax ? run : 0; left > 0 && keys.Step(); left--, passed++)
-            {
-                if (TryRead(view, keys, out var key) && WorthOf(view, key).CompareTo(worthMax) <= 0 && IsNew(key))
-                {
-                    chosen.Add(key);
-                }
-            }
-        }
-
-        return chosen;
-    }
-
-    /// <summary>For each database the keys that may be evicted from it and from those before it.</summary>
-    private long[] CountKeys()
+    /// <returns>At most so many keys, the best victim first. None only if the policy allows none. Keys that still exist come again at the next call.</returns>
+    public IReadOnlyList<ExpiringKey> Choose(int count)
     {
         using var view = store.OpenView();
-        var ends = new long[StoreLimits.Databases];
-        for (var (database, total) = (0, 0L); database < ends.Length; database++)
+        if (uses is not null && uses.Agings != _agings)
         {
-            view.Database = database;
-            ends[database] = total += settings.EvictsAnyKey ? view.Counts.Keys : view.Counts.Expiring;
+            // All frequencies have fallen, so the threshold is too high.
+            (_agings, _thresholdEndsAtStep) = (uses.Agings, 0);
+            _candidates.Clear();
         }
 
-        return ends;
-    }
-
-    private void Draw(long[] ends)
-    {
-        using var view = store.OpenView();
-        for (var draws = 0; draws < DrawsOfView; draws++)
+        if (Recheck(view, count) < count)
         {
-            var at = random.NextInt64(ends[^1]);
-            view.Database = 0;
-            while (ends[view.Database] <= at)
-            {
-                view.Database++;
-            }
-
-            // The walk goes on at the first key, which would otherwise be seen less often.
-            if (view.TryDrawKey(random, out var first) && AddKeys(view, new KeyRange { Start = first }, KeysOfDraw) is > 0 and var left)
-            {
-                _ = AddKeys(view, default, left);
-            }
+            Refill(view, Math.Clamp(count, CandidatesMin, CommandLimits.EvictionCandidatesMax));
         }
+
+        var victims = new ExpiringKey[Math.Min(count, _candidates.Count)];
+        for (var i = 0; i < victims.Length; i++)
+        {
+            victims[i] = _candidates[i].Key;
+        }
+
+        return victims;
     }
 
-    /// <returns>So many fewer records the range has.</returns>
-    private int AddKeys(StoreReadView view, in KeyRange range, int count)
+    /// <summary>Drops the candidates that are gone or were used, until so many at the front are current.</summary>
+    private int Recheck(StoreReadView view, int count)
     {
-        using var keys = view.Scan(range);
-        for (; count > 0 && keys.Step(); count--)
+        var (kept, seen) = (0, 0);
+        for (; kept < count && seen < _candidates.Count; seen++)
         {
-            if (TryRead(view, keys, out var key))
+            var key = _candidates[seen].Key;
+            view.Database = key.Database;
+            if (view.TryGetInfo(key.Key, out var info) && (_evictsAnyKey || info.ExpireAtMs != 0)
+                && WorthOf(view, key.Database, key.Key, info) is var worth && worth <= _threshold && !view.Hides(key.Key))
             {
-                Add(view, key);
+                _candidates[kept++] = new Candidate(worth, key with { Revision = info.Revision });
             }
         }
 
-        return count;
+        _candidates.RemoveRange(kept, seen - kept);
+        return kept;
     }
 
-    /// <returns>False when the record is no key that the policy may evict.</returns>
-    private bool TryRead(StoreReadView view, KeyCursor keys, out ExpiringKey key)
+    private void Refill(StoreReadView view, int count)
     {
-        var mayGo = keys.IsLive && (settings.EvictsAnyKey || keys.Info.ExpireAtMs != 0) && !view.Hides(keys.Key);
-        key = mayGo ? new ExpiringKey(view.Database, keys.Key.ToArray(), keys.Info.Revision) : default;
-        return mayGo;
-    }
-
-    private void Add(StoreReadView view, ExpiringKey key)
-    {
-        if (!view.Hides(key.Key) && IsNew(key))
+        if (Steps < _thresholdEndsAtStep && Collect(view, count))
         {
-            _sample.Add((key, WorthOf(view, key)));
+            return;
+        }
+
+        if (!TryFindThreshold(view) || (!Collect(view, count) && _candidates.Count == 0))
+        {
+            CompareAll(view);
         }
     }
 
-    private bool IsNew(ExpiringKey key) => _seen.Add(XxHash3.HashToUInt64(key.Key, key.Database));
-
-    private (long Use, long Revision) WorthOf(StoreReadView view, ExpiringKey key)
+    /// <returns>False when there are too few keys for a sample.</returns>
+    private bool TryFindThreshold(StoreReadView view)
     {
-        var used = uses?.WorthOf(view, key.Database, key.Key) ?? 0;
-        var worth = settings.EvictionOrder == EvictionOrder.Random ? random.NextInt64()
-            : uses is { CountsFrequency: true } ? used
+        _salt = random.NextInt64();
+        var sample = new List<(KeyWorth Worth, SweepPlace Place, double Weight)>(Draws);
+        _sweep.Sample(view, Draws, random, (database, key, in info, place, weight) =>
+        {
+            if (!view.Hides(key))
+            {
+                sample.Add((WorthOf(view, database, key, info), place, weight));
+            }
+        });
+        var keys = sample.Sum(static drawn => drawn.Weight);
+        if (sample.Count < SampledKeysMin || keys < StoredKeysMin)
+        {
+            return false;
+        }
 
-            // A read at a revision comes after the write of that revision.
-            : Math.Max((2 * used) + 1, 2 * key.Revision);
-        return (worth, key.Revision);
+        sample.Sort(static (left, right) => left.Worth.CompareTo(right.Worth));
+        var targets = new List<SweepPlace>();
+        for (var below = 0.0; below < keys / VictimShare;)
+        {
+            (_threshold, var place, var weight) = sample[targets.Count];
+            targets.Add(place);
+            below += weight;
+        }
+
+        _sweep.Targets = targets;
+        _thresholdEndsAtStep = Steps + (long)Math.Min(keys / ThresholdShare, ThresholdStepsMax);
+        if (_order == EvictionOrder.SoonestExpiry)
+        {
+            _sweep.Rewind();
+        }
+
+        return true;
+    }
+
+    private void CompareAll(StoreReadView view)
+    {
+        _candidates.Clear();
+        (_threshold, _thresholdEndsAtStep, _sweep.Targets) = (KeyWorth.Greatest, 0, null);
+        _ = Collect(view, CommandLimits.EvictionCandidatesMax);
+        var kept = (_candidates.Count + VictimShare - 1) / VictimShare;
+        _candidates.RemoveRange(kept, _candidates.Count - kept);
+        _threshold = kept > 0 ? _candidates[^1].Worth : default;
+    }
+
+    /// <summary>Adds keys up to the threshold, until there are so many candidates.</summary>
+    /// <returns>False when a whole round had too few.</returns>
+    private bool Collect(StoreReadView view, int count)
+    {
+        var bytes = 0L;
+        _candidateHashes.Clear();
+        foreach (var (_, key) in _candidates)
+        {
+            _ = _candidateHashes.Add(KeyUses.HashOf(key.Database, key.Key));
+            bytes += key.Key.Length;
+        }
+
+        // The last write alone tells that most keys are too recent, without a look at their uses.
+        var revisionMax = _order == EvictionOrder.LeastRecent ? _threshold.Major : long.MaxValue;
+        var isEnough = bytes >= CommandLimits.EvictionCandidateBytesMax || _sweep.Walk(view, (database, key, in info) =>
+        {
+            if (info.Revision > revisionMax || WorthOf(view, database, key, info) is var worth && worth > _threshold || view.Hides(key))
+            {
+                return SweepVerdict.Passed;
+            }
+
+            if (_candidateHashes.Add(KeyUses.HashOf(database, key)))
+            {
+                _candidates.Add(new Candidate(worth, new ExpiringKey(database, key.ToArray(), info.Revision)));
+                bytes += key.Length;
+            }
+
+            return _candidates.Count < count && bytes < CommandLimits.EvictionCandidateBytesMax ? SweepVerdict.Taken : SweepVerdict.Enough;
+        });
+        CollectionsMarshal.AsSpan(_candidates).Sort();
+        return isEnough;
+    }
+
+    private KeyWorth WorthOf(StoreReadView view, int database, ReadOnlySpan<byte> key, in KeyInfo info) => _order switch
+    {
+        EvictionOrder.SoonestExpiry => new KeyWorth(info.ExpireAtMs, info.Revision),
+        EvictionOrder.Random => new KeyWorth((long)(XxHash3.HashToUInt64(key, _salt + database) >> 1), 0),
+        _ => uses?.WorthOf(view, database, key, info.Revision) ?? new KeyWorth(info.Revision, 0),
+    };
+
+    private readonly record struct Candidate(KeyWorth Worth, ExpiringKey Key) : IComparable<Candidate>
+    {
+        public int CompareTo(Candidate other) => Worth.CompareTo(other.Worth);
     }
 }

@@ -16,6 +16,9 @@ internal static class ObjectCommands
     // Redis's counter after a key's first use.
     private const int FrequencyOfNewKey = 5;
 
+    // Redis's default of lfu-log-factor. The nth step of its counter takes about n times so many uses.
+    private const int FrequencyLogFactor = 10;
+
     // LMDB and the store put so much around a key or an item.
     private const int RecordBytes = 32;
     private const int SamplesDefault = 5;
@@ -96,8 +99,9 @@ internal static class ObjectCommands
         var stats = ClientInfo.Behind(cx.Reply)?.Stats;
         if (stats?.KeyUses is { CountsFrequency: true } uses)
         {
-            var worth = uses.WorthOf(cx.Db, cx.Db.Database, cx.Args[2]);
-            cx.Reply.Integer(worth == 0 ? 0 : Math.Min(worth - 1 + FrequencyOfNewKey, byte.MaxValue));
+            var count = uses.WorthOf(cx.Db, cx.Db.Database, cx.Args[2]).Major;
+            var steps = Math.Ceiling(Math.Sqrt(2.0 * Math.Max(0, count - 1) / FrequencyLogFactor));
+            cx.Reply.Integer(count == 0 ? 0 : Math.Min(FrequencyOfNewKey + (long)steps, byte.MaxValue));
         }
         else if (stats is null && cx.Level >= ClusterLevel.Second && HasLfuPolicy(cx.Db))
         {

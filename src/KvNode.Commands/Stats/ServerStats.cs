@@ -68,6 +68,9 @@ internal sealed class ServerStats
     /// <summary>Null: the eviction policy does not ask how keys are used.</summary>
     public KeyUses? KeyUses { get; private set; }
 
+    /// <summary>Called on a reader's thread for the first read after a report to the leader.</summary>
+    public Action? HasReadsToReport { get; set; }
+
     public ErrorCounts Errors { get; } = new();
 
     public CommandLog SlowLog { get; } = new();
@@ -157,7 +160,7 @@ internal sealed class ServerStats
         var countsFrequency = settings.EvictionOrder == EvictionOrder.LeastFrequent;
         KeyUses = !countsFrequency && settings.EvictionOrder != EvictionOrder.LeastRecent ? null
             : KeyUses is { } uses && uses.CountsFrequency == countsFrequency ? uses
-            : new KeyUses(countsFrequency);
+            : new KeyUses(countsFrequency, hasReads: () => HasReadsToReport?.Invoke());
         _settings = settings;
     }
 

@@ -3,11 +3,17 @@ using KvNode.Raft;
 
 namespace KvNode.Server.Execution;
 
-/// <summary>Tells the leader, which chooses the keys to evict, of a sample of this node's reads.</summary>
+/// <summary>Tells the leader, which chooses the keys to evict, of this node's reads.</summary>
 /// <remarks>A report may be lost. A leader that does not know reports answers them as a question about an unknown cursor.</remarks>
 internal static class ReadReports
 {
-    /// <summary>Once a second; returns at once.</summary>
+    /// <summary>Reads gather for so long. A small cache under load replaces all its keys in a fraction of a second.</summary>
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>For the first read after a report; returns at once.</summary>
+    public static void SendSoon(IConsensusEngine engine, ServerStats stats) => _ = SendAfterDelayAsync(engine, stats);
+
+    /// <summary>Returns at once. Also once a second, for the reads that found no leader.</summary>
     public static void Send(IConsensusEngine engine, KeyUses? uses)
     {
         if (uses is null || engine.Status is not { LeaderId: not 0 and var leader } status || leader == status.NodeId)
@@ -15,9 +21,15 @@ internal static class ReadReports
             return;
         }
 
-        foreach (var report in uses.TakeReports(IPeerNotes.BytesMax))
+        foreach (var report in uses.Reads.TakeReports(IPeerNotes.BytesMax))
         {
             _ = engine.AskHostAsync(leader, report).AsTask();
         }
+    }
+
+    private static async Task SendAfterDelayAsync(IConsensusEngine engine, ServerStats stats)
+    {
+        await Task.Delay(Delay);
+        Send(engine, stats.KeyUses);
     }
 }

@@ -168,7 +168,7 @@ internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer p
     {
         var keyBytes = Math.Max(1, store.LiveBytes / Math.Max(1, store.CountKeys()));
         var count = (int)Math.Clamp((store.LiveBytes - settings.MaxMemoryBytes) / keyBytes, 1, KeysAtOnce);
-        return new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(count, keyBytes);
+        return new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(count);
     }
 
     /// <returns>False when they could not be deleted: another node leads by now.</returns>

@@ -105,6 +105,7 @@ internal sealed class Node : IAsyncDisposable
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _sentinel = new SentinelNews(Announce);
         _engine.LeaderChanged += OnLeaderChanged;
+        _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
         _machine.Disk = () => _probes.OwnDisk;
@@ -358,6 +359,7 @@ internal sealed class Node : IAsyncDisposable
         _stats.Apply(ClusterSettings.Of(_store));
         _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);
         _sizeLimit?.Check();
+        _stats.KeyUses?.Maintain(_store, _options.Memory.KeyUsesBytes);
         ReadReports.Send(_engine, _stats.KeyUses);
         EachFeature(feature => feature.Poll(_control!));
         _clients.Sweep();

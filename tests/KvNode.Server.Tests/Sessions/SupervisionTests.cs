@@ -239,7 +239,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         _ = client.Call("GET", "old3");
         using (var view = _services!.Store.OpenView())
         {
-            Assert.Equal([true, true, true, false], Enumerable.Range(0, 4).Select(i => _services.Stats.KeyUses!.WorthOf(view, 0, Wire.Bytes($"old{i}")) > 0));
+            Assert.Equal([true, true, true, false], Enumerable.Range(0, 4).Select(i => _services.Stats.KeyUses!.WorthOf(view, 0, Wire.Bytes($"old{i}")).Major > 0));
         }
 
         _ = listener.Call("PSUBSCRIBE", "__keyevent@0__:*");

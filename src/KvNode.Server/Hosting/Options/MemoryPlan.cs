@@ -54,6 +54,9 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>Of a write's records, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>
     public long SpillFromBytes => WriteMiB * MiB / 4;
 
+    /// <summary>An LRU or LFU policy may take so much for the uses of keys.</summary>
+    public long KeyUsesBytes => Math.Min(Limit.Bytes / 8, 1024 * MiB);
+
     /// <summary>Long replies that are streamed at one time.</summary>
     public int StreamsMax => (int)Math.Clamp(ClientBytes / Limits.StreamClientBytes, 1, Limits.StreamsMax);
 

@@ -20,6 +20,10 @@ internal unsafe struct BufferKey
     [FieldOffset(12)]
     public byte Height;
 
+    /// <summary>Of a user key, which is in no skip list: a bit for each <see cref="LiveKeys"/> that has it. The writer does not touch it.</summary>
+    [FieldOffset(12)]
+    public byte Lists;
+
     /// <summary>The newest version is a value that does not expire. The writer's: a write that leaves it so cannot change the
     /// number of keys.</summary>
     [FieldOffset(13)]

@@ -97,6 +97,8 @@ internal sealed unsafe class WriteBuffer
         _order = new BufferOrder(_arena);
         _changes = new KeyLog(_arena);
         _addedItems = new KeyLog(_arena);
+        LiveKeys = new LiveKeys(_changes, isOfExpiring: false);
+        LiveExpiringKeys = new LiveKeys(_changes, isOfExpiring: true);
         DeadKeys = new DeadStretches(_changes);
         DeadItems = new DeadStretches(_addedItems);
         _table = new BufferTable(_memory, InitialSlots);
@@ -130,6 +132,12 @@ internal sealed unsafe class WriteBuffer
 
     /// <summary>The same for items, with <see cref="AddedItems"/>.</summary>
     public DeadStretches DeadItems { get; }
+
+    /// <summary>For a <see cref="KeySweep"/>.</summary>
+    public LiveKeys LiveKeys { get; }
+
+    /// <inheritdoc cref="LiveKeys"/>
+    public LiveKeys LiveExpiringKeys { get; }
 
     /// <summary>Memory held, in bytes.</summary>
     public long Bytes => _arena.Used + Volatile.Read(ref _tableBytes) + Volatile.Read(ref _expiringBytes);

@@ -58,7 +58,7 @@ internal sealed class KeyDraw
             }
 
             var layer = lot < inTop ? layers.Top : lot < emptyLot ? layers.Flushing : null;
-            if (NewestBuffer(layers, table, key) == layer && layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, clockMs))
+            if (layers.NewestBuffer(table, key) == layer && layers.TryGetKey(table, key, out var stored) && !ValueHead.IsDue(stored, clockMs))
             {
                 return key.ToArray();
             }
@@ -94,15 +94,6 @@ internal sealed class KeyDraw
 
         attempts -= keys / KeysOfAttempt;
         return odds * keys;
-    }
-
-    /// <summary>The buffer that decides about a key; null: the disk does.</summary>
-    private static WriteBuffer? NewestBuffer(LayerStack layers, byte table, ReadOnlySpan<byte> key)
-    {
-        var hash = KeyHash.Of(table, key);
-        return layers.Top.TryGet(layers.Sequence, table, key, hash, out _) != BufferLookup.Missing ? layers.Top
-            : layers.Flushing?.TryGet(layers.Sequence, table, key, hash, out _) is BufferLookup.Value or BufferLookup.Tombstone ? layers.Flushing
-            : null;
     }
 
     /// <summary>For a table whose keys have few of all lots. The walk goes from a key to the end, and on from the beginning.</summary>

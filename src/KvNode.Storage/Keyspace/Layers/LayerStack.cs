@@ -27,6 +27,9 @@ internal sealed class LayerStack
     /// <summary>The buffer that is being flushed, or null.</summary>
     public WriteBuffer? Flushing => _layers.Sealed;
 
+    /// <summary>False: no range tombstone deletes a user key.</summary>
+    public bool HasRanges => _hasRanges;
+
     /// <summary>The flush has just been committed: the disk holds that buffer's writes too, and none of the states between.</summary>
     public bool IsFlushed => Flushing is not null && Disk.State.AppliedIndex >= Top.AfterIndex;
 
@@ -124,6 +127,15 @@ internal sealed class LayerStack
         var found = FindInBuffers(table, key, hash, Sequence, out stored);
         return (found == BufferLookup.Missing ? Disk.FindStored(table, key, hash, out stored) == Lookup.Found : found == BufferLookup.Value)
             && !(_hasRanges && IsInDeletedRange(RangesBetween(0, Sequence), table, key, hash, Sequence, stored));
+    }
+
+    /// <summary>The buffer that decides about a key; null: the disk does.</summary>
+    public WriteBuffer? NewestBuffer(byte table, ReadOnlySpan<byte> key)
+    {
+        var hash = KeyHash.Of(table, key);
+        return Top.TryGet(Sequence, table, key, hash, out _) != BufferLookup.Missing ? Top
+            : Flushing?.TryGet(Sequence, table, key, hash, out _) is BufferLookup.Value or BufferLookup.Tombstone ? Flushing
+            : null;
     }
 
     /// <inheritdoc cref="WriteBuffer.DeleteRange"/>

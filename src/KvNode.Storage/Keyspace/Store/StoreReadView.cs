@@ -19,8 +19,20 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),
         Layers.Disk.LiveBytes + Layers.Top.Bytes + (Layers.Flushing?.Bytes ?? 0));
 
-    /// <summary>The keys of all databases that expire first, soonest first. Some that were written a moment ago may be missing.</summary>
-    public IReadOnlyList<ExpiringKey> FindExpiring(int count) => SoonExpiring.Find(this, count);
+    /// <summary>The keys on disk and those in the buffers, deleted ones included. It looks nothing up.</summary>
+    public long KeysAtMost
+    {
+        get
+        {
+            var keys = (long)Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0);
+            for (var database = 0; database < StoreLimits.Databases; database++)
+            {
+                keys += Layers.Disk.CountKeys(DatabaseTables[database]).Keys;
+            }
+
+            return keys;
+        }
+    }
 
     /// <summary>Finds keys of all databases that have members which are due by this time.</summary>
     /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>

@@ -1,0 +1,254 @@
+namespace KvNode.Storage;
+
+/// <summary>The answer of a visitor of a <see cref="KeySweep"/> to a key.</summary>
+public enum SweepVerdict
+{
+    Passed,
+    Taken,
+
+    /// <summary>It took the key, and wants no more for now.</summary>
+    Enough,
+}
+
+/// <summary>The place at which a <see cref="KeySweep"/> meets a key.</summary>
+/// <param name="Name">The beginning of the record's name on disk; empty in a buffer.</param>
+public readonly record struct SweepPlace(int Stage, byte[] Name);
+
+/// <summary>A clock hand: it goes round the keys of all databases, and each walk goes on where the last one stopped.</summary>
+/// <remarks>
+/// <para>A round has stages: the disk's table of each database, then each write buffer. A key is met in the layer that decides about it, so no layers
+/// are merged. A flush moves keys between stages, so a round may miss a key or meet it twice. A walk within one view misses none.</para>
+/// <para>The order is a node's own. Only one thread at a time may sweep a store, each time with a new view.</para>
+/// </remarks>
+/// <param name="onlyExpiring">It meets only keys that have a TTL.</param>
+/// <param name="isByExpiry">It meets the keys on disk in the order of their expiry.</param>
+public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
+{
+    private const int FlushingStage = StoreLimits.Databases;
+    private const int TopStage = FlushingStage + 1;
+    private const int Stages = TopStage + 1;
+
+    /// <summary>After so many records without a taken key the hand jumps to the next target.</summary>
+    private const int PassedMax = 256;
+
+    /// <summary>The index of expiry costs a lookup for each key. That pays when at most one in so many keys expires.</summary>
+    private const int ExpiringShare = 8;
+    private const int PlaceBytesMax = 512;
+
+    // The hand. On disk it stands behind a record, or before the first one.
+    private int _stage;
+    private byte[]? _behind;
+    private int _position;
+    private int _passed;
+
+    // The index of expiry is the first stage, and stands for all tables.
+    private bool _usesIndex;
+
+    public delegate SweepVerdict Visitor(int database, ReadOnlySpan<byte> key, in KeyInfo info);
+
+    /// <param name="weight">The key stands for so many.</param>
+    public delegate void Sampler(int database, ReadOnlySpan<byte> key, in KeyInfo info, SweepPlace place, double weight);
+
+    /// <summary>Places of keys that the visitor will take. The hand leaves out long stretches without such keys. Null: it leaves out nothing.</summary>
+    public IReadOnlyList<SweepPlace>? Targets { get; set; }
+
+    /// <summary>Records that all walks have met, deleted ones included.</summary>
+    public long Steps { get; private set; }
+
+    /// <summary>The next walk begins a round.</summary>
+    public void Rewind() => Enter(stage: 0);
+
+    /// <summary>Draws about so many records, and shows those that are keys. Their weights add up to about the number of keys.</summary>
+    public void Sample(StoreReadView view, int count, Random random, Sampler sampler)
+    {
+        ChooseIndex(view);
+        var sizes = new long[Stages];
+        for (var stage = 0; stage < Stages; stage++)
+        {
+            sizes[stage] = stage >= FlushingStage ? ListOf(view, stage)?.Count ?? 0
+                : !_usesIndex ? view.Layers.Disk.CountKeys(view.DatabaseTables[stage]).Keys
+                : stage == 0 ? (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries : 0;
+        }
+
+        var share = Math.Min(1, (double)count / Math.Max(1, sizes.Sum()));
+        for (var stage = 0; stage < Stages; stage++)
+        {
+            var draws = (int)Math.Ceiling(share * sizes[stage]);
+            if (draws > 0 && stage < FlushingStage)
+            {
+                SampleDisk(view, stage, draws, random, sampler);
+            }
+            else if (draws > 0)
+            {
+                SampleBuffer(view, stage, draws, random, sampler);
+            }
+        }
+    }
+
+    /// <summary>Shows keys until the visitor has enough.</summary>
+    /// <returns>False: the hand has gone round once, and through its first stage a second time.</returns>
+    public bool Walk(StoreReadView view, Visitor visitor)
+    {
+        for (var stages = 0; stages <= Stages; stages++)
+        {
+            if (_stage >= FlushingStage ? WalkBuffer(view, visitor) : (!_usesIndex || _stage == 0) && WalkDisk(view, visitor))
+            {
+                return true;
+            }
+
+            Enter((_stage + 1) % Stages);
+        }
+
+        return false;
+    }
+
+    private void Enter(int stage) => (_stage, _behind, _position, _passed) = (stage, null, 0, 0);
+
+    private void ChooseIndex(StoreReadView view)
+    {
+        var (keys, expiring) = (0L, 0L);
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            var counts = view.Layers.Disk.CountKeys(view.DatabaseTables[database]);
+            (keys, expiring) = (keys + counts.Keys, expiring + counts.Expiring);
+        }
+
+        if (_usesIndex != (isByExpiry || (onlyExpiring && expiring * ExpiringShare < keys)))
+        {
+            _usesIndex = !_usesIndex;
+            Rewind();
+        }
+    }
+
+    private void SampleDisk(StoreReadView view, int stage, int draws, Random random, Sampler sampler)
+    {
+        using var records = OpenDisk(view, stage);
+        for (var i = 0; i < draws && records.SeekRandom(random, out var odds); i++)
+        {
+            if (TryRead(view, stage, records, out var database, out var key, out var info))
+            {
+                sampler(database, key, info, new SweepPlace(stage, Beginning(records.Key).ToArray()), odds / draws);
+            }
+        }
+    }
+
+    private void SampleBuffer(StoreReadView view, int stage, int draws, Random random, Sampler sampler)
+    {
+        var list = ListOf(view, stage)!;
+        for (var i = 0; i < draws; i++)
+        {
+            if (TryRead(view, stage, list, random.Next(list.Count), out var table, out var key, out var info)
+                && SoonExpiring.DatabaseOf(view, table) is { } database)
+            {
+                sampler(database, key, info, new SweepPlace(stage, []), (double)list.Count / draws);
+            }
+        }
+    }
+
+    private bool WalkDisk(StoreReadView view, Visitor visitor)
+    {
+        using var records = OpenDisk(view, _stage);
+        var more = _behind is not null ? records.SeekAtOrAfter(_behind) && (!records.Key.SequenceEqual(_behind) || records.MoveNext())
+            : _usesIndex ? records.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], view.ClockMs + 1, 0, default))
+            : records.SeekFirst();
+        while (more)
+        {
+            Steps++;
+            var verdict = TryRead(view, _stage, records, out var database, out var key, out var info) ? visitor(database, key, info) : SweepVerdict.Passed;
+            _passed = verdict == SweepVerdict.Passed ? _passed + 1 : 0;
+            if (verdict == SweepVerdict.Enough)
+            {
+                _behind = records.Key.ToArray();
+                return true;
+            }
+
+            more = _passed < PassedMax || Targets is null ? records.MoveNext() : JumpToTarget(records, Targets);
+        }
+
+        return false;
+    }
+
+    /// <returns>False when the stage has no further target.</returns>
+    private bool JumpToTarget(DiskCursor records, IReadOnlyList<SweepPlace> targets)
+    {
+        _passed = 0;
+        byte[]? next = null;
+        foreach (var (stage, name) in targets)
+        {
+            if (stage == _stage && Beginning(records.Key).SequenceCompareTo(name) <= 0 && (next is null || name.AsSpan().SequenceCompareTo(next) < 0))
+            {
+                next = name;
+            }
+        }
+
+        return next is not null && (records.Key.StartsWith(next) ? records.MoveNext() : records.SeekAtOrAfter(next));
+    }
+
+    private bool WalkBuffer(StoreReadView view, Visitor visitor)
+    {
+        var list = ListOf(view, _stage);
+        var hasTargets = Targets?.Any(static target => target.Stage >= FlushingStage) ?? true;
+        while (_position < list?.Count && (hasTargets || _passed < PassedMax))
+        {
+            Steps++;
+            if (!TryRead(view, _stage, list, _position, out var table, out var key, out var info))
+            {
+                list.RemoveAt(_position);
+                continue;
+            }
+
+            _position++;
+            var verdict = SoonExpiring.DatabaseOf(view, table) is { } database ? visitor(database, key, info) : SweepVerdict.Passed;
+            _passed = verdict == SweepVerdict.Passed ? _passed + 1 : 0;
+            if (verdict == SweepVerdict.Enough)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private DiskCursor OpenDisk(StoreReadView view, int stage) => view.Layers.Disk.OpenCursor(_usesIndex ? Tables.Expiry : view.DatabaseTables[stage]);
+
+    private LiveKeys? ListOf(StoreReadView view, int stage)
+    {
+        var layers = view.Layers;
+        var buffer = stage == TopStage ? layers.Top : layers.Flushing;
+        var list = onlyExpiring ? buffer?.LiveExpiringKeys : buffer?.LiveKeys;
+        list?.CatchUp(stage == TopStage ? layers.Changes : buffer!.Changes, layers.Sequence, view.ClockMs);
+        return list;
+    }
+
+    /// <returns>False when the record is no key of the sweep, or a buffer decides about it.</returns>
+    private bool TryRead(StoreReadView view, int stage, DiskCursor records, out int database, out ReadOnlySpan<byte> key, out KeyInfo info)
+    {
+        var table = _usesIndex ? ExpiryKey.Table(records.Key) : records.Table;
+        key = _usesIndex ? ExpiryKey.UserKey(records.Key) : records.Key;
+        database = _usesIndex ? SoonExpiring.DatabaseOf(view, table) ?? -1 : stage;
+        info = default;
+        scoped var stored = ReadOnlySpan<byte>.Empty;
+        if (database < 0 || view.Layers.NewestBuffer(table, key) is not null
+            || ((_usesIndex || view.Layers.HasRanges) && !view.Layers.TryGetKey(table, key, out stored)))
+        {
+            return false;
+        }
+
+        stored = stored.IsEmpty ? records.StoredHead : stored;
+        info = ValueHead.Info(stored);
+        return !ValueHead.IsDue(stored, view.ClockMs) && (!onlyExpiring || info.ExpireAtMs != 0);
+    }
+
+    /// <returns>False when the key is gone, or a newer buffer decides about it.</returns>
+    private static bool TryRead(StoreReadView view, int stage, LiveKeys list, int position, out byte table, out ReadOnlySpan<byte> key, out KeyInfo info)
+    {
+        var layers = view.Layers;
+        var exists = list.TryGet(position, layers.Sequence, view.ClockMs, out table, out key, out var stored)
+            && (stage == TopStage || layers.NewestBuffer(table, key) != layers.Top)
+            && (!layers.HasRanges || layers.TryGetKey(table, key, out _));
+        info = exists ? ValueHead.Info(stored) : default;
+        return exists;
+    }
+
+    private static ReadOnlySpan<byte> Beginning(ReadOnlySpan<byte> name) => name[..Math.Min(name.Length, PlaceBytesMax)];
+}
