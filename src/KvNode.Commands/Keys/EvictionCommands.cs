@@ -1,6 +1,7 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;
 
@@ -16,6 +17,14 @@ internal static class EvictionCommands
             Event = Notify,
         },
     ];
+
+    /// <summary>Writes the command that evicts a key.</summary>
+    public static void Write(RespWriter command, in ExpiringKey key)
+    {
+        command.Raw("*3\r\n$5\r\nEVICT\r\n"u8);
+        command.Bulk(key.Key);
+        command.Bulk(key.Revision);
+    }
 
     private static void Notify(in CommandEvents events)
     {

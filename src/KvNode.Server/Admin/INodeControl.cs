@@ -57,10 +57,13 @@ internal interface INodeControl : IFeatureHost
     /// <summary>Ends when it is up to date.</summary>
     Task SettleSizeAsync() => Task.CompletedTask;
 
+    /// <inheritdoc cref="Execution.SizeLimit.RoomBytes"/>
+    long RoomBytes => long.MaxValue;
+
     /// <summary><c>--enable-debug-command</c>.</summary>
     bool IsDebugAllowed { get; }
 
-    /// <summary>Disk that the keys and values take, without the free pages between them.</summary>
+    /// <summary>The size of the live data, which <c>maxmemory</c> limits.</summary>
     long DatasetBytes { get; }
 
     /// <summary>Writes a backup. When the newest backup on disk already holds exactly the applied state, it succeeds with that one's id and

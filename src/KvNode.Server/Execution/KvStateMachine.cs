@@ -146,6 +146,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Filter?.EndBatch(last.Id.Index);
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
         Pending.NoteApplied(last.Id.Index);
+        store.Size.CountsWrites = executor.Stats.Settings.MaxMemoryBytes > 0;
         HoldClock();
         executor.Channels.Release();
         executor.State.Sink?.Release();
@@ -190,6 +191,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
         Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
+        : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
         : executor.Cursors.Answer(question);
 
@@ -242,7 +244,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Load(view);
         _ = executor.Slots.Release(store, executor.Channels);
         HoldClock();
-        executor.Channels.Events.Kinds = ClusterSettings.In(view).KeyEvents;
+        var settings = ClusterSettings.In(view);
+        executor.Channels.Events.Kinds = settings.KeyEvents;
+        store.Size.CountsWrites = settings.MaxMemoryBytes > 0;
         WatchExpiry();
     }
 

@@ -1,215 +1,192 @@
 using System.Diagnostics;
-using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
-using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
 
-/// <summary>Holds the store within the cluster's <c>maxmemory</c>. Beyond it, writes that need space are refused.</summary>
+/// <summary>Decides whether a write that needs space may enter the log under the cluster's <c>maxmemory</c>. No entry depends on a node's count.</summary>
 /// <remarks>
-/// <para>The leader deletes the keys that the policy names. The deletions go through the log, and each names the revision of its key: a key
-/// that has changed since stays. Writers wait when they outrun the deletions by a tenth of the limit.</para>
-/// <para>Only a flush tells the exact size. So a measurement holds until the writes since may have used up the room that it found. The next write
-/// then waits for a new one. All this happens before the log: no entry depends on a node's file.</para>
+/// <para>A write is refused beyond the limit if eviction cannot make room. Otherwise it passes, and waits only when writers outrun the <see cref="Evictor"/>.</para>
+/// <para>Nodes hold some values in different forms, so their counts differ. Before a follower refuses or holds up a write, it asks for the leader's count.</para>
 /// </remarks>
-internal sealed class SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
+internal sealed class SizeLimit
 {
-    private const int KeysAtOnce = 1000;
+    // Writers may be ahead of the eviction by one in so many bytes.
+    private const int SlackShare = 32;
 
-    // A byte of the write buffer takes about so many on disk at most, where pages are half full.
-    private const int Growth = 2;
+    // Without eviction, one pipeline may pass the limit by one in so many bytes.
+    private const int ExcessShare = 100;
 
-    // Writes may pass the limit by one in so many bytes. Without this, each write close to the limit would cost a flush.
-    private const int SlackShare = 100;
+    // A refusal holds so long. Keys may have expired by then.
+    private const int VerifiedMs = 50;
 
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan EvictionWaitMax = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan EvictionPoll = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ProgressWaitMax = TimeSpan.FromSeconds(10);
 
-    private readonly Lock _measuring = new();
+    private readonly Store _store;
+    private readonly LiveSize _size;
+    private readonly IConsensusEngine _engine;
+    private readonly ServerStats _stats;
+    private readonly Evictor _evictor;
     private readonly Lock _gate = new();
     private Task _settling = Task.CompletedTask;
-    private int _isBusy;
-    private volatile Measurement? _last;
+    private volatile TaskCompletionSource? _changed;
+    private volatile Verified _verified = new(Bytes: 0, AtMs: 0, AboveLeader: 0);
 
-    // Writers have waited for eviction in vain. They are refused at once until there is room.
-    private volatile bool _hasGivenUp;
+    // The least count since this limit was set. A lowered limit is reached step by step, and writers wait only for the next step.
+    private long _leastBytes;
+    private long _leastOfLimit;
+
+    // Writers have waited for eviction in vain at this count; 0: they have not.
+    private long _stuckAtBytes;
+
+    public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
+    {
+        (_store, _size, _engine, _stats) = (store, store.Size, engine, stats);
+        _evictor = new Evictor(store, engine, proposer, stats);
+        _size.Changed = NoteChange;
+    }
 
     /// <summary>Writes that need space are refused.</summary>
-    public bool IsFull => _last is { IsFull: true } last && last.IsOf(stats.Settings);
+    public bool IsFull => _stats.Settings is { MaxMemoryBytes: > 0 } settings && _size.IsExact && Bytes > settings.MaxMemoryBytes && !CanMakeRoom(settings);
 
-    /// <summary><see cref="IsFull"/> may be outdated: a write that needs space should wait for <see cref="SettleAsync"/>. Cheap.</summary>
-    public bool IsUnsettled => stats.Settings is { MaxMemoryBytes: > 0 } settings
-        && (_last is not { } last || !last.IsOf(settings) || (last is { IsFull: true, HasVictims: true } ? !_hasGivenUp : store.WrittenBytes > last.WrittenBytesMax));
+    /// <summary>A write that needs space should wait for <see cref="SettleAsync"/>. Cheap.</summary>
+    public bool IsUnsettled => _stats.Settings is { MaxMemoryBytes: > 0 } settings && (!_size.IsExact ? IsAboutToCount
+        : Bytes > settings.MaxMemoryBytes && (CanMakeRoom(settings) ? Bytes > CeilingOf(settings) : !_verified.Holds(_size.Bytes)));
 
-    /// <summary>Looks whether the store is within its limit, and evicts. Once a second; returns at once.</summary>
+    /// <summary>A client may have writes of so many bytes in flight. Then it waits until they are counted.</summary>
+    public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue
+        : Math.Max(settings.MaxMemoryBytes - Bytes, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
+
+    private long Bytes => _size.Bytes - _verified.AboveLeader;
+
+    // The limit does not hold while the data of an earlier release is counted. That may take minutes.
+    private bool IsAboutToCount => _size.IsCounted && _store.FlushError is null;
+
+    /// <summary>Takes expired keys out of the count, and evicts. Once a second; returns at once.</summary>
     public void Check()
     {
-        if (Interlocked.Exchange(ref _isBusy, 1) == 0)
+        if (_stats.Settings.MaxMemoryBytes > 0)
         {
-            _ = Task.Run(EvictAsync);
+            _ = Settle();
         }
     }
 
-    /// <summary>Ends when <see cref="IsFull"/> knows of all writes that were applied before the call. All callers share one measurement.</summary>
+    /// <summary>Ends when <see cref="IsFull"/> knows of all writes that were applied before the call, and eviction has caught up.</summary>
     public async Task SettleAsync()
     {
         // The first one may have begun before the caller's last write.
         for (var round = 0; round < 2 && IsUnsettled; round++)
         {
-            Task settling;
-            lock (_gate)
-            {
-                settling = _settling = _settling.IsCompleted ? Task.Run(AwaitRoomAsync) : _settling;
-            }
+            await Settle();
+        }
+    }
 
-            await settling;
+    /// <summary>All callers share one.</summary>
+    private Task Settle()
+    {
+        lock (_gate)
+        {
+            return _settling = _settling.IsCompleted ? Task.Run(AwaitRoomAsync) : _settling;
         }
     }
 
     private async Task AwaitRoomAsync()
     {
-        var began = Stopwatch.GetTimestamp();
-        while (Measure(wantsVictims: false) is not null && _last is { HasVictims: true })
-        {
-            Check();
-            if (!IsFull)
-            {
-                return;
-            }
-
-            if (Stopwatch.GetElapsedTime(began) > EvictionWaitMax)
-            {
-                _hasGivenUp = true;
-                return;
-            }
-
-            await Task.Delay(EvictionPoll);
-        }
-    }
-
-    private async Task EvictAsync()
-    {
         try
         {
-            while (await EvictExcessAsync())
+            _size.CountsWrites = _stats.Settings.MaxMemoryBytes > 0;
+            while (!_size.IsExact && IsUnsettled)
             {
-                // Writers at followers cannot ask for the next round, and would wait for the timer.
-                for (var began = Stopwatch.GetTimestamp(); !IsUnsettled && Stopwatch.GetElapsedTime(began) < CheckInterval;)
-                {
-                    await Task.Delay(EvictionPoll);
-                }
+                await WhenChangedAsync();
+            }
+
+            await VerifyAsync();
+            if (IsUnsettled)
+            {
+                await AwaitEvictionAsync();
             }
         }
-        finally
+        catch (ObjectDisposedException)
         {
-            _ = Interlocked.Exchange(ref _isBusy, 0);
+            // The node stops.
         }
     }
 
-    /// <returns>False when nothing was evicted.</returns>
-    private async Task<bool> EvictExcessAsync()
+    /// <summary>Waits until the count is below where it was before the writers' last run. So it falls to a lowered limit however fast they are.</summary>
+    private async Task AwaitEvictionAsync()
     {
-        var hasEvicted = false;
-        while (Measure(wantsVictims: true) is { Count: > 0 } victims && engine.Status.Role == RaftRole.Leader && await DeleteAsync(victims))
+        var settings = _stats.Settings;
+        var slack = settings.MaxMemoryBytes / SlackShare;
+        var goal = Math.Max(settings.MaxMemoryBytes, CeilingOf(settings) - (2 * slack)) + (slack / 2);
+        var (least, leastAt) = (Bytes, Stopwatch.GetTimestamp());
+        while (Bytes > goal && ReferenceEquals(settings, _stats.Settings) && CanMakeRoom(settings) && _engine.Status.LeaderId != 0)
         {
-            hasEvicted = true;
-        }
-
-        return hasEvicted;
-    }
-
-    /// <param name="wantsVictims">False: it need not draw a new sample if the last one had keys to evict.</param>
-    /// <returns>The keys to evict next; null when there is no measurement.</returns>
-    private IReadOnlyList<ExpiringKey>? Measure(bool wantsVictims)
-    {
-        lock (_measuring)
-        {
-            try
+            if (Stopwatch.GetElapsedTime(leastAt) > ProgressWaitMax)
             {
-                var (written, settings) = (store.WrittenBytes, ClusterSettings.Of(store));
-                var (bytesMax, bytes) = (settings.MaxMemoryBytes, settings.MaxMemoryBytes == 0 ? 0 : FindSize(settings.MaxMemoryBytes));
-                var evicts = bytes > bytesMax && settings.Evicts;
-                var isKnown = evicts && !wantsVictims && _last is { HasVictims: true } last && last.IsOf(settings);
-                var victims = evicts && !isKnown ? FindKeys(settings) : [];
-                var hasVictims = isKnown || victims.Count > 0;
-                var room = bytesMax - bytes + (settings.Evicts && (bytes <= bytesMax || hasVictims) ? bytesMax * 0.1 : 0);
-                var allowed = room < 0 ? 0 : (long)(Math.Max(room, (double)bytesMax / SlackShare) / Growth);
-                _last = new Measurement(bytesMax, settings.EvictionPolicy, IsFull: room < 0, hasVictims, written + allowed);
-                _hasGivenUp = _hasGivenUp && room < 0;
-                return victims;
+                Volatile.Write(ref _stuckAtBytes, _size.Bytes);
+                return;
             }
-            catch (Exception e) when (e is IOException or ObjectDisposedException)
+
+            await WhenChangedAsync();
+            if (Bytes < least)
             {
-                // The node stops, or the disk is full. The node says so itself, and refuses all writes.
-                return null;
+                (least, leastAt) = (Bytes, Stopwatch.GetTimestamp());
+            }
+            else if (!_verified.Holds(0))
+            {
+                await VerifyAsync();
             }
         }
     }
 
-    /// <summary>The size is known of what has been flushed. So the write buffer is flushed where it could decide; else this is an upper bound.</summary>
-    private long FindSize(long bytesMax)
+    private async Task VerifyAsync()
     {
-        var bound = (Growth * store.Status.BufferBytes) + store.LiveBytes;
-        if (bound <= bytesMax)
+        var bytesMax = _stats.Settings.MaxMemoryBytes;
+        _size.Expire(_engine.TimeMs, bytesMax);
+
+        var (status, bytes) = (_engine.Status, _size.Bytes);
+        var ofLeader = bytes > bytesMax && status.LeaderId != 0 && status.LeaderId != status.NodeId
+            ? MemberSize.Decode(await _engine.AskHostAsync(status.LeaderId, MemberSize.Question))
+            : null;
+        _verified = new Verified(bytes, Environment.TickCount64, Math.Max(0, bytes - (ofLeader ?? bytes)));
+        NoteChange();
+    }
+
+    private async Task WhenChangedAsync() =>
+        await (_changed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(Poll).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <summary>After each batch under a limit. It allocates nothing while the count is within the limit.</summary>
+    private void NoteChange()
+    {
+        var (settings, bytes) = (_stats.Settings, Bytes);
+        if (_size.IsExact)
         {
-            return bound;
+            Volatile.Write(ref _leastBytes, _leastOfLimit == settings.MaxMemoryBytes ? Math.Min(_leastBytes, bytes) : bytes);
+            Volatile.Write(ref _leastOfLimit, settings.MaxMemoryBytes);
         }
 
-        store.Checkpoint();
-        return store.LiveBytes;
-    }
-
-    /// <summary>About as many keys as take the space beyond the limit. The next look finds out whether they did.</summary>
-    private IReadOnlyList<ExpiringKey> FindKeys(ClusterSettings settings)
-    {
-        var keyBytes = Math.Max(1, store.LiveBytes / Math.Max(1, store.CountKeys()));
-        var count = (int)Math.Clamp((store.LiveBytes - settings.MaxMemoryBytes) / keyBytes, 1, KeysAtOnce);
-        return new EvictionChoice(store, settings, stats.KeyUses, Random.Shared).Choose(count);
-    }
-
-    /// <returns>False when they could not be deleted: another node leads by now.</returns>
-    private async Task<bool> DeleteAsync(IReadOnlyList<ExpiringKey> keys)
-    {
-        var writes = new List<(int Database, byte[] Raw)>(keys.Count);
-        foreach (var (database, key, revision) in keys)
+        if (_size.Bytes < _stuckAtBytes || bytes <= settings.MaxMemoryBytes)
         {
-            writes.Add((database, CommandArgs.Encode("EVICT"u8.ToArray(), key, CommandNumbers.Text(revision))));
+            Volatile.Write(ref _stuckAtBytes, 0);
         }
 
-        var deletions = new Deletions(keys.Count);
-        deletions.Propose(proposer, writes);
-        var deleted = await deletions.Done;
-        _ = Interlocked.Add(ref stats.EvictedKeys, deleted);
-        return deleted > 0;
+        _ = _changed?.TrySetResult();
+        _evictor.Wake();
     }
 
-    /// <param name="WrittenBytesMax">It holds up to this <see cref="Store.WrittenBytes"/>.</param>
-    private sealed record Measurement(long BytesMax, string Policy, bool IsFull, bool HasVictims, long WrittenBytesMax)
+    private long CeilingOf(ClusterSettings settings) => (settings.MaxMemoryBytes / SlackShare)
+        + Math.Max(settings.MaxMemoryBytes, Volatile.Read(ref _leastOfLimit) == settings.MaxMemoryBytes ? Volatile.Read(ref _leastBytes) : Bytes);
+
+    private bool CanMakeRoom(ClusterSettings settings) =>
+        Evictor.EvictableBytes(_size, settings) is > 0 and var evictable && Bytes - evictable <= settings.MaxMemoryBytes && Volatile.Read(ref _stuckAtBytes) == 0;
+
+    /// <summary>The node's count at a moment at which it had no expired keys.</summary>
+    /// <param name="AboveLeader">The leader's count was lower by so much.</param>
+    private sealed record Verified(long Bytes, long AtMs, long AboveLeader)
     {
-        public bool IsOf(ClusterSettings settings) => BytesMax == settings.MaxMemoryBytes && Policy == settings.EvictionPolicy;
-    }
-
-    /// <summary>Counts the keys that were deleted.</summary>
-    private sealed class Deletions(int count) : OwnReplies
-    {
-        private readonly TaskCompletionSource<int> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        private int _answered;
-        private int _deleted;
-
-        public Task<int> Done => _done.Task;
-
-        protected override void Take(ReadOnlySpan<byte> replies, int operations)
-        {
-            _deleted += replies.Count(":1\r\n"u8);
-            _answered += operations;
-            if (_answered == count)
-            {
-                _done.SetResult(_deleted);
-            }
-        }
+        public bool Holds(long bytes) => bytes <= Bytes && Environment.TickCount64 - AtMs <= VerifiedMs;
     }
 }

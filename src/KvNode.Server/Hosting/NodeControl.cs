@@ -78,7 +78,9 @@ internal sealed class NodeControl(
 
     public Task SettleSizeAsync() => SizeLimit?.SettleAsync() ?? Task.CompletedTask;
 
-    public long DatasetBytes => store.LiveBytes + store.Status.BufferBytes;
+    public long RoomBytes => SizeLimit?.RoomBytes ?? long.MaxValue;
+
+    public long DatasetBytes => store.Size.IsCounted ? store.Size.Bytes : store.LiveBytes;
 
     public T? Part<T>()
         where T : class => Parts.OfType<T>().FirstOrDefault();

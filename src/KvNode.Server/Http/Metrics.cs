@@ -138,7 +138,7 @@ internal static class Metrics
     private static void WriteStore(MetricsText text, INodeControl node)
     {
         var store = node.StoreStatus;
-        text.Gauge("kvnode_dataset_bytes", "Disk that keys and values take.", node.DatasetBytes);
+        text.Gauge("kvnode_dataset_bytes", "The size of the live data, which maxmemory limits.", node.DatasetBytes);
         text.Gauge("kvnode_store_file_bytes", "Size of the store's file.", store.FileBytes);
         text.Gauge("kvnode_store_live_bytes", "The part of the store's file that holds records.", store.LiveBytes);
         text.Gauge("kvnode_store_free_bytes", "The rest of the store's file, which RAFT COMPACT gives back.", store.FreeBytes);

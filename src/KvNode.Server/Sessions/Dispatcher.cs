@@ -45,6 +45,9 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 {
     private const int TimedCommands = 16;
 
+    // A stored key takes about so much more than the command that sets it.
+    private const int StoredKeyBytes = 40;
+
     // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
     [ThreadStatic]
     private static ColdPages? t_unwanted;
@@ -102,7 +105,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         if (_replies.Outstanding == 0)
         {
             _session.Sink.LongestWriteBytes = 0;
-            _session.Sink.AddedBytes = 0;
+            _session.Sink.AddedBytes = _session.Sink.WrittenBytes = 0;
         }
 
         if (_session.Held.Reason != HoldReason.None && DispatchHeld() is not Turn.Next and var held)
@@ -111,6 +114,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         var isCold = _services.Store.HasColdPages;
+        var roomBytes = _services.Node.RoomBytes;
         var parser = _connection.Parser;
         while (true)
         {
@@ -119,7 +123,8 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
                 return Turn.Pause;
             }
 
-            if (_replies.Outstanding + _owed > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _replies.KeptBytes > CommandLimits.ReplyChunkBytes)
+            if (_replies.Outstanding + _owed > Limits.OutstandingOperationsMax || _connection.IsOverloaded || _replies.KeptBytes > CommandLimits.ReplyChunkBytes
+                || _session.Sink.WrittenBytes > roomBytes)
             {
                 return Turn.Full;
             }
@@ -197,7 +202,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.
     private readonly bool MayNeedPages(CommandSpec spec, CommandArgs args) =>
         (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
-        && (spec.IsBlind?.Invoke(args) != true || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
+        && (spec.IsBlind?.Invoke(args) != true || _services.Store.Size.CountsWrites || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
 
     private Turn DispatchSupervised(CommandArgs args, bool isBehindMoves = false)
     {
@@ -213,15 +218,10 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             return Turn.Full;
         }
 
-        if (spec is not null && !_session.Gate.AdmitsInNodeState(spec, args, _reply))
+        var replyAt = _reply.Length;
+        if (spec is not null && !_session.Gate.AdmitsInNodeState(spec, args, _reply, hasOutstanding: !Direct))
         {
-            if (_session.Held.Reason == HoldReason.CatchUp)
-            {
-                return Turn.Full;
-            }
-
-            _session.Transaction.Refuse();
-            return Turn.Next;
+            return EndRefused(args[0], replyAt);
         }
 
         if (spec is not null && !isBehindMoves && _client.WantsReplies && _client.IsLoggedIn && _services.Waiting.HasMoves
@@ -400,6 +400,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
     {
         Owe();
         var sink = _session.Sink;
+        sink.WrittenBytes += raw.Length + StoredKeyBytes;
         sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
         sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.GrownLength is not null) ? raw.Length : 0;
         if (raw.Length < CommandLimits.LargeCommandBytes)
@@ -636,6 +637,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         Owe();
+        _session.Sink.WrittenBytes += transaction.Length + StoredKeyBytes;
         _session.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
         _services.Proposer.AddWrite(_session.Sink, transaction.Bytes, cost);
         return true;

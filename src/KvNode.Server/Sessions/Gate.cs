@@ -19,6 +19,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     // The node has caught up since it received the last bytes.
     private bool _hasCaughtUp;
 
+    // The present command has waited for the node's size to settle.
+    private bool _hasWaitedForSize;
+
     /// <summary>False: neither <see cref="IsPaused"/> nor <see cref="AdmitsInNodeState"/> need be asked.</summary>
     public bool IsNodeRestricted => services.Node.Pause.IsOn || services.Node.IsFull || services.Node.IsSizeUnsettled || IsNodeReadOnly;
 
@@ -37,16 +40,19 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
 
     /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
-    public bool AdmitsInNodeState(CommandSpec spec, CommandArgs args, RespWriter reply)
+    /// <param name="hasOutstanding">Earlier commands of the client have not run yet, and may make room.</param>
+    public bool AdmitsInNodeState(CommandSpec spec, CommandArgs args, RespWriter reply, bool hasOutstanding)
     {
-        if (!_hasCaughtUp && client.WantsReplies && services.Node.IsSizeUnsettled && MayTakeSpace(spec, args))
+        (var hasWaited, _hasWaitedForSize) = (_hasWaitedForSize, false);
+        if (!hasWaited && client.WantsReplies && (services.Node.IsSizeUnsettled || (hasOutstanding && services.Node.IsFull)) && MayTakeSpace(spec, args))
         {
+            _hasWaitedForSize = true;
             held.Hold(args, HoldReason.CatchUp);
             return false;
         }
 
         var refusal = IsNodeReadOnly && spec.ShownFlags.HasFlag(CommandFlags.Write) ? RespError.ReadOnlyReplica
-            : services.Node.IsFull && (spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || TakesSpaceWithin(spec, args)) ? RespError.OutOfMemory
+            : services.Node.IsFull && TakesSpace(spec, args) ? RespError.OutOfMemory
             : default;
         if (!refusal.IsEmpty && !TryHoldRefused(args))
         {
@@ -152,8 +158,10 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return ScriptCommands.DeclaresNoWrites(spec, args, view);
     }
 
-    private bool MayTakeSpace(CommandSpec spec, CommandArgs args) => spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace)
-        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting)) || TakesSpaceWithin(spec, args);
+    private bool MayTakeSpace(CommandSpec spec, CommandArgs args) => TakesSpace(spec, args) || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting));
+
+    private bool TakesSpace(CommandSpec spec, CommandArgs args) => spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || TakesSpaceWithin(spec, args)
+        || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.TakesSpace);
 
     /// <summary>Nothing tells a script within another command that there is no space.</summary>
     private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.InnerCommandAt > 0

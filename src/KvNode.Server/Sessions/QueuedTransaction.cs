@@ -50,6 +50,9 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <summary>It must go through the log.</summary>
     public bool HasWrites { get; private set; }
 
+    /// <summary>It is refused beyond <c>maxmemory</c>.</summary>
+    public bool TakesSpace { get; private set; }
+
     /// <summary>Commands that run at this node and not on a view, in their order.</summary>
     public IReadOnlyList<LocalPart> Locals => _locals;
 
@@ -158,6 +161,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
         Append(logForm ?? args.Raw);
         _inView++;
         HasWrites |= spec is WriteCommand;
+        TakesSpace |= spec.Flags.HasFlag(CommandFlags.DenyOutOfSpace);
         Copies += CommandCost.CopiesKeys(spec) ? 1 : 0;
         _cost.Add(spec, args);
         return true;
@@ -203,7 +207,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
         _arguments = 0;
         _localBytes = 0;
         _locals.Clear();
-        HasWrites = false;
+        HasWrites = TakesSpace = false;
         Copies = 0;
         _cost = default;
     }

@@ -27,6 +27,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
     /// <summary>Bytes of the writes that add to their values, since nothing was outstanding. The session's thread.</summary>
     public long AddedBytes { get; set; }
 
+    /// <summary>About what all writes since then add to the size of the data. The session's thread.</summary>
+    public long WrittenBytes { get; set; }
+
     public bool MayRepeat(int reads) => _replies.Outstanding == reads && !reader.HasOwnClock;
 
     public void CutOff(string reason) => connection.CutOff(reason);

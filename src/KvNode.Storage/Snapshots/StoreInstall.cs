@@ -66,6 +66,7 @@ public sealed class StoreInstall : IDisposable
     private readonly DatabaseTables _databases = DatabaseTables.First;
     private TableCounts _counts;
     private TableCounts _timedCounts;
+    private readonly DiskSizes _sizes = new() { NextSlot = TableBytes.Slots };
     private ulong _nextCollectionId = Layout.FirstId;
 
     // Written by the loader, read by others after it has ended.
@@ -221,6 +222,7 @@ public sealed class StoreInstall : IDisposable
             Reserve(writer, DatabasesRecord.Bytes + _manifest.EngineState.Length);
             TimedIndex.AddCounts(writer, _timedCounts);
             writer.WriteDatabases(_databases, _counts);
+            _sizes.Write(writer, _manifest.Index);
 
             // The snapshot is verified to its end. Only now does the new state say what it is.
             writer.SetState(
@@ -346,7 +348,7 @@ public sealed class StoreInstall : IDisposable
         }
 
         Reserve(writer, reader.Key.Length + reader.ValueLength);
-        writer.PutStored(table, reader.Key, stored);
+        PutKey(writer, table, reader.Key, stored);
     }
 
     /// <summary>Leaves out the chunks that have only zeros.</summary>
@@ -373,7 +375,7 @@ public sealed class StoreInstall : IDisposable
         }
 
         Reserve(writer, reader.Key.Length);
-        writer.PutStored(table, reader.Key, StringChunks.WriteHead(stackalloc byte[StringChunks.HeadBytesMax], reader.Info, id, chunks, reader.ValueLength));
+        PutKey(writer, table, reader.Key, StringChunks.WriteHead(stackalloc byte[StringChunks.HeadBytesMax], reader.Info, id, chunks, reader.ValueLength));
     }
 
     private void LoadItems(SnapshotReader reader, DiskWriter writer, byte table)
@@ -393,23 +395,36 @@ public sealed class StoreInstall : IDisposable
         {
             var length = ValueHead.WriteInline(head, reader.Info, inline.Items == reader.ItemCount ? inline.Items : throw Contradiction(reader), reader.Metadata);
             inline.Bytes.CopyTo(head[length..]);
-            writer.PutStored(table, reader.Key, head[..(length + inline.Bytes.Length)]);
+            PutKey(writer, table, reader.Key, head[..(length + inline.Bytes.Length)]);
             return;
         }
 
         // Ids and names ascend, so the table of items is filled from front to back.
         var id = _nextCollectionId++;
-        writer.PutStored(table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
-        var firstKind = (byte)reader.Layout.ItemKinds[0];
+        PutKey(writer, table, reader.Key, head[..ValueHead.Write(head, reader.Info, id, reader.ItemCount, reader.Metadata)]);
+        var (firstKind, expireAtMs, bytes) = ((byte)reader.Layout.ItemKinds[0], ValueHead.ExpireAt(head), 0L);
         for (_taken.Open(inline, firstKind, default); _taken.MoveNext();)
         {
-            PutItem(writer, id, firstKind, _taken.Name, _taken.Value);
+            bytes += PutItem(writer, id, firstKind, _taken.Name, _taken.Value);
         }
 
         for (; hasItem; hasItem = TryReadItem(reader, out value))
         {
-            PutItem(writer, id, KindOf(reader, out var name), name, value);
+            bytes += PutItem(writer, id, KindOf(reader, out var name), name, value);
         }
+
+        _sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(bytes, expireAtMs);
+        if (ValueHead.ItemCount(head) > DiskSizes.WalkedItemsMax)
+        {
+            DiskSizes.WriteItems(writer, id, bytes);
+        }
+    }
+
+    private void PutKey(DiskWriter writer, byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored)
+    {
+        var head = HeadSize.Of(key.Length, stored);
+        _sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(head.Bytes, head.ExpireAtMs);
+        writer.PutStored(table, key, stored);
     }
 
     private bool TryReadItem(SnapshotReader reader, out ReadOnlySpan<byte> value)
@@ -437,7 +452,8 @@ public sealed class StoreInstall : IDisposable
     private static SnapshotFormatException Contradiction(SnapshotReader reader) =>
         new($"corrupt: the items of the key {KeyText.Show(reader.Key)} contradict each other");
 
-    private void PutItem(DiskWriter writer, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    /// <returns>Its size.</returns>
+    private long PutItem(DiskWriter writer, ulong id, byte kind, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         var nameBytes = Collection.PrefixBytes + name.Length;
         _itemName = _itemName.Length < nameBytes ? new byte[Math.Max(ValueBytesFirst, nameBytes)] : _itemName;
@@ -445,6 +461,7 @@ public sealed class StoreInstall : IDisposable
         // The links of a long name fill branch pages too.
         Reserve(writer, (long)nameBytes + (Layout.LinksOf(nameBytes) * (long)Layout.LinkBytes) + value.Length);
         writer.PutStored(Tables.Items, Collection.NameItem(_itemName, id, kind, name), value);
+        return RecordSizes.OfItem(nameBytes, value.Length);
     }
 
     /// <summary>Makes room for one more record: in the transaction, by a commit now and then, and in the map.</summary>

@@ -21,6 +21,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     private const long FirstMs = 1_800_000_000_000;
     private const int ShownBytesMax = 400;
     private const int EntriesPerCheckpoint = 1000;
+    private const int EntriesPerCount = 200;
 
     private static readonly byte[][] Call = [Wire.Bytes("EVAL"), Wire.Bytes("redis.setresp(3) return redis.pcall(unpack(ARGV))"), Wire.Bytes("0")];
 
@@ -46,6 +47,9 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     public int Database { get; private set; }
 
     public bool HasKept => true;
+
+    // The writer counts as under a maxmemory. That changes no result, and each flush must come to the same count.
+    private bool CountsWrites => _level == 2;
 
     private static ReadOnlySpan<byte> EndOfMessages => "end of the reference's entry"u8;
 
@@ -147,16 +151,30 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch?.AddWrite(this, write);
         var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs));
+        _node.Store.Size.CountsWrites = CountsWrites;
         _node.Machine.Apply([entry], "reference"u8);
         batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
 
         // The store finds no expired key until the write buffer from before the watch is on disk. That must not depend on the machine's speed.
         var wasWatched = _isExpiryWatched;
         _isExpiryWatched = _node.Executor.Channels.Events.WantsExpired || _node.State.Sink is not null;
-        if (_index % EntriesPerCheckpoint == 0 || _isExpiryWatched != wasWatched)
+        if (_index % EntriesPerCheckpoint == 0 || _isExpiryWatched != wasWatched || (CountsWrites && _index % EntriesPerCount == 0))
         {
+            var counted = CountBytes();
             _node.Machine.Checkpoint();
+            Assert.Equal(counted, CountBytes());
         }
+    }
+
+    private long CountBytes()
+    {
+        if (!CountsWrites)
+        {
+            return 0;
+        }
+
+        _node.Store.Size.Expire(_node.Store.ClockMs, enoughBytes: 0);
+        return _node.Store.Size.Bytes;
     }
 
     private byte[] TakeStream()

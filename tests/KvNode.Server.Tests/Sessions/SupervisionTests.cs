@@ -205,7 +205,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", $"{BytesMax}"));
         var taken = Enumerable.Range(0, 400).TakeWhile(i => client.Text("SET", $"k{i}", new string('x', 12_000)) == "+OK").Count();
         Assert.InRange(taken, 150, 175);
-        Assert.InRange(_services!.Store.LiveBytes, BytesMax, BytesMax * 1.02);
+        Assert.InRange(_services!.Store.Size.Bytes, BytesMax, BytesMax * 1.02);
     }
 
     [Fact]
@@ -216,7 +216,7 @@ public sealed class SupervisionTests : IAsyncLifetime
         Fill(client, "soon", "EX", "1000000");
         Assert.Equal("+OK", client.Text("SET", "lasting", "1"));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "3mb", "maxmemory-policy", "volatile-ttl"));
-        CheckUntil(() => Interlocked.Read(ref _services!.Stats.EvictedKeys) > 0 && !_services.Node.IsFull && _services.Store.LiveBytes <= 3 << 20);
+        CheckUntil(() => Interlocked.Read(ref _services!.Stats.EvictedKeys) > 0 && !_services.Node.IsFull && _services.Store.Size.Bytes <= 3 << 20);
         Assert.Equal(":1", client.Text("EXISTS", "lasting"));
         Assert.Equal(":0", client.Text("EXISTS", "soon0"));
         Assert.Equal(":1", client.Text("EXISTS", "late1999"));
@@ -244,7 +244,7 @@ public sealed class SupervisionTests : IAsyncLifetime
 
         _ = listener.Call("PSUBSCRIBE", "__keyevent@0__:*");
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "maxmemory", "3mb"));
-        CheckUntil(() => Interlocked.Read(ref _services!.Stats.EvictedKeys) > 0 && !_services.Node.IsFull && _services.Store.LiveBytes <= 3 << 20);
+        CheckUntil(() => Interlocked.Read(ref _services!.Stats.EvictedKeys) > 0 && !_services.Node.IsFull && _services.Store.Size.Bytes <= 3 << 20);
 
         Assert.Contains("__keyevent@0__:evicted", listener.Read().ToString(), StringComparison.Ordinal);
         Assert.Equal(":3", client.Text("EXISTS", "old0", "old1", "old2"));

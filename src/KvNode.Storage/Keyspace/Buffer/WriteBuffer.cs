@@ -121,6 +121,9 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The expiring keys of this buffer, as the disk's index of expiry names them; null: not listed. Writer only.</summary>
     public SortedSet<byte[]>? Expiring { get; set; }
 
+    /// <summary>Null: its writes are not counted.</summary>
+    public BufferSizes? Sizes { get; set; }
+
     /// <summary>How many changes to the number of keys are noted.</summary>
     public int Changes => _changes.Count;
 

@@ -80,6 +80,10 @@ public static class DiskVerifier
                     state = structure.State;
                     var reader = new DiskReader(transaction, environment, databases, new ReadVerifier(damaged: null));
                     keys = new ContentCheck(reader, layouts, structure.Removed, findings, cancellation).Run();
+                    if (findings.Lines.Count == 0)
+                    {
+                        SizeCheck.Run(reader, findings, cancellation);
+                    }
                 }
             }
             else

@@ -45,7 +45,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
                 var next = table switch
                 {
                     Tables.Buckets => null,
-                    Tables.SystemRecords => CopyRemovals(reader, writer, key, ref budget),
+                    Tables.SystemRecords => CopyListed(reader, writer, key, ref budget),
                     _ => CopyTable(reader, writer, table, key, ref budget),
                 };
                 key = next ?? [];
@@ -155,7 +155,7 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
     {
         if (table == Tables.SystemRecords)
         {
-            CopyRemovalAgain(reader, writer, key);
+            CopyListedAgain(reader, writer, key);
         }
         else if (reader.TryGet(table, key, out var record))
         {
@@ -167,10 +167,12 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         }
     }
 
-    // Empty keys come with their tables, and the other records of sys with Finish.
-    private static void CopyRemovalAgain(DiskReader reader, DiskWriter writer, ReadOnlySpan<byte> name)
+    // These are neighbors. Empty keys come with their tables, and the other records of sys with Finish.
+    private static bool IsListed(ReadOnlySpan<byte> name) => name.StartsWith(Layout.RemovedPrefix) || DiskSizes.IsRecord(name);
+
+    private static void CopyListedAgain(DiskReader reader, DiskWriter writer, ReadOnlySpan<byte> name)
     {
-        if (!name.StartsWith(Layout.RemovedPrefix))
+        if (!IsListed(name))
         {
             return;
         }
@@ -186,13 +188,13 @@ internal sealed class KeyspaceCopy(DiskKeyspace source, DiskKeyspace target, lon
         }
     }
 
-    /// <summary>Copies the list of collections whose items are still to remove.</summary>
+    /// <summary>Copies the list of collections whose items are still to remove, and the sizes.</summary>
     /// <returns>As <see cref="CopyTable"/>.</returns>
-    private static byte[]? CopyRemovals(DiskReader reader, DiskWriter writer, byte[] from, ref long budget)
+    private static byte[]? CopyListed(DiskReader reader, DiskWriter writer, byte[] from, ref long budget)
     {
         using var cursor = reader.OpenSystemCursor();
         var more = cursor.SeekAtOrAfter(from.Length == 0 ? Layout.RemovedPrefix : from);
-        for (; more && cursor.Key.StartsWith(Layout.RemovedPrefix); more = cursor.Move(LmdbCursorOperation.Next))
+        for (; more && IsListed(cursor.Key); more = cursor.Move(LmdbCursorOperation.Next))
         {
             if (budget <= 0)
             {

@@ -92,6 +92,10 @@ internal sealed class DiskReader(
         }
     }
 
+    /// <summary>Reads a record of <c>sys</c> without its checksum.</summary>
+    /// <returns>False when it is absent or damaged.</returns>
+    public bool TryGetSealed(scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> record) => _databases.TryReadSystem(_transaction, name, out record) && !record.IsEmpty;
+
     /// <summary>Records of one table of user keys, those that are due and not yet removed included.</summary>
     public KeyCounts CountKeys(byte table) => DatabasesRecord.ReadCount(DatabasesBytes(), table);
 

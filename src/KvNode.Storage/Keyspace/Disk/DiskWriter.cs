@@ -176,9 +176,13 @@ internal sealed partial class DiskWriter : IDisposable
         return true;
     }
 
+    /// <inheritdoc cref="DiskReader.TryGetSealed"/>
+    public bool TryGetSealed(scoped ReadOnlySpan<byte> name, out ReadOnlySpan<byte> record) => _databases.TryReadSystem(Active(), name, out record) && !record.IsEmpty;
+
     /// <summary>Stores a record of <c>sys</c> with its checksum.</summary>
-    private void PutSealed(ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
+    public void PutSealed(ReadOnlySpan<byte> name, ReadOnlySpan<byte> record)
     {
+        _watcher?.Change(Tables.SystemRecords, name, record.Length);
         Span<byte> checksum = stackalloc byte[RecordChecksum.Bytes];
         RecordChecksum.Write(checksum, name, record);
         using var cursor = Active().OpenCursor(_databases.System);

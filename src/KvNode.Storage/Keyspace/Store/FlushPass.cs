@@ -39,6 +39,7 @@ internal sealed class FlushPass
     private readonly KeyList _oldExpiries = new();
     private readonly KeyList _newExpiries = new();
     private readonly FlushWarmer _warmer;
+    private readonly FlushSizes _sizes;
 
     /// <param name="clockMs">The state's clock after this transaction.</param>
     public FlushPass(DiskKeyspace disk, DiskWriter writer, ValueLayouts layouts, long clockMs, in DatabaseTables databases)
@@ -49,7 +50,11 @@ internal sealed class FlushPass
         _clockMs = clockMs;
         _databases = databases;
         writer.ReadDatabases(out _, out _counts);
+        _sizes = new FlushSizes(writer, databases);
     }
+
+    /// <summary>As of the work so far. The caller writes them.</summary>
+    public DiskSizes Sizes => _sizes.Sizes;
 
     /// <summary>A bit for each table that has records.</summary>
     public ulong TablesInUse => _counts.Mask;
@@ -71,11 +76,12 @@ internal sealed class FlushPass
         var before = buffer.Keys + ranges.KeysMax;
         DeleteItemRanges(buffer, done => progress((before + Math.Min(done, itemRanges.Keys)) / records));
         WriteItems(buffer, itemRanges, done => progress((before + itemRanges.Keys + done) / records));
+        _sizes.EndItems();
         ListLost();
     }
 
     /// <summary>Removes some of what nobody can see any more, and writes the counts.</summary>
-    /// <returns>True when there is more to remove.</returns>
+    /// <returns>True when there is more to remove, or to count.</returns>
     public bool Clean()
     {
         var isMore = RemoveDueKeys();
@@ -100,13 +106,14 @@ internal sealed class FlushPass
             if (_writer.TryDeleteItems(removed[Layout.RemovedPrefix.Length..], ref budget))
             {
                 _ = _writer.DeleteSystem(removed);
+                _sizes.Forget(Layout.ReadId(removed[Layout.RemovedPrefix.Length..]));
             }
         }
 
         TimedIndex.AddCounts(_writer, _timedChanges);
         _timedChanges = default;
         _writer.WriteDatabases(_databases, _counts);
-        return isMore || budget <= 0;
+        return isMore || budget <= 0 || !Sizes.IsComplete;
     }
 
     private static void ReportIfDue(Action<long> progress, long done, int nextBytes)
@@ -215,6 +222,7 @@ internal sealed class FlushPass
             }
         }
 
+        _sizes.Replace(table, key, existed ? record[..^RecordChecksum.Bytes] : default, stored);
         IndexItemTimes(table, key, existed ? record[..^RecordChecksum.Bytes] : default, stored);
         if (id != 0)
         {
@@ -314,13 +322,13 @@ internal sealed class FlushPass
 
                 if (doomed.IsFull)
                 {
-                    Visit(doomed, (table, key) => _writer.Delete(table, key));
+                    Visit(doomed, (_, name) => DeleteItem(name));
                     progress(done);
                 }
             }
         }
 
-        Visit(doomed, (table, key) => _writer.Delete(table, key));
+        Visit(doomed, (_, name) => DeleteItem(name));
     }
 
     private void WriteItems(WriteBuffer buffer, in DeletedRanges ranges, Action<long> progress)
@@ -337,13 +345,20 @@ internal sealed class FlushPass
             ReportIfDue(progress, done, items.Current.Key.Length + (items.Current.IsTombstone ? 0 : items.Current.Value.Length));
             if (!items.Current.IsTombstone && ranges.FindDeleting(Tables.Items, items.Current.Key, items.Current.Sequence, items.Current.Value) is null)
             {
+                _sizes.ChangeItem(items.Current.Key, items.Current.Value.Length);
                 _writer.PutStored(Tables.Items, items.Current.Key, items.Current.Value);
             }
             else if (!items.IsOfNewCollection)
             {
-                _ = _writer.Delete(Tables.Items, items.Current.Key);
+                DeleteItem(items.Current.Key);
             }
         }
+    }
+
+    private void DeleteItem(ReadOnlySpan<byte> name)
+    {
+        _sizes.ChangeItem(name, valueBytes: -1);
+        _ = _writer.Delete(Tables.Items, name);
     }
 
     /// <returns>True when there may be more.</returns>

@@ -31,7 +31,7 @@ public sealed partial class Store
     private bool _swapping;
     private string? _flushError;
 
-    // True when the last transaction left more to remove in LMDB. After a start the first flush finds out. The flush thread's.
+    // True when the last transaction left more to remove or to count in LMDB. After a start the first flush finds out. The flush thread's.
     private bool _hasRemovals;
 
     // A bit for each table of user keys that a database has or had. The batch in progress takes more, the flush thread gives
@@ -54,6 +54,9 @@ public sealed partial class Store
     /// <summary>The same for committed entries: by now they would fill the memory.</summary>
     public string? EntryRefusal =>
         Volatile.Read(ref _flushError) is { } error && IsPastHardLimit ? error : null;
+
+    /// <summary>Why the last flush has failed; null: it has not.</summary>
+    public string? FlushError => Volatile.Read(ref _flushError);
 
     /// <summary>The buffer is full, or fills faster than the one before it is flushed. A batch may have to wait then.</summary>
     public bool BatchMayWait => _layers.Active.Bytes >= Math.Min(_options.WriteBufferBytes, _pace.AllowedBytes);
@@ -282,6 +285,7 @@ public sealed partial class Store
             Notes = _layers.Active.Notes,
         };
         _tablesAtSeal = _tablesTaken;
+        Size.Seal();
 
         // Readers see both or neither: what is published now counts the changes of the fresh buffer.
         Volatile.Write(ref _publishedVersion, _publishedVersion + 1);
@@ -355,6 +359,7 @@ public sealed partial class Store
             Monitor.PulseAll(_gate);
         }
 
+        Size.End();
         Flushed?.Invoke();
         if (buffer is not null)
         {
@@ -423,6 +428,7 @@ public sealed partial class Store
             }
 
             _hasRemovals = pass.Clean();
+            pass.Sizes.Write(writer, state.Index);
             _tablesInUse = pass.TablesInUse | state.Databases.Mask;
             writer.SetState(
                 new DiskState
@@ -437,6 +443,7 @@ public sealed partial class Store
                 },
                 sealedState.EngineState.Span);
             writer.Commit();
+            Size.Flushed(pass.Sizes, hadBuffer: buffer is not null, dueMs);
             _ = Interlocked.Add(ref _expiredKeys, pass.Expired);
         }
         catch

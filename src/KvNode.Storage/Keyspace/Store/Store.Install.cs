@@ -134,7 +134,7 @@ public sealed partial class Store
             lock (_batchLock)
             {
                 var found = new StoreNotes();
-                var state = ReadDurable(disk, out var tablesTaken, found);
+                var state = ReadDurable(disk, out var tablesTaken, out var sizes, found);
                 if (state.State.Index < _published.Index)
                 {
                     throw new InvalidOperationException(
@@ -149,6 +149,7 @@ public sealed partial class Store
                 _notes.HoldsLongValues = found.HoldsLongValues;
                 _tablesTaken = _tablesAtSeal = tablesTaken;
                 _hasRemovals = false;
+                Size.Reset(sizes, state.State.Databases);
             }
         }
         catch (Exception e) when (begun)

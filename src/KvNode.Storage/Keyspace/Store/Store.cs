@@ -29,8 +29,6 @@ public sealed partial class Store : IDisposable
     // ever sealed between batches.
     private readonly Lock _batchLock = new();
     private bool _isBatchOpen;
-    private long _bytesBeforeBatch;
-    private long _writtenBytes;
 
     // Guards changes of _layers and the flush thread's state; waited on with Monitor, hence a plain object.
     private readonly object _gate = new();
@@ -98,7 +96,10 @@ public sealed partial class Store : IDisposable
         _pace = new FlushPace(options.WriteBufferBytes);
         _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory);
         _lock = directoryLock;
-        _durable = _sealedState = ReadDurable(disk, out _tablesTaken, _notes);
+        _durable = _sealedState = ReadDurable(disk, out _tablesTaken, out var sizes, _notes);
+        Size = new LiveSize(this);
+        Size.Reset(sizes, _durable.State.Databases);
+        _hasRemovals = !Size.IsCounted;
         _tablesAtSeal = _tablesTaken;
         _published = _durable.State;
         _pinned = _published.Pinned;
@@ -171,8 +172,7 @@ public sealed partial class Store : IDisposable
     /// <summary>The state's own clock: the greatest leader time published, milliseconds since the Unix epoch.</summary>
     public long ClockMs => ReadPublished().ClockMs;
 
-    /// <summary>Bytes that published batches have added to write buffers, and one for each write command. It only grows. Any thread.</summary>
-    public long WrittenBytes => Volatile.Read(ref _writtenBytes);
+    public LiveSize Size { get; }
 
     /// <summary>As of the last published batch; null: there is none. Any thread.</summary>
     public PinnedRecord? Pinned => _pinned;
@@ -191,7 +191,7 @@ public sealed partial class Store : IDisposable
         _isBatchOpen = true;
         var tablesTaken = Volatile.Read(ref _tablesTaken);
         var layers = PinLayers();
-        _bytesBeforeBatch = layers.Active.Bytes;
+        Size.Begin(layers.Active, _published.Sequence);
         _writer.Begin(layers, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;
     }
@@ -220,15 +220,15 @@ public sealed partial class Store : IDisposable
             Pinned = _writer.Pinned,
         };
         _ = Interlocked.Or(ref _tablesTaken, _writer.TablesTaken);
+        Size.Add(_layers.Active, state.Sequence, state.Databases, _writer.Sizes is { } sizes ? sizes.Changes : default);
         _writer.End();
-        var written = _layers.Active.Bytes - _bytesBeforeBatch + state.Revision - _published.Revision;
         SetPublished(state);
-        Volatile.Write(ref _writtenBytes, _writtenBytes + written);
         _layers.Active.SweepItems();
         _publishedEngine.Set(engineState);
         var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
         _isBatchOpen = false;
         _batchLock.Exit();
+        Size.End();
         if (full)
         {
             RequestSeal();
@@ -389,7 +389,7 @@ public sealed partial class Store : IDisposable
         }
     }
 
-    private static DurableState ReadDurable(DiskKeyspace disk, out ulong tablesTaken, StoreNotes notes)
+    private static DurableState ReadDurable(DiskKeyspace disk, out ulong tablesTaken, out DiskSizes? sizes, StoreNotes notes)
     {
         var reader = disk.RentReader();
         try
@@ -397,6 +397,7 @@ public sealed partial class Store : IDisposable
             var state = reader.State;
             reader.ReadDatabases(out var databases, out var counts);
             tablesTaken = databases.Mask | counts.Mask;
+            sizes = DiskSizes.Read(reader);
             notes.HoldsLongValues = reader.MayHoldLongValues;
             notes.HoldsExpiring = reader.HoldsExpiring;
             notes.HoldsItemTimes = TimedIndex.IsUsed(reader);

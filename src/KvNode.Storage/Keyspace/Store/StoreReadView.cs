@@ -34,6 +34,14 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
         }
     }
 
+    /// <summary>The part of a key in <see cref="LiveSize.Bytes"/>. For a large collection it is an estimate by the first items.</summary>
+    public long EstimateBytes(ReadOnlySpan<byte> key)
+    {
+        var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
+        var (items, bytes) = head.Id == 0 ? default : RecordSizes.WalkItems(this, head.Id, DiskSizes.WalkedItemsMax);
+        return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
+    }
+
     /// <summary>Finds keys of all databases that have members which are due by this time.</summary>
     /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>
     public DueItems FindDueItems(byte[]? from, long timeMs, int most) => DueItems.Find(this, from, timeMs, most);

@@ -250,7 +250,9 @@ public ref struct Collection
         if (!TryDraft(writer) || !_inline.TryDelete(kind, member))
         {
             MoveToRecords(writer);
-            writer.Removal.Delete(_id, kind, writer.NameItem(_id, kind, member));
+            var name = writer.NameItem(_id, kind, member);
+            writer.Sizes?.ChangeItem(name, valueBytes: -1, isNew: false);
+            writer.Removal.Delete(_id, kind, name);
         }
 
         Items--;
@@ -372,7 +374,7 @@ public ref struct Collection
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
     }
 
-    private static MergedCursor ScanId(KeyspaceView view, ulong id)
+    internal static MergedCursor ScanId(KeyspaceView view, ulong id)
     {
         Span<byte> bounds = stackalloc byte[2 * sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(bounds, id);
@@ -420,7 +422,7 @@ public ref struct Collection
             using var items = ItemCursor.Over(writer, _inline, (byte)kind, default);
             while (items.MoveNext())
             {
-                writer.Layers.Top.PutItem(++writer.Layers.Sequence, writer.NameItem(_id, (byte)kind, items.Name), items.Value, isNew: true);
+                writer.PutItem(writer.NameItem(_id, (byte)kind, items.Name), items.Value, isNew: true);
             }
         }
 

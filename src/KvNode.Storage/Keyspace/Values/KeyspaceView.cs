@@ -176,6 +176,9 @@ public abstract class KeyspaceView
     /// <summary>Number of keys with <see cref="ItemTimes"/>, and how many of them expire only because all their members do; exact.</summary>
     public KeyCounts TimedCounts => Notes.HoldsItemTimes ? Notes.TimedCounter.Count(Layers, Table, ClockMs) : default;
 
+    /// <summary>Each write looks up the key that it replaces: see <see cref="LiveSize.CountsWrites"/>.</summary>
+    public bool CountsWrites => Layers.Top.Sizes is not null;
+
     /// <summary>The table of the selected database.</summary>
     internal byte Table { get; private set; }
 

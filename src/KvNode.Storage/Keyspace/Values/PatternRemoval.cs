@@ -65,11 +65,12 @@ public static class PatternRemoval
                 view.WrittenKeys?.NoteLoss(database, key);
                 if (ranged > 0 || (singles >= singlesMax && singles * PassedPerMatchMax >= passed))
                 {
+                    view.Sizes?.Replace(table, HeadSize.Of(key.Length, keys.StoredHead), default);
                     ranged++;
                 }
                 else
                 {
-                    layers.Top.Delete(++layers.Sequence, table, key, KeyHash.Of(table, key));
+                    view.DeleteKey(key);
                     singles++;
                 }
             }

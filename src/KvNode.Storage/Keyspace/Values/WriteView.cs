@@ -7,6 +7,8 @@ public readonly struct WriteMark
 {
     internal int Watched { get; init; }
 
+    internal int Sized { get; init; }
+
     internal ulong Sequence { get; init; }
 
     internal DatabaseTables Databases { get; init; }
@@ -26,6 +28,7 @@ public sealed partial class WriteView : KeyspaceView
     private const int KeysRemovedSinglyMax = 1000;
 
     private readonly StoreNotes _notes;
+    private readonly BatchSizes _sizes;
 
     // Writes after this sequence number are of this batch, and no range tombstone has deleted them.
     private ulong _published;
@@ -35,7 +38,7 @@ public sealed partial class WriteView : KeyspaceView
     private long _revisionBeforeBudget;
 
     internal WriteView(StoreNotes notes, ValueLayouts layouts)
-        : base(layouts) => (_notes, Removal) = (notes, new ItemRemoval(Layers));
+        : base(layouts) => (_notes, _sizes, Removal) = (notes, new BatchSizes(this), new ItemRemoval(Layers));
 
     /// <summary>A write command runs. No walk shows it deleted or expired records: each node forgets them at its own time, and the command
     /// must do the same on all.</summary>
@@ -64,6 +67,9 @@ public sealed partial class WriteView : KeyspaceView
     internal InlineDrafts Drafts { get; } = new();
 
     internal ItemRemoval Removal { get; }
+
+    /// <summary>Null: the writes of this batch are not counted.</summary>
+    internal BatchSizes? Sizes { get; private set; }
 
     internal ulong NextCollectionId { get; private set; }
 
@@ -126,7 +132,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <summary>Counts a write command that a script runs. The script's writes can still be taken back.</summary>
     public void BeginInnerCommand() => Revision++;
 
-    /// <summary>Stores a string, replacing whatever the key held. Looks nothing up.</summary>
+    /// <summary>Stores a string, replacing whatever the key held. Looks nothing up, unless writes are counted.</summary>
     /// <param name="expireAtMs">When the key becomes absent; 0 = never.</param>
     public void SetString(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs = 0)
     {
@@ -245,7 +251,7 @@ public sealed partial class WriteView : KeyspaceView
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
         WrittenKeys?.NoteLoss(Database, key);
-        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
+        DeleteKey(key);
         return true;
     }
 
@@ -253,7 +259,7 @@ public sealed partial class WriteView : KeyspaceView
     public void Discard(ReadOnlySpan<byte> key)
     {
         Meter.Write(key.Length);
-        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
+        DeleteKey(key);
         Watcher?.Remove(Database, key);
     }
 
@@ -301,7 +307,7 @@ public sealed partial class WriteView : KeyspaceView
 
             if (keys.IsLive)
             {
-                Layers.Top.Delete(++Layers.Sequence, Table, keys.Key, KeyHash.Of(Table, keys.Key));
+                DeleteKey(keys.Key);
             }
         }
     }
@@ -369,7 +375,7 @@ public sealed partial class WriteView : KeyspaceView
         KeyWatcher?.Changing(Database, key);
         PutAgain(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs);
         WrittenKeys?.NoteLoss(Database, key);
-        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
+        DeleteKey(key);
         TellMove(key, database, newKey);
         return true;
     }
@@ -416,7 +422,7 @@ public sealed partial class WriteView : KeyspaceView
     public WriteMark Mark()
     {
         Layers.Top.Mark(Sequence);
-        return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Pinned = Pinned, Watched = ValueWatcher?.Mark() ?? 0 };
+        return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Pinned = Pinned, Watched = ValueWatcher?.Mark() ?? 0, Sized = Sizes?.Mark() ?? 0 };
     }
 
     /// <summary>Takes back the writes of the present command since the mark. Collections that it opened since then must
@@ -427,6 +433,7 @@ public sealed partial class WriteView : KeyspaceView
         Layers.Top.Notes.UndoTo(mark.Sequence);
         _notes.Counter.UndoTo(mark.Sequence);
         _notes.TimedCounter.UndoTo(mark.Sequence);
+        Sizes?.UndoTo(mark.Sized);
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
         ValueWatcher?.UndoTo(mark.Watched);
@@ -481,7 +488,7 @@ public sealed partial class WriteView : KeyspaceView
             NoteExpiry(table, key, expireAtMs);
         }
 
-        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head[..length], payload);
+        PutKey(table, key, head[..length], payload);
         WrittenKeys?.Note(database, key);
     }
 
@@ -538,7 +545,38 @@ public sealed partial class WriteView : KeyspaceView
     }
 
     /// <inheritdoc cref="WriteBuffer.PutItem"/>
-    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew) => Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
+    internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    {
+        Sizes?.ChangeItem(name, value.Length, isNew);
+        Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
+    }
+
+    /// <summary>Stores the tombstone of a key, and nothing else.</summary>
+    internal void DeleteKey(ReadOnlySpan<byte> key)
+    {
+        Sizes?.Replace(Table, Sizes.Find(Table, key), default);
+        Layers.Top.Delete(++Layers.Sequence, Table, key, KeyHash.Of(Table, key));
+    }
+
+    private void PutKey(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    {
+        var before = Sizes?.Find(table, key) ?? default;
+        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail);
+        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.LastValue));
+    }
+
+    /// <inheritdoc cref="WriteBuffer.TryOverwrite"/>
+    private bool TryOverwrite(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
+    {
+        var before = Sizes?.Find(table, key) ?? default;
+        if (!Layers.Top.TryOverwrite(_published, table, key, KeyHash.Of(table, key), head))
+        {
+            return false;
+        }
+
+        Sizes?.Replace(table, before, HeadSize.Of(key.Length, head));
+        return true;
+    }
 
     /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
     internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
@@ -552,19 +590,18 @@ public sealed partial class WriteView : KeyspaceView
         NoteLength(value.Length);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax];
         var length = ValueHead.Write(head, new KeyInfo(ValueKind.String, Revision, expireAtMs));
-        Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head[..length], value);
+        PutKey(table, key, head[..length], value);
     }
 
     /// <summary>The same for the head of a string in chunks. It goes over the one before if that is of this batch.</summary>
     internal void PutChunked(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
     {
         var table = TableOf(database);
-        var hash = KeyHash.Of(table, key);
         NoteLength(StringChunks.LengthOf(head));
-        if (!Layers.Top.TryOverwrite(_published, table, key, hash, head))
+        if (!TryOverwrite(table, key, head))
         {
             NoteExpiry(table, key, ValueHead.ExpireAt(head));
-            Layers.Top.Put(++Layers.Sequence, table, key, hash, head);
+            PutKey(table, key, head);
         }
     }
 
@@ -585,10 +622,9 @@ public sealed partial class WriteView : KeyspaceView
     {
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.Write(head, info, id, count, metadata);
-        var hash = KeyHash.Of(Table, key);
-        if (!Layers.Top.TryOverwrite(_published, Table, key, hash, head[..length]))
+        if (!TryOverwrite(Table, key, head[..length]))
         {
-            Layers.Top.Put(++Layers.Sequence, Table, key, hash, head[..length]);
+            PutKey(Table, key, head[..length]);
         }
     }
 
@@ -599,7 +635,7 @@ public sealed partial class WriteView : KeyspaceView
         BeginPut(Database, key);
         Span<byte> head = stackalloc byte[ValueHead.BytesMax + ValueHead.CollectionBytesMax];
         var length = ValueHead.WriteInline(head, info, items.Items, metadata);
-        Layers.Top.Put(++Layers.Sequence, Table, key, KeyHash.Of(Table, key), head[..length], items.Bytes);
+        PutKey(Table, key, head[..length], items.Bytes);
         Drafts.Return(items.Draft);
         items.MoveTo(Layers.Top.LastValue[length..]);
         WrittenKeys?.Note(Database, key);
@@ -610,6 +646,7 @@ public sealed partial class WriteView : KeyspaceView
         Layers.Open(layers, reader, state, isWriter: true);
         Layers.Top.Notes.Ranked.BeginBatch();
         TablesTaken = tablesTaken;
+        Sizes = Layers.Top.Sizes is null ? null : _sizes;
         UsesSecondLevelForms = false;
         _published = state.Sequence;
         Revision = state.Revision;
@@ -623,6 +660,7 @@ public sealed partial class WriteView : KeyspaceView
 
     internal void End()
     {
+        Sizes?.Clear();
         Layers.Top.Unmark();
         Layers.Top.Notes.Ranked.EndBatch(Sequence);
         Layers.Close();

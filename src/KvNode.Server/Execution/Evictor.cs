@@ -1,0 +1,159 @@
+using KvNode.Commands.Keys;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
+using KvNode.Protocol.Resp;
+using KvNode.Raft;
+using KvNode.Storage;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>The leader's work beyond <c>maxmemory</c>: it deletes as many of the keys that the policy names as the excess asks for.</summary>
+/// <remarks>The deletions go through the log, and each names the revision of its key. A key that has changed since stays.</remarks>
+internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
+{
+    private const int KeysAtOnce = 1000;
+
+    // It frees one in so many bytes of the limit ahead. Otherwise each single write would cost a second log entry.
+    private const int AheadShare = 512;
+    private const int AheadBytesMax = 1 << 20;
+
+    // After a search in vain, the next one waits so long.
+    private const int RestMs = 1000;
+
+    private int _isBusy;
+    private long _restsUntilMs;
+    private long _keyBytes = 256;
+    private (EvictionChoice Choice, string Policy, KeyUses? Uses, ulong Term)? _chosen;
+
+    private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.Bytes > settings.MaxMemoryBytes
+        && EvictableBytes(store.Size, settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
+
+    /// <summary>The bytes of the keys that the policy may evict.</summary>
+    public static long EvictableBytes(LiveSize size, ClusterSettings settings) => !settings.Evicts ? 0 : settings.EvictsAnyKey ? size.KeyBytes : size.ExpiringBytes;
+
+    /// <summary>Begins to evict if that is due. Returns at once; any thread.</summary>
+    public void Wake()
+    {
+        if (Volatile.Read(ref _isBusy) == 0 && IsWanted && Interlocked.Exchange(ref _isBusy, 1) == 0)
+        {
+            _ = Task.Run(RunAsync);
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        var rests = true;
+        try
+        {
+            rests = !await EvictAsync(stats.Settings);
+        }
+        catch (Exception e) when (e is IOException or ObjectDisposedException)
+        {
+            // The node stops, or the disk is full. The node says so itself, and refuses all writes.
+        }
+        finally
+        {
+            Volatile.Write(ref _restsUntilMs, rests ? Environment.TickCount64 + RestMs : 0);
+            _ = Interlocked.Exchange(ref _isBusy, 0);
+        }
+
+        Wake();
+    }
+
+    /// <returns>False when no key can be evicted now.</returns>
+    private async Task<bool> EvictAsync(ClusterSettings settings)
+    {
+        store.Size.Expire(engine.TimeMs, settings.MaxMemoryBytes);
+        var excess = store.Size.Bytes - settings.MaxMemoryBytes;
+        if (excess <= 0 || settings is not { MaxMemoryBytes: > 0, Evicts: true })
+        {
+            return true;
+        }
+
+        excess += Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax);
+        var keys = ChoiceOf(settings).Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
+        if (keys.Count == 0)
+        {
+            // The index of expiry knows only what is flushed.
+            var isFlushed = store.DurableIndex == store.AppliedIndex;
+            store.Checkpoint();
+            keys = isFlushed ? keys : ChoiceOf(settings).Choose(count: 1);
+        }
+
+        return keys.Count > 0 && await Propose(keys, excess);
+    }
+
+    /// <summary>Gives the log the first keys, as many as have these bytes.</summary>
+    private Task<bool> Propose(IReadOnlyList<ExpiringKey> keys, long excess)
+    {
+        var (count, bytes) = (0, 0L);
+        using (var view = store.OpenView())
+        {
+            for (; count < keys.Count && bytes < excess; count++)
+            {
+                view.Database = keys[count].Database;
+                bytes += view.EstimateBytes(keys[count].Key);
+            }
+        }
+
+        _keyBytes = Math.Max(1, bytes / count);
+        var deletions = new Deletions(count, stats);
+        deletions.Propose(proposer, keys);
+        return deletions.Done;
+    }
+
+    private EvictionChoice ChoiceOf(ClusterSettings settings)
+    {
+        var (uses, term) = (stats.KeyUses, engine.Status.Term);
+        if (_chosen is not { } chosen || chosen.Policy != settings.EvictionPolicy || chosen.Uses != uses || chosen.Term != term)
+        {
+            _chosen = chosen = (new EvictionChoice(store, settings, uses, Random.Shared), settings.EvictionPolicy, uses, term);
+        }
+
+        return chosen.Choice;
+    }
+
+    /// <summary>Counts the keys that were deleted.</summary>
+    private sealed class Deletions(int count, ServerStats stats) : OwnReplies
+    {
+        private readonly TaskCompletionSource<bool> _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private int _database;
+        private int _answered;
+        private bool _isRefused;
+
+        /// <summary>False: the log has not taken them.</summary>
+        public Task<bool> Done => _done.Task;
+
+        public override int Database => _database;
+
+        public void Propose(Proposer proposer, IReadOnlyList<ExpiringKey> keys)
+        {
+            using var command = new RespWriter();
+            proposer.BeginTurn();
+            try
+            {
+                for (var i = 0; i < count; i++)
+                {
+                    command.Truncate(0);
+                    EvictionCommands.Write(command, keys[i]);
+                    _database = keys[i].Database;
+                    proposer.AddWrite(this, command.Written);
+                }
+            }
+            finally
+            {
+                proposer.EndTurn();
+            }
+        }
+
+        protected override void Take(ReadOnlySpan<byte> replies, int operations)
+        {
+            _ = Interlocked.Add(ref stats.EvictedKeys, replies.Count(":1\r\n"u8));
+            _isRefused |= replies.StartsWith((byte)'-');
+            if (Interlocked.Add(ref _answered, operations) == count)
+            {
+                _done.SetResult(!_isRefused);
+            }
+        }
+    }
+}

@@ -1,0 +1,39 @@
+namespace KvNode.Storage;
+
+/// <summary>Counts the bytes of all keys anew, and compares them with the <see cref="DiskSizes"/>.</summary>
+internal static class SizeCheck
+{
+    /// <summary>The records are sound.</summary>
+    public static void Run(DiskReader reader, Findings findings, CancellationToken cancellation)
+    {
+        if (DiskSizes.Read(reader) is not { } sizes)
+        {
+            return;
+        }
+
+        reader.ReadDatabases(out var databases, out _);
+        for (var slot = 0; slot < TableBytes.Slots; slot++)
+        {
+            var (table, bytes) = (TableBytes.TableAt(slot), default(ByteCounts));
+            using var keys = reader.OpenCursor(table);
+            var more = (table == Tables.Replicated || databases.Contains(table)) && keys.SeekFirst();
+            for (; more && sizes.HasCounted(table, keys.Key); more = keys.MoveNext())
+            {
+                cancellation.ThrowIfCancellationRequested();
+                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
+                var itemBytes = head.Id == 0 ? 0 : DiskSizes.WalkItems(reader, head.Id);
+                if (head.Id != 0 && reader.TryGetSealed(DiskSizes.NameItems(head.Id), out var record) && ItemTimes.ReadNumber(record) != itemBytes)
+                {
+                    findings.Add($"the items of key {KeyText.Show(keys.Key)} have {itemBytes} bytes, and their record says {ItemTimes.ReadNumber(record)}");
+                }
+
+                bytes += ByteCounts.Of(head.Bytes + itemBytes, head.ExpireAtMs);
+            }
+
+            if (bytes != sizes.Tables[slot])
+            {
+                findings.Add($"table {table} has {bytes}, and the record of the sizes says {sizes.Tables[slot]}");
+            }
+        }
+    }
+}

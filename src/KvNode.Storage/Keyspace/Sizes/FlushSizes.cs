@@ -1,0 +1,140 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
+namespace KvNode.Storage;
+
+/// <summary>Keeps the <see cref="DiskSizes"/> through one transaction of the flush thread. It counts data that has no sizes yet, in steps.</summary>
+/// <remarks>A head counts with the items that its collection had before the transaction. <see cref="EndItems"/> adds their changes.</remarks>
+internal sealed class FlushSizes
+{
+    /// <summary>Records that one transaction counts anew, and the rest of the last collection.</summary>
+    public const int CountedMax = 200_000;
+
+    private readonly DiskWriter _writer;
+    private readonly ulong _databases;
+    private readonly ulong _firstNewId;
+
+    // The collections whose heads the transaction has written.
+    private readonly Dictionary<ulong, Owner> _owners = [];
+
+    public FlushSizes(DiskWriter writer, in DatabaseTables databases)
+    {
+        (_writer, _databases, _firstNewId) = (writer, databases.Mask, writer.Before.State.NextCollectionId);
+        Sizes = DiskSizes.Read(writer.Before) ?? BeginAnew(writer);
+        for (var table = 0; table < Tables.KeyTables; table++)
+        {
+            Sizes.Tables[table] = IsUsed((byte)table) ? Sizes.Tables[table] : default;
+        }
+
+        CountMore();
+    }
+
+    public DiskSizes Sizes { get; }
+
+    /// <param name="old">Empty: there was no key.</param>
+    /// <param name="stored">Empty: the key is gone.</param>
+    public void Replace(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> old, ReadOnlySpan<byte> stored)
+    {
+        var (before, after) = (HeadSize.Of(key.Length, old), HeadSize.Of(key.Length, stored));
+        var isCounted = IsUsed(table) && Sizes.HasCounted(table, key);
+        if (after.Id != 0)
+        {
+            _owners[after.Id] = new Owner(isCounted ? TableBytes.SlotOf(table) : -1, after.ExpireAtMs, ValueHead.ItemCount(stored) > DiskSizes.WalkedItemsMax);
+        }
+
+        if (isCounted)
+        {
+            var keepsItems = before.Id == after.Id && (before.ExpireAtMs == 0) == (after.ExpireAtMs == 0);
+            Sizes.Tables[TableBytes.SlotOf(table)] += ByteCounts.Of(after.Bytes + (keepsItems ? 0 : OfItems(after.Id)), after.ExpireAtMs)
+                - ByteCounts.Of(before.Bytes + (keepsItems ? 0 : OfItems(before.Id)), before.ExpireAtMs);
+        }
+    }
+
+    /// <summary>The caller is about to store or delete an item.</summary>
+    /// <param name="valueBytes">Negative: it is deleted.</param>
+    public void ChangeItem(ReadOnlySpan<byte> name, int valueBytes)
+    {
+        var id = Layout.ReadId(name);
+        ref var owner = ref CollectionsMarshal.GetValueRefOrNullRef(_owners, id);
+        if (!Unsafe.IsNullRef(ref owner))
+        {
+            owner.Change += (valueBytes < 0 ? 0 : RecordSizes.OfItem(name.Length, valueBytes))
+                - (id < _firstNewId && _writer.TryGet(Tables.Items, name, out var old) ? RecordSizes.OfItem(name.Length, old.Length - RecordChecksum.Bytes) : 0);
+        }
+    }
+
+    /// <summary>After all heads and items of the buffer.</summary>
+    public void EndItems()
+    {
+        foreach (var (id, owner) in _owners)
+        {
+            if (owner.Slot >= 0)
+            {
+                Sizes.Tables[owner.Slot] += ByteCounts.Of(owner.Change, owner.ExpireAtMs);
+            }
+
+            var recorded = FindItems(id);
+            if (recorded is null ? owner is { IsLarge: true, Slot: >= 0 } : owner.Change != 0)
+            {
+                DiskSizes.WriteItems(_writer, id, (recorded ?? Walk(id)) + owner.Change);
+            }
+        }
+
+        _owners.Clear();
+    }
+
+    /// <summary>The last item of a collection without a head is gone.</summary>
+    public void Forget(ulong id) => _ = _writer.DeleteSystem(DiskSizes.NameItems(id));
+
+    private static DiskSizes BeginAnew(DiskWriter writer)
+    {
+        while (writer.TryGetFirstSystem(DiskSizes.ItemsPrefix, out var name))
+        {
+            _ = writer.DeleteSystem(name);
+        }
+
+        return new DiskSizes();
+    }
+
+    private bool IsUsed(byte table) => table >= Tables.KeyTables || (_databases & (1UL << table)) != 0;
+
+    private long OfItems(ulong id) => id == 0 ? 0 : FindItems(id) ?? Walk(id);
+
+    private long? FindItems(ulong id) => id < _firstNewId && _writer.TryGetSealed(DiskSizes.NameItems(id), out var record) ? ItemTimes.ReadNumber(record) : null;
+
+    private long Walk(ulong id) => id < _firstNewId ? DiskSizes.WalkItems(_writer.Before, id) : 0;
+
+    /// <summary>It comes before all changes, so it counts the state that the transaction began with.</summary>
+    private void CountMore()
+    {
+        for (var budget = (long)CountedMax; !Sizes.IsComplete; (Sizes.NextSlot, Sizes.NextKey) = (Sizes.NextSlot + 1, []))
+        {
+            var table = TableBytes.TableAt(Sizes.NextSlot);
+            using var keys = _writer.Before.OpenCursor(table);
+            for (var more = IsUsed(table) && keys.SeekAtOrAfter(Sizes.NextKey); more; more = keys.MoveNext(), budget--)
+            {
+                if (budget <= 0)
+                {
+                    Sizes.NextKey = keys.Key.ToArray();
+                    return;
+                }
+
+                var head = HeadSize.Of(keys.Key.Length, keys.StoredHead);
+                var (items, itemBytes) = (head.Id == 0 ? 0 : ValueHead.ItemCount(keys.StoredHead), OfItems(head.Id));
+                if (items > DiskSizes.WalkedItemsMax)
+                {
+                    DiskSizes.WriteItems(_writer, head.Id, itemBytes);
+                }
+
+                Sizes.Tables[Sizes.NextSlot] += ByteCounts.Of(head.Bytes + itemBytes, head.ExpireAtMs);
+                budget -= items;
+            }
+        }
+    }
+
+    /// <param name="Slot">Negative: its key is not counted.</param>
+    private record struct Owner(int Slot, long ExpireAtMs, bool IsLarge)
+    {
+        public long Change { get; set; }
+    }
+}

@@ -1,0 +1,255 @@
+namespace KvNode.Storage;
+
+/// <summary>The bytes of the live data: those on disk, and the changes of the write buffers. Any thread.</summary>
+/// <remarks>
+/// <para>The flush counts the disk exactly. The writer counts a buffer only while <see cref="CountsWrites"/>, and each flush replaces that count.</para>
+/// <para>An expired key counts until the flush removes it, or until <see cref="Expire"/> passes its time.</para>
+/// </remarks>
+public sealed class LiveSize
+{
+    // One step of Expire looks up so many keys, and the rest of their last millisecond.
+    private const int ExpiredKeysMax = 20_000;
+
+    private readonly Store _store;
+    private readonly Lock _gate = new();
+    private readonly Lock _expiring = new();
+
+    // Without the keys that expire by _diskUntilMs.
+    private TableBytes _disk;
+    private long _diskUntilMs;
+    private long _diskChanges;
+    private volatile bool _isCounted;
+
+    // Without the changes of keys that expire by _buffersUntilMs. Invariant: no flush has removed a key that expires later.
+    private Counted _active;
+    private Counted _sealed;
+    private long _buffersUntilMs;
+    private DatabaseTables _databases;
+
+    private volatile bool _countsWrites;
+    private volatile bool _isExact;
+    private long _bytes;
+    private long _keyBytes;
+    private long _expiringBytes;
+
+    internal LiveSize(Store store) => _store = store;
+
+    /// <summary>Of all databases, those aside and the system's included.</summary>
+    public long Bytes => Volatile.Read(ref _bytes);
+
+    /// <summary>The part of <see cref="Bytes"/> in the clients' databases.</summary>
+    public long KeyBytes => Volatile.Read(ref _keyBytes);
+
+    /// <summary>The part of <see cref="KeyBytes"/> that expires.</summary>
+    public long ExpiringBytes => Volatile.Read(ref _expiringBytes);
+
+    /// <summary>False: the flush thread is still counting data that an earlier program has stored.</summary>
+    public bool IsCounted => _isCounted;
+
+    /// <summary>All published writes are counted.</summary>
+    public bool IsExact => _isExact;
+
+    /// <summary>Called after each counted batch and each flush, by its thread. It must not block.</summary>
+    public Action? Changed { get; set; }
+
+    /// <summary>Each write looks up what it replaces. The count is exact once the writes before are flushed, which this begins.</summary>
+    public bool CountsWrites
+    {
+        get => _countsWrites;
+        set
+        {
+            _countsWrites = value;
+            FlushUncounted();
+        }
+    }
+
+    /// <summary>Takes keys that expire by this time out of the count. It may wait for the disk.</summary>
+    /// <param name="enoughBytes">It may leave some once the count is so low.</param>
+    public void Expire(long timeMs, long enoughBytes)
+    {
+        bool isDone;
+        do
+        {
+            isDone = ExpireSome(timeMs);
+        }
+        while (!isDone && Bytes > enoughBytes);
+    }
+
+    /// <summary>The store has been opened, or a snapshot has replaced its state.</summary>
+    internal void Reset(DiskSizes? disk, in DatabaseTables databases)
+    {
+        lock (_gate)
+        {
+            (_active, _sealed, _buffersUntilMs, _databases) = (default, default, 0, databases);
+            SetDisk(disk);
+        }
+
+        Changed?.Invoke();
+    }
+
+    /// <summary>Before a batch. A buffer is counted from its first write on, or not at all.</summary>
+    internal void Begin(WriteBuffer active, ulong sequence)
+    {
+        if (active.Sizes is null && sequence == active.FirstSequence && _countsWrites && _isCounted)
+        {
+            active.Sizes = new BufferSizes();
+        }
+    }
+
+    /// <summary>Before the batch is published.</summary>
+    internal void Add(WriteBuffer active, ulong sequence, in DatabaseTables databases, ReadOnlySpan<SizeChange> changes)
+    {
+        lock (_gate)
+        {
+            var counted = new Counted(active.Sizes, IsMissing: active.Sizes is null && sequence != active.FirstSequence);
+            if (changes.IsEmpty && counted == _active && ((ReadOnlySpan<byte>)_databases).SequenceEqual(databases))
+            {
+                return;
+            }
+
+            (_active, _databases) = (counted, databases);
+            foreach (ref readonly var change in changes)
+            {
+                if (change.Id == 0 && (change.UntilMs == 0 || change.UntilMs > _buffersUntilMs))
+                {
+                    active.Sizes!.Add(change);
+                }
+            }
+
+            Sum();
+        }
+    }
+
+    /// <summary>After the batch is published.</summary>
+    internal void End()
+    {
+        if (_countsWrites)
+        {
+            FlushUncounted();
+            Changed?.Invoke();
+        }
+    }
+
+    internal void Seal()
+    {
+        lock (_gate)
+        {
+            (_sealed, _active) = (_active, default);
+        }
+    }
+
+    /// <summary>The flush thread has committed.</summary>
+    /// <param name="dueMs">It may have removed keys that expire by this time.</param>
+    internal void Flushed(DiskSizes disk, bool hadBuffer, long dueMs)
+    {
+        lock (_gate)
+        {
+            _sealed = hadBuffer ? default : _sealed;
+            ExpireBuffers(dueMs);
+            SetDisk(disk);
+        }
+    }
+
+    /// <returns>False when there are more.</returns>
+    private bool ExpireSome(long timeMs)
+    {
+        lock (_expiring)
+        {
+            long fromMs, changes;
+            lock (_gate)
+            {
+                (fromMs, changes, timeMs) = (_diskUntilMs + 1, _diskChanges, Math.Max(timeMs, _buffersUntilMs));
+            }
+
+            var due = default(TableBytes);
+            var untilMs = _store.HoldsExpiring && _isCounted ? CountDue(fromMs, timeMs, ref due) : timeMs;
+            lock (_gate)
+            {
+                if (changes != _diskChanges)
+                {
+                    return false;
+                }
+
+                for (var slot = 0; slot < TableBytes.Slots; slot++)
+                {
+                    _disk[slot] -= due[slot];
+                }
+
+                ExpireBuffers(untilMs);
+                Sum();
+                _diskUntilMs = untilMs;
+            }
+
+            return untilMs == timeMs;
+        }
+    }
+
+    private void FlushUncounted()
+    {
+        if (_countsWrites && _isCounted && _active.IsMissing)
+        {
+            _store.RequestFlush();
+        }
+    }
+
+    private void SetDisk(DiskSizes? disk)
+    {
+        _disk = disk is null ? default : disk.Tables;
+        _diskUntilMs = 0;
+        _diskChanges++;
+        _isCounted = disk is { IsComplete: true };
+        Sum();
+    }
+
+    private void ExpireBuffers(long timeMs)
+    {
+        _buffersUntilMs = Math.Max(_buffersUntilMs, timeMs);
+        _active.Sizes?.Expire(_buffersUntilMs);
+        _sealed.Sizes?.Expire(_buffersUntilMs);
+    }
+
+    private void Sum()
+    {
+        var (keys, others) = (default(ByteCounts), At(Tables.KeyTables));
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            keys += At(_databases[database]);
+            others += At(_databases[KeyspaceView.AsideOf(database)]);
+        }
+
+        Volatile.Write(ref _keyBytes, keys.All);
+        Volatile.Write(ref _expiringBytes, keys.Expiring);
+        Volatile.Write(ref _bytes, Math.Max(0, keys.All + others.All));
+        _isExact = _isCounted && !_active.IsMissing && !_sealed.IsMissing;
+    }
+
+    private ByteCounts At(int slot) => _disk[slot] + (_active.Sizes?.Tables[slot] ?? default) + (_sealed.Sizes?.Tables[slot] ?? default);
+
+    /// <returns>The time up to which it has counted.</returns>
+    private long CountDue(long fromMs, long timeMs, ref TableBytes due)
+    {
+        using var view = _store.OpenView();
+        var disk = view.Layers.Disk;
+        using var index = disk.OpenCursor(Tables.Expiry);
+        var (keys, lastMs) = (0, 0L);
+        for (var more = index.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], fromMs, 0, default)); more; more = index.MoveNext(), keys++)
+        {
+            var expireAtMs = ExpiryKey.ExpireAt(index.Key);
+            if (expireAtMs > timeMs || (keys >= ExpiredKeysMax && expireAtMs > lastMs))
+            {
+                return Math.Min(timeMs, expireAtMs - 1);
+            }
+
+            lastMs = expireAtMs;
+            var table = ExpiryKey.Table(index.Key);
+            var key = ExpiryKey.UserKey(index.Key);
+            var head = HeadSize.Of(key.Length, disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? stored : default);
+            due[TableBytes.SlotOf(table)] += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : DiskSizes.OfItems(disk, head.Id)), expireAtMs);
+        }
+
+        return timeMs;
+    }
+
+    /// <param name="IsMissing">The buffer has writes, and no sizes.</param>
+    private readonly record struct Counted(BufferSizes? Sizes, bool IsMissing);
+}

@@ -1,0 +1,76 @@
+using System.Runtime.CompilerServices;
+
+namespace KvNode.Storage;
+
+/// <summary>Bytes of live data, and the part of them that belongs to keys which expire.</summary>
+internal readonly record struct ByteCounts(long All, long Expiring)
+{
+    public static ByteCounts operator +(ByteCounts left, ByteCounts right) => new(left.All + right.All, left.Expiring + right.Expiring);
+
+    public static ByteCounts operator -(ByteCounts left, ByteCounts right) => new(left.All - right.All, left.Expiring - right.Expiring);
+
+    public static ByteCounts Of(long bytes, long expireAtMs) => new(bytes, expireAtMs == 0 ? 0 : bytes);
+}
+
+/// <summary>The bytes of each table of user keys, and behind them those of the system database.</summary>
+[InlineArray(Slots)]
+internal struct TableBytes
+{
+    public const int Slots = Tables.KeyTables + 1;
+
+    private ByteCounts _bytes;
+
+    public static int SlotOf(byte table) => Math.Min((int)table, Tables.KeyTables);
+
+    public static byte TableAt(int slot) => slot < Tables.KeyTables ? (byte)slot : Tables.Replicated;
+}
+
+/// <summary>The size of a key without its items. The default stands for no key.</summary>
+/// <param name="Id">Of the items that count beside it; 0: there are none.</param>
+internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs)
+{
+    /// <param name="stored">Empty: there is no key.</param>
+    public static HeadSize Of(int keyBytes, ReadOnlySpan<byte> stored)
+    {
+        if (stored.IsEmpty)
+        {
+            return default;
+        }
+
+        var expireAtMs = ValueHead.ExpireAt(stored);
+        var bytes = (long)RecordSizes.KeyOverhead + keyBytes + stored.Length + (expireAtMs == 0 ? 0 : RecordSizes.IndexOverhead + keyBytes);
+        if (!ValueHead.IsInChunks(stored))
+        {
+            return new HeadSize(bytes, ValueHead.CollectionId(stored), expireAtMs);
+        }
+
+        var chunks = ValueHead.ItemCount(stored);
+        return new HeadSize(bytes + Math.Min(chunks * StringChunks.Bytes, StringChunks.LengthOf(stored)) + (chunks * RecordSizes.IndexOverhead), 0, expireAtMs);
+    }
+}
+
+/// <summary>The size of a record is its length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.</summary>
+/// <remarks>PERSISTED: <see cref="DiskSizes"/> holds sums of these.</remarks>
+internal static class RecordSizes
+{
+    public const int KeyOverhead = 56;
+    public const int ItemOverhead = 24;
+    public const int IndexOverhead = 32;
+
+    /// <param name="nameBytes">With the collection's id and the kind of the item.</param>
+    public static long OfItem(int nameBytes, int valueBytes) => (long)ItemOverhead + nameBytes + valueBytes;
+
+    /// <summary>Walks the items of a collection in all layers.</summary>
+    /// <param name="most">So many at most.</param>
+    public static (long Items, long Bytes) WalkItems(KeyspaceView view, ulong id, long most = long.MaxValue)
+    {
+        var (count, bytes) = (0L, 0L);
+        using var items = Collection.ScanId(view, id);
+        for (; count < most && items.MoveNext(); count++)
+        {
+            bytes += OfItem(items.Key.Length, items.StoredHead.Length);
+        }
+
+        return (count, bytes);
+    }
+}
