@@ -53,7 +53,7 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>Its next command waits for the end of CLIENT PAUSE.</summary>
     public bool IsPaused { get; set; }
 
-    public bool IsBlocked => Wait is not null || IsPaused;
+    public bool IsBlocked => Wait is { IsTrying: false } || IsPaused;
 
     /// <summary>All that it listens to; null: it never did.</summary>
     public Subscriptions? Subscriptions { get; set; }

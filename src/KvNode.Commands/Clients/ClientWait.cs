@@ -6,17 +6,22 @@ internal sealed class ClientWait : IDisposable
     private readonly ClientInfo _client;
     private readonly CancellationTokenSource _ended = new();
     private readonly CancellationTokenRegistration _gone;
+    private readonly Func<bool>? _isTrying;
     private int _isOver;
 
-    public ClientWait(ClientInfo client)
+    /// <param name="isTrying">See <see cref="IsTrying"/>; null: never.</param>
+    public ClientWait(ClientInfo client, Func<bool>? isTrying = null)
     {
-        _client = client;
+        (_client, _isTrying) = (client, isTrying);
         _gone = client.Ended.UnsafeRegister(static ended => ((CancellationTokenSource)ended!).Cancel(), _ended);
         client.Wait = this;
     }
 
     /// <summary>Set when CLIENT UNBLOCK has ended the wait, and when the client is gone.</summary>
     public CancellationToken Ended => _ended.Token;
+
+    /// <summary>The command's first run, which may write, is not over. Redis shows a client as blocked only after that.</summary>
+    public bool IsTrying => _isTrying?.Invoke() == true;
 
     /// <summary>The client gets the error UNBLOCKED. Otherwise the command answers as if its time had run out.</summary>
     public bool IsError { get; private set; }
