@@ -70,7 +70,8 @@ internal static class Router
 
     private static Route OfWrite(CommandSpec spec, CommandArgs args, RouteFacts facts)
     {
-        if (facts.AreSubscribersBehind && spec.Flags.HasFlag(CommandFlags.PubSub))
+        // A new setting, such as maxmemory, decides about the next command of the same pipeline.
+        if ((facts.AreSubscribersBehind && spec.Flags.HasFlag(CommandFlags.PubSub)) || (!spec.HasKeys && spec.Flags.HasFlag(CommandFlags.Admin)))
         {
             return Route.Alone;
         }

@@ -55,7 +55,7 @@ public sealed class FullCacheTests : IAsyncLifetime
         Set(4250, 10_000, "EX", "3600");
         AwaitLimit(4 * Megabyte);
         Assert.Equal(4250, Count(0, 4250));
-        Assert.InRange(Count(4250, 10_000), 4000, 5000);
+        Assert.InRange(Count(4250, 10_000), 5100, 5200);
     }
 
     [Fact]

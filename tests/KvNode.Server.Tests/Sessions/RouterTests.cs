@@ -37,6 +37,7 @@ public sealed class RouterTests
     [InlineData("CLIENT GETNAME", "multi", nameof(Route.Queue))]
     [InlineData("QUIT", "multi", nameof(Route.Local))]
     [InlineData("CONFIG GET x", "", nameof(Route.Alone))]
+    [InlineData("CONFIG SET maxmemory 1", "", nameof(Route.Alone))]
     [InlineData("KEYS *", "", nameof(Route.Alone))]
     [InlineData("WAIT 1 0", "", nameof(Route.Alone))]
     [InlineData("MULTI", "", nameof(Route.TransactionStep))]
