@@ -82,6 +82,15 @@ internal static class CommandLimits
     /// <summary>The memory of one client of such a key.</summary>
     public const int TrackedClientBytes = 64;
 
+    /// <summary>Memory for the reads that wait to be remembered. If a script reads more, its client must forget all keys.</summary>
+    public const int NotedReadsBytesMax = 16 * MiB;
+
+    /// <summary>INFO counts so many stored scripts each time.</summary>
+    public const int PromptScriptsMax = 1_000;
+
+    /// <summary>It counts more of them only once in this time.</summary>
+    public const int ScriptTotalsMilliseconds = 60_000;
+
     /// <summary>Prefixes that clients follow: the node compares each written key with all of them.</summary>
     public const int TrackedPrefixesMax = 1_000;
 

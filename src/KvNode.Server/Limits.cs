@@ -52,6 +52,15 @@ internal static class Limits
     /// <summary>Names by which SENTINEL's clients call the cluster; a node forgets the oldest.</summary>
     public const int MasterNamesMax = 16;
 
+    /// <summary>Names that SENTINEL MONITOR may add. It decides the result of a log entry.</summary>
+    public const int MonitoredNamesMax = 64;
+
+    /// <summary>The longest argument at the Sentinel port, whose clients have not logged in.</summary>
+    public const int SentinelArgumentBytesMax = 16 * 1024;
+
+    /// <summary>Unsent replies of such a client.</summary>
+    public const int SentinelOutputBytesMax = 1024 * 1024;
+
     /// <summary>The longest of these names.</summary>
     public const int MasterNameBytesMax = 128;
 

@@ -31,6 +31,13 @@ internal static partial class Log
     [LoggerMessage(1009, LogLevel.Information, "Listening for HTTP on {Address}")]
     public static partial void ListeningForHttp(ILogger logger, string address);
 
+    [LoggerMessage(1090, LogLevel.Information, "Listening for Sentinel's clients on {Address}")]
+    public static partial void ListeningForSentinel(ILogger logger, string address);
+
+    [LoggerMessage(1091, LogLevel.Warning,
+        "A node at {Address} has come to the Sentinel port, and was refused: its --join or an --advertise names the wrong port ({Suppressed} more since the last such line)")]
+    public static partial void PeerAtSentinelPort(ILogger logger, string address, long suppressed);
+
     [LoggerMessage(1004, LogLevel.Information, "Listening on {Address}")]
     public static partial void Listening(ILogger logger, string address);
 

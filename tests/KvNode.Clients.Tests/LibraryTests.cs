@@ -15,6 +15,9 @@ public sealed class LibraryTests(Libraries libraries) : IClassFixture<Libraries>
     public Task StackExchangeWorksUnchangedThroughAFailover() => libraries.StackExchange;
 
     [Fact]
+    public Task StackExchangeFindsTheLeaderAtSentinelPorts() => libraries.StackExchangeAtSentinels;
+
+    [Fact]
     public Task TheDistributedCacheWorksUnchangedThroughAFailover() => libraries.DistributedCache;
 }
 
@@ -28,7 +31,7 @@ public sealed class Libraries : IAsyncLifetime
     private Nodes? _nodes;
 
     /// <summary>Names of libraries, and how to run their programs. Those with one more word meet a cluster that looks like a Redis
-    /// Cluster.</summary>
+    /// Cluster. The scripts <c>sentinel_port</c> get the Sentinel ports of a cluster with a password.</summary>
     public static Dictionary<string, string[]> Programs { get; } = new(StringComparer.Ordinal)
     {
         ["ioredis"] = ["node", "ioredis.js"],
@@ -44,6 +47,12 @@ public sealed class Libraries : IAsyncLifetime
         ["ioredis for Sentinels"] = ["node", "ioredis_leader.js", "sentinel"],
         ["redis-py for clusters"] = ["/usr/bin/python3", "redis_py_leader.py", "cluster"],
         ["redis-py for Sentinels"] = ["/usr/bin/python3", "redis_py_leader.py", "sentinel"],
+        ["ioredis at Sentinel ports"] = ["node", "sentinel_port.js", "ioredis"],
+        ["redis at Sentinel ports"] = ["node", "sentinel_port.js", "redis"],
+        ["redis-py at Sentinel ports"] = ["/usr/bin/python3", "sentinel_port.py"],
+        ["redis-rb at Sentinel ports"] = ["ruby", "sentinel_port.rb"],
+        ["Valkey GLIDE"] = ["node", "glide.js"],
+        ["Valkey GLIDE for clusters"] = ["node", "glide.js", "cluster"],
         ["@upstash/redis"] = ["node", "upstash.js"],
         ["Socket.IO"] = ["node", "socket_io.js"],
         ["Redis's exporter"] = ["/usr/bin/python3", "exporter.py"],
@@ -55,6 +64,8 @@ public sealed class Libraries : IAsyncLifetime
 
     internal Task StackExchange { get; private set; } = Task.CompletedTask;
 
+    internal Task StackExchangeAtSentinels { get; private set; } = Task.CompletedTask;
+
     internal Task DistributedCache { get; private set; } = Task.CompletedTask;
 
     internal static bool AreInstalled => File.Exists(Path.Combine(Installed, "installed"));
@@ -65,6 +76,8 @@ public sealed class Libraries : IAsyncLifetime
         var (ready, cacheReady) = (new TaskCompletionSource(), new TaskCompletionSource());
         StackExchange = Task.Run(() => StackExchangeUser.RunAsync(_nodes.Single.Port, _nodes.Cluster.Ports, ready));
         DistributedCache = Task.Run(() => DistributedCacheUser.RunAsync(_nodes.Single.Port, _nodes.Cluster.Ports, cacheReady));
+        var sentinelReady = new TaskCompletionSource();
+        StackExchangeAtSentinels = Task.Run(() => StackExchangeUser.FollowSentinelsAsync(_nodes.Guarded.SentinelPorts, sentinelReady));
         if (AreInstalled)
         {
             foreach (var (name, command) in Programs)
@@ -76,8 +89,9 @@ public sealed class Libraries : IAsyncLifetime
         // A program that has failed is not waited for: its test says why.
         await Task.WhenAny(ready.Task, StackExchange);
         await Task.WhenAny(cacheReady.Task, DistributedCache);
+        await Task.WhenAny(sentinelReady.Task, StackExchangeAtSentinels);
         await WaitUntilReadyAsync(_running.Values);
-        await Task.WhenAll(Task.Run(_nodes.Cluster.KillLeader), Task.Run(_nodes.RedisCluster.KillLeader));
+        await Task.WhenAll(Task.Run(_nodes.Cluster.KillLeader), Task.Run(_nodes.RedisCluster.KillLeader), Task.Run(_nodes.Guarded.KillLeader));
     }
 
     public ValueTask DisposeAsync()
@@ -130,8 +144,7 @@ public sealed class Libraries : IAsyncLifetime
     private ChildProcess Start(string[] command)
     {
         var cluster = command.Length > 2 ? _nodes!.RedisCluster : _nodes!.Cluster;
-        return Run(
-            _nodes.HttpPort, command[0], command[1],
-            [.. command[2..], $"{_nodes.Single.Port}", .. cluster.Ports[1..].Select(static port => $"{port}")]);
+        var ports = command[1].StartsWith("sentinel_port", StringComparison.Ordinal) ? _nodes.Guarded.SentinelPorts : [_nodes.Single.Port, .. cluster.Ports[1..]];
+        return Run(_nodes.HttpPort, command[0], command[1], [.. command[2..], .. ports.Select(static port => $"{port}")]);
     }
 }

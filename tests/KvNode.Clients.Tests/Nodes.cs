@@ -5,7 +5,7 @@ using KvNode.Testing;
 
 namespace KvNode.Clients.Tests;
 
-/// <summary>A node, and two clusters: one passes for a plain Redis, the other for a Redis Cluster.</summary>
+/// <summary>A node, and three clusters. They pass for a plain Redis, a Redis Cluster, and a Redis with a password whose Sentinels have none.</summary>
 internal sealed class Nodes : IDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromMinutes(Soak.IsOn ? 120 : 3);
@@ -18,8 +18,9 @@ internal sealed class Nodes : IDisposable
         // nodes wait longer than an election takes on a slow machine.
         var cluster = Task.Run(() => new ClusterOfThree(_directory.Sub("plain"), "--leader-wait", "60000"));
         var redisCluster = Task.Run(() => new ClusterOfThree(_directory.Sub("redis"), "--cluster-mode"));
+        var guarded = Task.Run(() => new ClusterOfThree(_directory.Sub("guarded"), hasSentinels: true, "--leader-wait", "60000"));
         Single = Start(_directory.Sub("single"), "--http", $"127.0.0.1:{HttpPort}");
-        (Cluster, RedisCluster) = (cluster.Result, redisCluster.Result);
+        (Cluster, RedisCluster, Guarded) = (cluster.Result, redisCluster.Result, guarded.Result);
     }
 
     public NodeProcess Single { get; }
@@ -31,6 +32,8 @@ internal sealed class Nodes : IDisposable
 
     public ClusterOfThree RedisCluster { get; }
 
+    public ClusterOfThree Guarded { get; }
+
     public static NodeProcess Start(string directory, params string[] arguments) => NodeProcess.Start(
         new NodeOptions { DataDirectory = directory, Arguments = arguments, StartTimeout = Patience });
 
@@ -39,6 +42,7 @@ internal sealed class Nodes : IDisposable
         Single.Dispose();
         Cluster.Dispose();
         RedisCluster.Dispose();
+        Guarded.Dispose();
         _directory.Dispose();
     }
 }
@@ -46,18 +50,43 @@ internal sealed class Nodes : IDisposable
 /// <summary>Three nodes, whose leader dies.</summary>
 internal sealed class ClusterOfThree : IDisposable
 {
+    /// <summary>Of a cluster with Sentinel ports. The scripts have it too, and the name.</summary>
+    public const string Password = "secret";
+
+    public const string MonitoredName = "orders";
+
     private readonly NodeProcess[] _nodes;
+    private readonly bool _hasPassword;
 
     public ClusterOfThree(string directory, params string[] arguments)
+        : this(directory, hasSentinels: false, arguments)
     {
-        var first = Nodes.Start(Path.Combine(directory, "one"), arguments);
-        string[] joining = [.. arguments, "--join", $"127.0.0.1:{first.Port}"];
-        _nodes = [first, .. new[] { "two", "three" }.AsParallel().Select(name => Nodes.Start(Path.Combine(directory, name), joining))];
+    }
+
+    public ClusterOfThree(string directory, bool hasSentinels, params string[] arguments)
+    {
+        SentinelPorts = hasSentinels ? [Testing.Ports.Free(), Testing.Ports.Free(), Testing.Ports.Free()] : [];
+        var first = Start(0);
+        _nodes = [first, .. Enumerable.Range(1, 2).AsParallel().Select(i => Start(i, "--join", $"127.0.0.1:{first.Port}"))];
         foreach (var node in _nodes)
         {
             Until(() => CountVoters(node) == 3, $"node {node.Port} does not see three voters");
         }
+
+        if (hasSentinels)
+        {
+            Require("SENTINEL", "MONITOR", MonitoredName, "127.0.0.1", $"{first.Port}", "2");
+            Require("CONFIG", "SET", "requirepass", Password);
+            _hasPassword = true;
+            Array.ForEach(SentinelPorts, port => Until(() => KnowsAll(port), $"the Sentinel port {port} does not know the name and the others"));
+        }
+
+        NodeProcess Start(int i, params string[] more) => Nodes.Start(
+            Path.Combine(directory, $"{i}"), [.. arguments, .. more, .. hasSentinels ? (string[])["--sentinel-addr", $"127.0.0.1:{SentinelPorts[i]}"] : []]);
     }
+
+    /// <summary>That of the node that is going to die is the first.</summary>
+    public int[] SentinelPorts { get; }
 
     /// <summary>The node that is going to die, and after it the others.</summary>
     public int[] Ports => [.. _nodes.Select(static node => node.Port)];
@@ -80,7 +109,7 @@ internal sealed class ClusterOfThree : IDisposable
     public RespValue Ask(params RespArgument[] words)
     {
         using var client = _nodes[1].Connect();
-        return client.Call(words);
+        return _hasPassword && client.Call("AUTH", Password) is { IsError: true } refusal ? refusal : client.Call(words);
     }
 
     /// <summary>Repeats a command until it succeeds.</summary>
@@ -94,6 +123,13 @@ internal sealed class ClusterOfThree : IDisposable
     }
 
     public void Dispose() => Array.ForEach(_nodes, static node => node.Dispose());
+
+    private bool KnowsAll(int sentinelPort)
+    {
+        using var client = new RespClient(sentinelPort);
+        var others = client.Call("SENTINEL", "SENTINELS", MonitoredName).Items?.Select(static other => (int)other.Field("port")!.Integer) ?? [];
+        return client.Call("SENTINEL", "MASTERS").Count == 2 && others.Append(sentinelPort).Order().SequenceEqual(SentinelPorts.Order());
+    }
 
     private static int CountVoters(NodeProcess node)
     {

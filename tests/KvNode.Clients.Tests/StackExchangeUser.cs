@@ -14,6 +14,33 @@ internal static class StackExchangeUser
         await SurviveAsync(cluster, ready);
     }
 
+    /// <summary>With <c>serviceName</c> it asks Sentinels for the master, and follows their messages.</summary>
+    /// <inheritdoc cref="RunAsync"/>
+    public static async Task FollowSentinelsAsync(int[] ports, TaskCompletionSource ready)
+    {
+        await using var connection = await ConnectionMultiplexer.ConnectAsync(
+            $"{Configuration(ports, "resp2")},serviceName={ClusterOfThree.MonitoredName},password={ClusterOfThree.Password},asyncTimeout=5000");
+        var database = connection.GetDatabase();
+        using var patience = new CancellationTokenSource(Nodes.Patience);
+        var (acknowledged, unknown) = (0, 0);
+        for (var hasFailedOver = false; !hasFailedOver; await Task.Delay(20, patience.Token))
+        {
+            try
+            {
+                _ = await database.StringIncrementAsync("count:se");
+                acknowledged++;
+                _ = ready.TrySetResult();
+                hasFailedOver = await database.KeyExistsAsync("new leader");
+            }
+            catch (Exception e) when (e is RedisException or RedisTimeoutException or RedisCommandException)
+            {
+                unknown++;
+            }
+        }
+
+        Assert.InRange((int)await database.StringGetAsync("count:se"), acknowledged, acknowledged + unknown);
+    }
+
     /// <summary>Finds the leader among these nodes.</summary>
     public static string Configuration(int[] ports, string protocol) =>
         $"{string.Join(',', ports.Select(static port => $"127.0.0.1:{port}"))},protocol={protocol},connectTimeout=60000,syncTimeout=60000,asyncTimeout=60000";

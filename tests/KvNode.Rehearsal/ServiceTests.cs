@@ -18,7 +18,10 @@ public sealed class ServiceTests : IDisposable
     {
         var machine = _stage.AddMachine();
         machine.Settings["KVNODE_UNIX_SOCKET"] = "/run/kvnode/kvnode.sock";
+        var sentinelPort = Ports.Free();
+        machine.Settings["KVNODE_SENTINEL_ADDR"] = $"127.0.0.1:{sentinelPort}";
         FillAndRestartCold(machine.Start());
+        Assert.Equal("sentinel\nmymaster\n", Tool.RunOk("redis-cli", ["-p", $"{sentinelPort}", "--tls", "--insecure", "ROLE"]).Text);
         Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-s", machine.PathOf("run/kvnode.sock"), "-a", Stage.Password, "DBSIZE"]).Text);
 
         _stage.Variables["MAINPID"] = $"{machine.Process.Pid}";
@@ -27,6 +30,7 @@ public sealed class ServiceTests : IDisposable
         Assert.Equal("+OK", machine.Ask("RAFT", "COMPACT"));
         _stage.Until("the store is compact", () => machine.Info("persistence", "store_compact_last_status") == "ok");
         Assert.Equal("+OK", machine.Ask("RAFTSNAPSHOT"));
+        Assert.True(File.Exists(machine.PathOf("data/dump.kvnode")));
         Assert.Contains("used_cpu_sys", machine.Ask("INFO", "everything"), StringComparison.Ordinal);
 
         machine.Process.Signal(SignalAbort);

@@ -21,6 +21,9 @@ internal sealed class ClientInfo : IErrorCounter
     /// <summary>Milliseconds of the monotonic clock (<see cref="Environment.TickCount64"/>).</summary>
     public required long ConnectedAtMs { get; init; }
 
+    /// <summary>It came to <c>--sentinel-addr</c>, and has not logged in.</summary>
+    public bool IsAtSentinelPort { get; init; }
+
     public string Name { get; set; } = "";
 
     public string LibraryName { get; set; } = "";
@@ -100,6 +103,12 @@ internal sealed class ClientInfo : IErrorCounter
 
     /// <summary>Bytes answered and not yet taken by the socket.</summary>
     public long OutputBufferBytes { get; set; }
+
+    /// <summary>Memory that the node holds for it.</summary>
+    public long HeldBytes { get; set; }
+
+    /// <summary>Keys that WATCH has named.</summary>
+    public int WatchedKeys { get; set; }
 
     /// <summary>The node's statistics; null: nobody counts for this client.</summary>
     public ServerStats? Stats { get; init; }

@@ -166,7 +166,8 @@ internal static class ScriptCommands
         {
             if (!isNamed)
             {
-                ScriptStore.Add(cx.Db, name, source, isLoaded: false);
+                var evicted = ScriptStore.Add(cx.Db, name, source, isLoaded: false);
+                cx.Stats?.EvictedScripts += evicted;
             }
 
             cx.State.Scripts.Run(script!, cx);
@@ -252,7 +253,7 @@ internal static class ScriptCommands
         byte[] name = [];
         if (IsShort(source, cx.Reply) && TryCompile(cx.Args, cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, source, cx.Reply, ref name, out _))
         {
-            ScriptStore.Add(cx.Db, name, source, isLoaded: true);
+            _ = ScriptStore.Add(cx.Db, name, source, isLoaded: true);
             cx.Reply.Bulk(Encoding.ASCII.GetBytes(Convert.ToHexStringLower(name)));
         }
     }

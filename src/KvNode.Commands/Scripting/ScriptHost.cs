@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Scripting.Level1;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
@@ -45,6 +46,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     }
 
     public ScriptWatch Watch { get; } = new(state);
+
+    /// <summary>The script's client, if it caches what the script reads.</summary>
+    public TrackingClient? Caching { get; set; }
 
     /// <summary>The script has run a command that reads.</summary>
     public bool HasRead { get; private set; }
@@ -237,6 +241,15 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         }
     }
 
+    private void NoteRead(CommandSpec spec, CommandArgs args)
+    {
+        HasRead = true;
+        if (Caching is { } client)
+        {
+            TrackedReads.NoteInScript(client, spec, args, _view);
+        }
+    }
+
     private void Run(CommandSpec spec, CommandArgs args)
     {
         LastCallSteps += (args.Count - 1L) * (spec is WriteCommand ? spec.Group.WriteSteps : ReadSteps);
@@ -266,10 +279,11 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
                         Level = _level,
                     };
                     read.Run(ref reading);
-                    HasRead = true;
+                    NoteRead(spec, args);
                     break;
                 case ChunkedCommand stream:
                     stream.RunWithinStep(args, _view, _reply);
+                    NoteRead(spec, args);
                     break;
                 default:
                     spec.RunInScript!(args, _view, _reply);

@@ -30,6 +30,8 @@ internal sealed class ScriptRunner : IFeature
     /// <summary>This node has compiled a script that is flagged as only reading.</summary>
     public bool KnowsReaders => _knowsReaders;
 
+    public ScriptTotals Totals { get; } = new();
+
     public void Attach(ClusterState state) => _state = state;
 
     /// <summary>A compiled script, if this node still has it.</summary>
@@ -156,8 +158,8 @@ internal sealed class ScriptRunner : IFeature
         var mark = writes?.Mark() ?? default;
         var messages = channels?.Mark() ?? 0;
         var (keys, arguments) = ScriptCommands.ArgumentsOf(args);
-        var caching = TrackedReads.CallerOf(reply);
-        caching?.BeginScript(view, keys);
+        host.Caching = TrackedReads.CallerOf(reply);
+        host.Caching?.BeginScript(view, keys);
         var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes + (writes?.ConvertedBytes ?? 0));
         var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next(), HasFullPrices = level >= ClusterLevel.Third });
         if (writes is not null)
@@ -184,7 +186,8 @@ internal sealed class ScriptRunner : IFeature
             DefectFound?.Invoke(defect);
         }
 
-        caching?.EndScript(host.HasRead);
+        host.Caching?.EndScript(host.HasRead);
+        host.Caching = null;
         view.Database = database;
         var overBudget = host.OverBudget;
         host.Watch.End(args, overBudget is null ? outcome.Reply : default);

@@ -43,6 +43,19 @@ internal static class ScriptStore
         return loaded;
     }
 
+    public static (long Count, long SourceBytes) Totals(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        using var records = view.Scan(new KeyRange { Start = "s"u8, End = "t"u8, HasEnd = true });
+        var (count, bytes) = (0L, 0L);
+        while (records.MoveNext())
+        {
+            (count, bytes) = (count + 1, bytes + records.Value.Length - 1);
+        }
+
+        return (count, bytes);
+    }
+
     public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> name, out ReadOnlySpan<byte> source)
     {
         using var system = new SystemDatabase(view);
@@ -52,7 +65,8 @@ internal static class ScriptStore
     }
 
     /// <summary>Keeps a source for EVALSHA. If EVAL has brought too many, the oldest of them go.</summary>
-    public static void Add(WriteView view, ReadOnlySpan<byte> name, ReadOnlySpan<byte> source, bool isLoaded)
+    /// <returns>The number of those.</returns>
+    public static int Add(WriteView view, ReadOnlySpan<byte> name, ReadOnlySpan<byte> source, bool isLoaded)
     {
         using var system = new SystemDatabase(view);
         var key = KeyOf(name);
@@ -61,7 +75,7 @@ internal static class ScriptStore
         {
             if (!isLoaded || stored[0] == ByLoad)
             {
-                return;
+                return 0;
             }
 
             _ = view.TryGetInfo(key, out var info);
@@ -72,17 +86,19 @@ internal static class ScriptStore
         view.SetString(key, [isLoaded ? ByLoad : ByEval, .. source]);
         if (isLoaded)
         {
-            return;
+            return 0;
         }
 
         view.SetString(OrderOf(view.Revision), name);
         bytes += source.Length + RecordBytes;
-        while (bytes > CommandLimits.EvaluatedScriptsBytesMax)
+        var evicted = 0;
+        for (; bytes > CommandLimits.EvaluatedScriptsBytesMax; evicted++)
         {
             bytes -= RemoveOldest(view, ref oldest);
         }
 
         WriteTotals(view, bytes, oldest);
+        return evicted;
     }
 
     public static void Clear(WriteView view) => SystemDatabase.RemoveAll(view, "sqb"u8);

@@ -14,6 +14,24 @@ internal sealed class ServerStats
     public long CommandsProcessed;
     public long NetInputBytes;
     public long NetOutputBytes;
+
+    /// <summary>Reads from and writes to clients. To keep requests cheap they are not interlocked, so two threads may lose a count.</summary>
+    public long NetReads;
+
+    /// <inheritdoc cref="NetReads"/>
+    public long NetWrites;
+
+    /// <summary>Bytes from the Redis that the cluster follows.</summary>
+    public long ReplicationInputBytes;
+
+    /// <summary>Bytes to plain replicas.</summary>
+    public long ReplicationOutputBytes;
+
+    /// <summary>Fields that were removed from hashes which stay. The apply thread's.</summary>
+    public long ExpiredFields;
+
+    /// <summary>The apply thread's.</summary>
+    public long EvictedScripts;
     public long KeyspaceHits;
     public long KeyspaceMisses;
     public long ClientsClosedByLimit;
@@ -42,6 +60,22 @@ internal sealed class ServerStats
     /// <summary>How long the last of them took; -1 before the first.</summary>
     public long LastSaveSeconds = -1;
 
+    /// <summary>Stopwatch's time at which the present BGSAVE began; 0: none runs.</summary>
+    public long SaveBegan;
+
+    public long Saves;
+
+    /// <summary>Calls of BGREWRITEAOF.</summary>
+    public long LogRewrites;
+
+    /// <summary>The calls that have failed since one succeeded.</summary>
+    public long LogRewriteFailures;
+
+    /// <summary>The size of the log at the start, or after the last of them.</summary>
+    public long LogBaseBytes;
+
+    public long KeysAtStart;
+
     /// <summary>1 while BGSAVE is under way.</summary>
     public int IsSaving;
 
@@ -53,7 +87,7 @@ internal sealed class ServerStats
     private CommandStats[] _commands = [];
     private long _dataPeakBytes;
     private volatile ClusterSettings _settings = ClusterSettings.Default;
-    private Sample _sample = new(Stopwatch.GetTimestamp(), 0, 0, 0);
+    private Sample _sample = new(Stopwatch.GetTimestamp(), 0, 0, 0, 0, 0);
 
     public ServerStats()
     {
@@ -94,6 +128,14 @@ internal sealed class ServerStats
 
     public double OutputBytesPerSecond { get; private set; }
 
+    public (double Input, double Output) ReplicationBytesPerSecond { get; private set; }
+
+    /// <summary>For how long the data has been larger than <c>maxmemory</c>: in all, and since it last was not.</summary>
+    public (long TotalMs, long CurrentMs) OverLimit { get; private set; }
+
+    /// <summary>Counts the keys that blocked clients wait for, and those of them whose deletion ends a wait.</summary>
+    public Func<(int Keys, int EndingWaits)> CountWaitedKeys { get; set; } = static () => default;
+
     /// <summary>The memory that the process may use, who says so, and the most that the node takes by its formula.</summary>
     public (long LimitBytes, string Source, long BoundBytes) Memory { get; set; } = (0, "machine", 0);
 
@@ -113,17 +155,21 @@ internal sealed class ServerStats
     }
 
     /// <summary>Computes the rates. Once a second.</summary>
-    public void Measure()
+    public void Measure(long dataBytes = 0)
     {
         _ = MeasureHeap();
         var now = new Sample(
-            Stopwatch.GetTimestamp(), Interlocked.Read(ref CommandsProcessed), Interlocked.Read(ref NetInputBytes), Interlocked.Read(ref NetOutputBytes));
+            Stopwatch.GetTimestamp(), Interlocked.Read(ref CommandsProcessed), Interlocked.Read(ref NetInputBytes), Interlocked.Read(ref NetOutputBytes),
+            Interlocked.Read(ref ReplicationInputBytes), Interlocked.Read(ref ReplicationOutputBytes));
         var seconds = Math.Max(0.001, Stopwatch.GetElapsedTime(_sample.Time, now.Time).TotalSeconds);
 
         // CONFIG RESETSTAT may have come between.
         CommandsPerSecond = Math.Max(0, now.Commands - _sample.Commands) / seconds;
         InputBytesPerSecond = Math.Max(0, now.Input - _sample.Input) / seconds;
         OutputBytesPerSecond = Math.Max(0, now.Output - _sample.Output) / seconds;
+        ReplicationBytesPerSecond = (Math.Max(0, now.FromSource - _sample.FromSource) / seconds, Math.Max(0, now.ToReplicas - _sample.ToReplicas) / seconds);
+        var overMs = _settings.MaxMemoryBytes is > 0 and var limit && dataBytes > limit ? (long)(1000 * seconds) : 0;
+        OverLimit = (OverLimit.TotalMs + overMs, overMs == 0 ? 0 : OverLimit.CurrentMs + overMs);
         _sample = now;
         Timeline.Add(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), (long)Math.Round(CommandsPerSecond));
     }
@@ -183,6 +229,9 @@ internal sealed class ServerStats
         _ = Interlocked.Exchange(ref ClientsClosedByLimit, 0);
         _ = Interlocked.Exchange(ref ClientsEvicted, 0);
         _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
+        _ = Interlocked.Exchange(ref ReplicationInputBytes, 0);
+        _ = Interlocked.Exchange(ref ReplicationOutputBytes, 0);
+        (NetReads, NetWrites, ExpiredFields, EvictedScripts, Saves, LogRewrites, OverLimit) = (0, 0, 0, 0, 0, 0, default);
         HeapPeakBytes = 0;
         Errors.Clear();
         Reads.Clear();
@@ -190,5 +239,5 @@ internal sealed class ServerStats
         Array.ForEach(_commands, static command => command.Clear());
     }
 
-    private readonly record struct Sample(long Time, long Commands, long Input, long Output);
+    private readonly record struct Sample(long Time, long Commands, long Input, long Output, long FromSource, long ToReplicas);
 }

@@ -25,4 +25,14 @@ internal static class TrackedReads
             client.Note(view, args[at]);
         }
     }
+
+    /// <summary>The same for a read within a script. Only the client's node does it, so the meter must not see it.</summary>
+    public static void NoteInScript(TrackingClient client, CommandSpec command, CommandArgs args, KeyspaceView view)
+    {
+        using var paused = view.Meter.Pause();
+        foreach (var at in new KeyPositions(command, args))
+        {
+            client.NoteInScript(view, args[at]);
+        }
+    }
 }

@@ -15,8 +15,7 @@ internal static class ForeignCommands
         client|import-source module|load module|loadex module|unload script|debug
         cluster|flushslot cluster|migration cluster|slot-stats cluster|syncslots
         hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop
-        sentinel|config sentinel|debug sentinel|get-primary-addr-by-name sentinel|info-cache sentinel|is-master-down-by-addr
-        sentinel|is-primary-down-by-addr sentinel|pending-scripts sentinel|primaries sentinel|primary sentinel|simulate-failure
+        sentinel|debug sentinel|info-cache sentinel|simulate-failure
         """);
 
     private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo json search tdigest timeseries topk");

@@ -60,6 +60,9 @@ internal interface INodeControl : IFeatureHost
     /// <inheritdoc cref="Execution.SizeLimit.RoomBytes"/>
     long RoomBytes => long.MaxValue;
 
+    /// <summary>The full path of <c>--config</c>; empty for none.</summary>
+    string ConfigFile => "";
+
     /// <summary><c>--enable-debug-command</c>.</summary>
     bool IsDebugAllowed { get; }
 

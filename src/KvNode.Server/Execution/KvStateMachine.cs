@@ -47,6 +47,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>This node's disk, for the members that ask. Any thread.</summary>
     public Func<MemberDisk?> Disk { get; set; } = static () => null;
 
+    /// <summary>Answers the question for this node's Sentinel port, and null to others. Any thread.</summary>
+    public Func<ReadOnlySpan<byte>, byte[]?>? Sentinel { get; set; }
+
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
 
@@ -189,7 +192,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
+        Sentinel?.Invoke(question) is { } address ? address
+        : Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []

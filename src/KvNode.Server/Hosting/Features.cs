@@ -34,5 +34,6 @@ internal static class Features
         .. TransferFeatures.Replication,
         Feature.Of(ModuleCommands.Table, CommandLogCommands.Table, LatencyCommands.Table, DebugCommands.Table, IntrospectionCommands.Table),
         Feature.Of(RaftCommands.Table, MemberCommands.Table, ClusterCommands.Table, SentinelCommands.Table),
+        Feature.Of<SentinelNames>(),
     ];
 }

@@ -103,7 +103,9 @@ internal sealed class Node : IAsyncDisposable
         var others = new OtherNodes(_executor.Channels, _engine);
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
-        _sentinel = new SentinelNews(Announce);
+        _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
+        _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
+        (_sentinel.Addresses.Found, _machine.Sentinel) = (_sentinel.OnSentinel, _sentinel.Addresses.Answer);
         _engine.LeaderChanged += OnLeaderChanged;
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
@@ -129,7 +131,7 @@ internal sealed class Node : IAsyncDisposable
             Log.BackupKeys(log, keys.Ids);
         }
 
-        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp])
+        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp, options.Sentinel.Listen])
         {
             if (address is not null)
             {
@@ -266,9 +268,10 @@ internal sealed class Node : IAsyncDisposable
         }
 
         var store = _store.Status;
+        (_stats.KeysAtStart, _stats.LogBaseBytes) = (_store.CountKeys(), _engine.Status.LogBytes);
         Log.Recovered(
             _log,
-            _store.CountKeys(),
+            _stats.KeysAtStart,
             store.AppliedIndex,
             store.AppliedTerm,
             store.AppliedIndex - durable,
@@ -303,6 +306,7 @@ internal sealed class Node : IAsyncDisposable
             Sentinel = _sentinel,
             BackupSource = () => new SnapshotLease(_machine.OpenSnapshot, DiskRoom.Of(_options.DataDirectory), TimeProvider.System),
             IsDebugAllowed = _options.IsDebugAllowed,
+            ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
             Parts = [_log, _archiver, _probes, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
@@ -353,7 +357,7 @@ internal sealed class Node : IAsyncDisposable
     {
         // The raft thread does so too, but it sleeps on a single node to which nobody writes.
         SocketLoop.ReplaceIfStuck();
-        _stats.Measure();
+        _stats.Measure(_control!.DatasetBytes);
 
         // CONFIG SET applies them at once. A snapshot may bring others.
         _stats.Apply(ClusterSettings.Of(_store));
@@ -369,6 +373,7 @@ internal sealed class Node : IAsyncDisposable
         _users.Compare(status);
         _settings.Compare(status);
         _sentinel.Poll(status);
+        _sentinel.Addresses.Poll(_engine, status);
         _executor.Channels.Others?.Notify();
         _troubles.Poll(status);
         _probes.Poll(status, _store.Status.FileBytes);

@@ -65,6 +65,8 @@ internal sealed class NodeControl(
 
     public bool IsDebugAllowed { get; init; }
 
+    public string ConfigFile { get; init; } = "";
+
     public SizeLimit? SizeLimit { get; init; }
 
     public int ValueBytesMax { get; init; } = (int)CommandLimits.ValueBytes.Default;

@@ -26,6 +26,8 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             foreach (var (_, session) in _sessions)
             {
                 session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
+                session.Info.HeldBytes = session.HeldBytes;
+                session.Info.WatchedKeys = session.Client.Queued.WatchedKeys;
                 infos.Add(session.Info);
             }
 
@@ -56,8 +58,8 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
-    /// <summary>Null: there is none of this number, or it is cut off.</summary>
-    public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.Output.Closed: false } session ? session.Client : null;
+    /// <summary>Null: there is none of this number, it is cut off, or it must hear of no keys.</summary>
+    public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.Output.Closed: false, Info.IsAtSentinelPort: false } session ? session.Client : null;
 
     /// <summary>Ends a connection at once.</summary>
     /// <returns>False when there is none of this number.</returns>

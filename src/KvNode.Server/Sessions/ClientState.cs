@@ -13,6 +13,9 @@ namespace KvNode.Server.Sessions;
 /// and change it.</summary>
 internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput, IMonitor
 {
+    // It may run all commands of its table, whatever becomes of the cluster's users.
+    private static readonly User OfSentinelPort = new(User.DefaultName, UserRights.OfDefault());
+
     private readonly SessionServices _services;
     private readonly ClientConnection _connection;
     private readonly Reader _reader;
@@ -46,7 +49,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
 
     public bool WantsReplies => _replyMode == ReplyMode.On;
 
-    public Subscriptions Subscriptions => Info.Subscriptions ??= new Subscriptions(_services.Node.Channels, this);
+    public Subscriptions Subscriptions => Info.Subscriptions ??=
+        new Subscriptions(Info.IsAtSentinelPort ? _services.Node.Sentinel.PortChannels : _services.Node.Channels, this);
 
     public bool IsSubscriber => Info.Subscriptions is { Total: > 0 };
 
@@ -237,7 +241,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     }
 
     /// <summary>Everybody is the user <c>default</c> while that one needs no password.</summary>
-    private User FirstUser() => !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
+    private User FirstUser() => Info.IsAtSentinelPort ? OfSentinelPort : !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
 
     /// <summary>Tells the client as if it had said SUNSUBSCRIBE, which is Redis's way.</summary>
     private void TellUnsubscribed(byte[] channel)

@@ -34,7 +34,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     private bool IsNodeReadOnly => services.Executor.State.IsReadOnly;
 
     /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
-    public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && services.Node.Pause.Holds(
+    public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && !services.IsSentinelPort && services.Node.Pause.Holds(
         writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write)
         || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0 && !DeclaresNoWrites(spec, args))
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));

@@ -17,6 +17,11 @@ internal sealed class HandedConnection(ClientInfo info, PipeReader input, Comman
 
     public Task SendAsync(ReadOnlySpan<byte> bytes)
     {
+        if (info is { Replica: not null, Stats: { } stats })
+        {
+            _ = Interlocked.Add(ref stats.ReplicationOutputBytes, bytes.Length);
+        }
+
         _chunked?.Sent(bytes.Length);
         output.Send(bytes);
         return WhenTakenAsync(_chunked);

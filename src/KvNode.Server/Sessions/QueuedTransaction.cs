@@ -59,6 +59,8 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <summary>All commands.</summary>
     public int Count => _inView + _locals.Count;
 
+    public int WatchedKeys => _watchedKeys;
+
     /// <summary>The state of the store has nothing to do with it: no command looks at it, and no key is watched.</summary>
     public bool IsLocal => _inView == 0 && _watchedKeys == 0;
 

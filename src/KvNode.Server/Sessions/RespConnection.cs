@@ -38,7 +38,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         var isPeer = false;
         try
         {
-            isPeer = peers is not null && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
+            isPeer = (peers is not null || services.IsSentinelPort) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
             if (!isPeer)
             {
                 await session.RunAsync();
@@ -61,8 +61,18 @@ internal sealed class RespConnection(SessionServices services, ClientList client
 
         if (isPeer)
         {
-            await ServePeerAsync(connection);
+            await (services.IsSentinelPort ? RefusePeerAsync(connection) : ServePeerAsync(connection));
         }
+    }
+
+    private Task RefusePeerAsync(ConnectionContext connection)
+    {
+        if (_defects.TryLog(out var suppressed))
+        {
+            Log.PeerAtSentinelPort(log, Text(connection.RemoteEndPoint), suppressed);
+        }
+
+        return RefuseAsync(connection, "ERR This is a Sentinel port. Nodes meet at the address of --addr"u8.ToArray());
     }
 
     /// <summary>Serves another node until the connection ends or this node stops listening.</summary>
@@ -148,6 +158,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             LocalAddress = Text(connection.LocalEndPoint),
             FileDescriptor = socket is null ? -1 : (int)socket.Handle,
             ConnectedAtMs = now,
+            IsAtSentinelPort = services.IsSentinelPort,
             LastActiveMs = now,
             Stats = services.Stats,
             Monitors = services.Node.Monitors,

@@ -151,6 +151,7 @@ internal sealed class Session : IDisposable
             _received = result.Buffer;
             Gate.NoteInput();
             Interlocked.Add(ref Services.Stats.NetInputBytes, _received.Length - carried);
+            Services.Stats.NetReads++;
             var turn = IsTooLate ? Turn.Close : RunPass(now);
             while (turn is not (Turn.NeedMore or Turn.Close))
             {

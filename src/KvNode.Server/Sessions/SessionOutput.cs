@@ -151,6 +151,7 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
             }
 
             Interlocked.Add(ref stats.NetOutputBytes, bytes.Length);
+            stats.NetWrites++;
             UnsentBytes += bytes.Length;
             CheckLimit(bytesMax);
             if (Closed)

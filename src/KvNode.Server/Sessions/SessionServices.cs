@@ -29,6 +29,17 @@ internal sealed record SessionServices(
 
     /// <inheritdoc cref="SlowCommandPool"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
+
+    public bool IsSentinelPort { get; private init; }
+
+    /// <summary>The same for the sessions of <c>--sentinel-addr</c>. Protected mode does not concern them, because they reach no data.</summary>
+    public SessionServices ForSentinelPort() => this with
+    {
+        IsSentinelPort = true,
+        Table = SentinelPort.Table,
+        RespLimits = new RespLimits { ValueBytesMax = Limits.SentinelArgumentBytesMax, CommandBytesMax = 0 },
+        Options = Options with { IsProtected = false, OutputBufferBytesMax = Limits.SentinelOutputBytesMax },
+    };
 }
 
 /// <param name="OutputBufferBytesMax">A client that is behind by more is cut off.</param>

@@ -59,6 +59,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         _clusterMs = executor.ClusterMs;
         _retry = new Timer(static waiting => ((WaitingClients)waiting!).LookAtAll(), this, Timeout.Infinite, Timeout.Infinite);
         executor.AppliedKeys = this;
+        executor.Stats.CountWaitedKeys = CountKeys;
     }
 
     public bool IsIdle => _count == 0;
@@ -90,6 +91,21 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         }
 
         Poll(waiter, isFresh: false);
+    }
+
+    /// <inheritdoc cref="Commands.Stats.ServerStats.CountWaitedKeys"/>
+    public (int Keys, int EndingWaits) CountKeys()
+    {
+        lock (_lock)
+        {
+            var (keys, ending) = (0, 0);
+            foreach (var (_, key) in _keys)
+            {
+                (keys, ending) = (keys + Math.Min(1, key.Waiters.Count), ending + Math.Min(1, key.Dependents));
+            }
+
+            return (keys, ending);
+        }
     }
 
     /// <summary>The command could see moves half done that earlier writes have set off. It must wait for <see cref="WhenMovedAsync"/>.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.Stats;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 
@@ -50,6 +51,9 @@ internal sealed class PsyncConnection : IDisposable
 
     /// <summary>All bytes that have come. Any thread.</summary>
     public long Received => Volatile.Read(ref _received);
+
+    /// <summary>Counts them for INFO; null: nobody does.</summary>
+    public ServerStats? Stats { get; init; }
 
     /// <summary>The source has not hung up: it has said nothing for too long.</summary>
     public static bool IsSilence(IOException failure) => failure.GetBaseException().Message == Silent || failure.Message == Silent;
@@ -173,6 +177,11 @@ internal sealed class PsyncConnection : IDisposable
             while (true)
             {
                 var bytes = _source.Receive();
+                if (Stats is { } stats)
+                {
+                    _ = Interlocked.Add(ref stats.ReplicationInputBytes, bytes.Length);
+                }
+
                 _ = Interlocked.Add(ref _received, bytes.Length);
                 _spool.Write(bytes);
                 _news.Set();

@@ -108,6 +108,7 @@ internal sealed class ReplicaOfFeature : IFeature
             to.Add("master_link_leader", leader);
         }
 
+        to.Add("slave_read_repl_offset", source.Offset);
         to.Add("slave_repl_offset", source.Offset);
 
         // The source's Sentinels neither promote this node nor send readers to it.
@@ -118,6 +119,9 @@ internal sealed class ReplicaOfFeature : IFeature
         to.Add("master_failover_state", "no-failover");
         to.Add("master_replid", source.Id);
         to.Add("master_repl_offset", source.Offset);
+        to.Add("master_replid2", new string('0', 40));
+        to.Add("repl_backlog_size", host.Stats.Settings.ReplicaBacklogBytes);
+        to.AddConstants("second_repl_offset:-1 repl_backlog_active:0 repl_backlog_first_byte_offset:0 repl_backlog_histlen:0");
     }
 }
 

@@ -154,7 +154,7 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         }
 
         var settings = ClusterSettings.Of(_host.Store);
-        using var connection = new PsyncConnection(AddressOf(source, settings), _directory);
+        using var connection = new PsyncConnection(AddressOf(source, settings), _directory) { Stats = _host.Stats };
         _connection = connection;
         connection.Greet(int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture));
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;

@@ -28,8 +28,27 @@ exports.throughFailover = async (get, turn) => {
 };
 
 /**
- * Counts and publishes through a cluster while its leader dies. Then no acknowledged increment is lost, none was made twice, and each
- * message has come once.
+ * Counts through a cluster while its leader dies. Then no acknowledged increment is lost, and none was made twice.
+ *
+ * @param alongside runs in each turn
+ */
+exports.count = async (name, { increment, get }, alongside = () => {}) => {
+  let acknowledged = 0;
+  let unknown = 0;
+  await exports.throughFailover(get, async (i) => {
+    await increment(`count:${name}`).then(() => acknowledged++, () => unknown++);
+    await alongside(i);
+  });
+
+  let count = NaN;
+  await exports.until(async () => (count = Number(await get(`count:${name}`).catch(() => NaN))) >= 0);
+  if (count < acknowledged || count > acknowledged + unknown) {
+    throw new Error(`${acknowledged} increments were acknowledged, ${unknown} may have been made, and the counter is ${count}`);
+  }
+};
+
+/**
+ * Counts in this way, and publishes. Then each message has come once.
  *
  * @param name of the library
  * @param client increments, gets, publishes, and subscribes with a function that takes each message
@@ -38,21 +57,11 @@ exports.survive = async (name, { increment, get, publish, subscribe }) => {
   const heard = [];
   await subscribe(`news:${name}`, (message) => heard.push(Number(message)));
   const published = [];
-  let acknowledged = 0;
-  let unknown = 0;
-  await exports.throughFailover(get, async (i) => {
-    await increment(`count:${name}`).then(() => acknowledged++, () => unknown++);
-    // Nobody gets a message while there is no leader.
-    await publish(`news:${name}`, String(i)).then((listeners) => listeners > 0 && published.push(i), () => {});
-  });
 
+  // Nobody gets a message while there is no leader.
+  const tell = (i) => publish(`news:${name}`, String(i)).then((listeners) => listeners > 0 && published.push(i), () => {});
+  await exports.count(name, { increment, get }, tell);
   await exports.until(() => heard.at(-1) >= published.at(-1));
-  let count = NaN;
-  await exports.until(async () => (count = Number(await get(`count:${name}`).catch(() => NaN))) >= 0);
-  if (count < acknowledged || count > acknowledged + unknown) {
-    throw new Error(`${acknowledged} increments were acknowledged, ${unknown} may have been made, and the counter is ${count}`);
-  }
-
   if (heard.some((message, i) => message <= heard[i - 1]) || published.some((message) => !heard.includes(message))) {
     throw new Error(`published ${published}, and heard ${heard}`);
   }

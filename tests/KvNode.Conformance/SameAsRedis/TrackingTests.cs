@@ -23,7 +23,7 @@ public sealed class TrackingTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         "1> CLIENT TRACKING ON BCAST NOLOOP; 1> SET a 1; 2> SET a 2; 1<; 1> MSET a 1 b 2; 2> RENAME a c; 1<; 1> CLIENT TRACKING OFF; 2> SET a 3; 1> CLIENT TRACKINGINFO",
         "1> CLIENT TRACKING ON; 1> GET a; 1> HGETALL h; 2> FLUSHALL; 1<; 2> SET a 1; 1> GET a; 2> FLUSHDB; 1<; 1> GET a; 1> FLUSHALL; 1<; 3> CLIENT TRACKING ON BCAST; 2> FLUSHALL; 3<; 1<",
         "1> CLIENT TRACKING ON; 2> HSET h f 1; 1> HGET h f; 2> HSET h f 2; 1<; 1> HLEN h; 2> EXPIRE h 100; 1<; 1> TTL h; 2> PERSIST h; 1<; 2> LPUSH l a; 1> LRANGE l 0 -1; 2> LPOP l; 1<; 1> EXISTS l; 2> RPUSH l b; 1<",
-        "1> CLIENT TRACKING ON; 1> EVAL return(redis.call('GET',KEYS[2])) 2 a b; 2> SET a 1; 1<; 2> SET b 1; 1<; 1> EVAL_RO return(redis.call('GET','c')) 1 a; 2> SET a 2; 1<; 2> SET c 1; 1> GET a; 2> EVAL redis.call('SET','a',9) 0; 1<",
+        "1> CLIENT TRACKING ON; 1> EVAL return(redis.call('GET',KEYS[2])) 2 a b; 2> SET a 1; 1<; 2> SET b 1; 1<; 1> EVAL_RO return(redis.call('GET','c')) 1 a; 2> SET a 2; 1<; 1> GET a; 2> EVAL redis.call('SET','a',9) 0; 1<",
         "1> CLIENT TRACKING ON; 1> MULTI; 1> SET a 1; 1> GET a; 1> GET b; 1> EXEC; 2> SET b 1; 1<; 2> SET a 2; 1<; 1> SELECT 3; 1> GET a; 2> SET a 3; 1<",
         "5> CLIENT TRACKING ON; 5> GET a; 2> SET a 1; 5> GET a; 5> CLIENT TRACKING OFF; 6> SUBSCRIBE __redis__:invalidate; 5> CLIENT TRACKING ON REDIRECT {6}; 5> GET a; 2> SET a 2; 6<; 5> GET a; 5> SET a 3; 6<; 2> FLUSHALL; 6<; 5> CLIENT GETREDIR; 5> CLIENT TRACKINGINFO",
         "5> CLIENT TRACKING ON REDIRECT {1}; 5> GET a; 2> SET a 1; 1<; 3> CLIENT TRACKING ON REDIRECT {6}; 6> SUBSCRIBE x; 3> GET a; 2> SET a 3; 6<",
@@ -39,6 +39,40 @@ public sealed class TrackingTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     [Theory]
     [MemberData(nameof(Scripts))]
     public void ClientsHearAsFromRedis(string script) => Assert.Equal(Run(fixture.Redis.Port, script), Run(fixture.Node.Port, script));
+
+    /// <summary>Redis 7.0 tracks only the keys that a script declares.</summary>
+    [Theory]
+    [InlineData("1> EVAL_RO return(redis.call('GET','c')) 0; 2> SET c 1; 1<; 2> SET c 2; 1> PING")]
+    [InlineData("1> EVAL return(redis.call('MGET','c','d')) 1 a; 2> SET d 1; 1<; 2> SET c 1; 1<")]
+    [InlineData("1> EVAL redis.call('SET','a',1)return(redis.call('LRANGE','l',0,-1)) 0; 2> SET a 2; 2> RPUSH l x; 1<")]
+    [InlineData("1> EVAL_RO redis.call('SELECT',3)return(redis.call('HGETALL','h')) 0; 2> SELECT 3; 2> HSET h f 1; 1<")]
+    [InlineData("1> MULTI; 1> EVAL_RO return(redis.call('GET','c')) 0; 1> EXEC; 2> SET c 1; 1<")]
+    [InlineData(@"2> FUNCTION LOAD REPLACE #!lua\x20name=l\x0aredis.register_function('f',function()return(redis.call('GET','c'))end); 1> FCALL f 0; 2> SET c 1; 1<")]
+    public void AKeyThatAScriptHasNotDeclaredIsTrackedAsInRedis8(string steps)
+    {
+        var script = $"1> CLIENT TRACKING ON; {steps}";
+        Assert.Equal(Run(fixture.Server(Oracle.Redis8).Port, script), Run(fixture.Node.Port, script));
+    }
+
+    [Fact]
+    public void AScriptThatReadsTooManyKeysToRememberMakesItsClientForgetAll() => Assert.Contains(
+        "invalidate\r\n_\r\n",
+        Run(fixture.Node.Port, @"1> CLIENT TRACKING ON; 1> EVAL_RO for\x20i=1,400\x20do\x20redis.call('GET',('k'):rep(50000)..i)end 0; 1<"),
+        StringComparison.Ordinal);
+
+    [Fact]
+    public void ResetTakesBackTheSwitchesOfAConnectionAsInRedis8()
+    {
+        Assert.Equal(FlagsAfterReset(fixture.Server(Oracle.Redis8).Port), FlagsAfterReset(fixture.Node.Port));
+
+        static string FlagsAfterReset(int port)
+        {
+            using var client = new RespClient(port);
+            Assert.All(["NO-TOUCH", "NO-EVICT", "TRACKING"], name => Assert.Equal("+OK", client.Text("CLIENT", name, "ON")));
+            Assert.Equal("+RESET", client.Text("RESET"));
+            return client.Call("CLIENT", "INFO").Text.Split(' ').Single(static field => field.StartsWith("flags=", StringComparison.Ordinal));
+        }
+    }
 
     private static string Run(int port, string script)
     {

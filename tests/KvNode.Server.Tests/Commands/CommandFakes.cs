@@ -158,7 +158,7 @@ internal sealed class FakeNode : INodeControl
 
     public Channels Channels { get; init; } = new();
 
-    public SentinelNews Sentinel { get; } = new(static (_, _) => { });
+    public SentinelNews Sentinel => field ??= new(static (_, _) => { }) { Listed = State.Feature<SentinelNames>() };
 
     public ReplicaList Replicas { get; } = new();
 

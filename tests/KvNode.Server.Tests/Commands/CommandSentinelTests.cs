@@ -1,5 +1,6 @@
 using KvNode.Raft;
 using KvNode.Server.Admin;
+using KvNode.Server.Hosting;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -46,6 +47,42 @@ public sealed class CommandSentinelTests : IDisposable
         Assert.StartsWith("*1\r\n*40\r\n$4\r\nname\r\n$8\r\nmymaster\r\n", _runner.Run("SENTINEL MASTERS"), StringComparison.Ordinal);
         Assert.Equal("*-1\r\n", _runner.Run([.. "SENTINEL get-master-addr-by-name".Split(' ').Select(Wire.Bytes), Wire.Bytes("two words")]));
     }
+
+    [Fact]
+    public void OnlyTheLastLeaderIsDownWhileNobodyLeads()
+    {
+        _runner.Node.Sentinel.OnLeader(1, "a:1");
+        Assert.StartsWith("*3\r\n:0\r\n", _runner.Run("SENTINEL IS-MASTER-DOWN-BY-ADDR a 1 0 *"), StringComparison.Ordinal);
+        _runner.Node.Status = _runner.Node.Status with { LeaderAddress = null };
+        Assert.StartsWith("*3\r\n:1\r\n", _runner.Run("SENTINEL IS-PRIMARY-DOWN-BY-ADDR a 1 0 *"), StringComparison.Ordinal);
+        Assert.StartsWith("*3\r\n:0\r\n", _runner.Run("SENTINEL IS-MASTER-DOWN-BY-ADDR b 2 0 *"), StringComparison.Ordinal);
+    }
+
+    /// <summary>A new row there is open to everybody who reaches the port.</summary>
+    [Fact]
+    public void TheSentinelPortHasOnlyTheseCommands() => Assert.Equal(
+        "AUTH CLIENT CLIENT|CAPA CLIENT|GETNAME CLIENT|ID CLIENT|INFO CLIENT|SETINFO CLIENT|SETNAME HELLO INFO PING PSUBSCRIBE PUNSUBSCRIBE QUIT ROLE SENTINEL "
+        + "SUBSCRIBE UNSUBSCRIBE",
+        string.Join(' ', SentinelPort.Table.All.Select(static row => row.Name).Where(static name => !name.StartsWith("SENTINEL|", StringComparison.Ordinal)).Order(StringComparer.Ordinal)));
+
+    [Theory]
+    [InlineData("10.0.0.1:4920", "", "db1:4920", "db1:26379")]
+    [InlineData(":4920", "", "[::1]:4920", "[::1]:26379")]
+    [InlineData("10.0.0.2:4920", "", "db1:4920", "10.0.0.2:26379")]
+    [InlineData(":4920", "outside:1", "db1:4920", "outside:1")]
+    public void OtherNodesLearnWhereClientsReachTheSentinelPort(string listen, string given, string advertise, string told)
+    {
+        _ = ListenAddress.TryParse(listen, out var address);
+        var node = Assert.IsType<Invocation.RunNode>(new CommandLine(static _ => null).Parse(["--addr", "10.0.0.1:4920", "--advertise", advertise])).Options;
+        Assert.Equal(told, new SentinelOptions { Listen = address, Advertise = given }.AddressFor(node, 26379));
+    }
+
+    [Theory]
+    [InlineData("--sentinel-name", "two words", "no blank")]
+    [InlineData("--sentinel-addr", "26379", "has no port")]
+    [InlineData("--sentinel-advertise", "a:1", "needs --sentinel-addr")]
+    public void AWrongFlagIsRefused(string flag, string value, string reason) =>
+        Assert.Contains(reason, Assert.IsType<Invocation.Refuse>(new CommandLine(static _ => null).Parse([flag, value])).Reason, StringComparison.Ordinal);
 
     [Fact]
     public void TheOthersAreReplicasAndSentinelsAndSomeAreDown()
@@ -130,6 +167,7 @@ public sealed class CommandSentinelTests : IDisposable
     {
         var heard = new List<string>();
         var news = new SentinelNews((channel, message) => heard.AddRange(channel[0] == '_' ? [] : [message.Split(' ')[0]]));
+        news.Listed.OfFlags = ["orders"];
         for (var i = 0; i < 100; i++)
         {
             Assert.True(news.TryAddName(Wire.Bytes($"name{i}")));
@@ -138,8 +176,8 @@ public sealed class CommandSentinelTests : IDisposable
         Assert.False(news.TryAddName(new byte[Limits.MasterNameBytesMax + 1]));
         news.OnLeader(1, "a:1");
         news.OnLeader(2, "b:2");
-        Assert.Equal(Limits.MasterNamesMax, heard.Count);
+        Assert.Equal(Limits.MasterNamesMax + 2, heard.Count);
         Assert.Equal("name99", heard[0]);
-        Assert.Contains(SentinelNews.DefaultName, heard);
+        Assert.Equal([SentinelNames.Default, "orders"], heard[^2..]);
     }
 }

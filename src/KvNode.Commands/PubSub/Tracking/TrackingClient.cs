@@ -63,6 +63,7 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
     // Messages about what the client itself has written. They follow the reply.
     private readonly List<byte[]?> _own = [];
     private int _readsBeforeScript;
+    private long _scriptReadBytes;
     private volatile bool _hasOwn;
     private volatile TrackingOptions? _options;
 
@@ -110,9 +111,21 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
     /// <summary>Notes a key, as the client's command finds it in the view.</summary>
     public void Note(KeyspaceView view, ReadOnlySpan<byte> key) => _reads.Add(new NotedRead(key.ToArray(), view.Database, RevisionOf(view, key)));
 
-    /// <summary>A script may read the keys that its caller names.</summary>
+    /// <summary>Notes a key that a command of a script reads, declared or not.</summary>
+    public void NoteInScript(KeyspaceView view, ReadOnlySpan<byte> key)
+    {
+        var isRepeated = _reads.Count > _readsBeforeScript && _reads[^1].Database == view.Database && key.SequenceEqual(_reads[^1].Key);
+        if (!isRepeated && (_scriptReadBytes += key.Length + CommandLimits.TrackedClientBytes) <= CommandLimits.NotedReadsBytesMax)
+        {
+            Note(view, key);
+        }
+    }
+
+    /// <summary>As in Redis 7.0, the keys that a script declares count as read.</summary>
     public void BeginScript(KeyspaceView view, ReadOnlySpan<byte[]> keys)
     {
+        // Only the client's node looks, so the meter must not see it.
+        using var paused = view.Meter.Pause();
         _readsBeforeScript = _reads.Count;
         foreach (var key in keys)
         {
@@ -150,8 +163,14 @@ internal sealed class TrackingClient(KeyTracking tracking, ITrackingOutput outpu
                     tracking.Invalidate(this, options, read.Key);
                 }
             }
+
+            if (_scriptReadBytes > CommandLimits.NotedReadsBytesMax)
+            {
+                Send([null]);
+            }
         }
 
+        _scriptReadBytes = 0;
         _reads.Clear();
     }
 

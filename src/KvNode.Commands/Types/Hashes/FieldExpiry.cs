@@ -30,7 +30,8 @@ internal sealed class FieldExpiry : IFeature
     {
         using (var hash = cx.Db.Hash(key))
         {
-            hash.RemoveDue(ref budget);
+            var removed = hash.RemoveDue(ref budget);
+            cx.Stats?.ExpiredFields += removed;
         }
 
         cx.Channels.Events.EndWithoutEvent();

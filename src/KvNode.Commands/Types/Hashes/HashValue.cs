@@ -86,8 +86,10 @@ internal ref struct HashValue : IMemberValue
 
     /// <summary>Deletes due fields, the earliest first.</summary>
     /// <param name="budget">Of fields; a long name counts as several. The call leaves the rest.</param>
-    public void RemoveDue(ref int budget)
+    /// <returns>Their number.</returns>
+    public int RemoveDue(ref int budget)
     {
+        var removed = 0;
         using var due = FieldTimes.ScanDue(_items, ItemTimes.ByTime);
         while (budget > 0 && due.MoveNext())
         {
@@ -96,7 +98,10 @@ internal ref struct HashValue : IMemberValue
             _items.Changes?.Add("HDEL"u8, _items.Key, field);
             _ = NoteRemoved(field, ItemTimes.ReadNumber(due.Name));
             budget -= 1 + (field.Length / CommandLimits.DueFieldBytes);
+            removed++;
         }
+
+        return removed;
     }
 
     /// <summary>Walks fields in ascending byte order, as they are now.</summary>

@@ -53,6 +53,7 @@ internal static class PersistenceCommands
             return;
         }
 
+        Volatile.Write(ref stats.SaveBegan, Stopwatch.GetTimestamp());
         _ = SaveInBackgroundAsync(cx.Control);
         cx.Reply.SimpleString("Background saving started"u8);
     }
@@ -66,6 +67,7 @@ internal static class PersistenceCommands
         }
         finally
         {
+            Volatile.Write(ref node.Stats.SaveBegan, 0);
             _ = Interlocked.Exchange(ref node.Stats.IsSaving, 0);
         }
     }
@@ -78,6 +80,7 @@ internal static class PersistenceCommands
         Volatile.Write(ref node.Stats.HasSaveFailed, !outcome.Ok);
         if (outcome.Ok)
         {
+            _ = Interlocked.Increment(ref node.Stats.Saves);
             _ = Interlocked.Exchange(ref node.Stats.LastSaveSeconds, (long)Stopwatch.GetElapsedTime(began).TotalSeconds);
             _ = Interlocked.Exchange(ref node.Stats.LastSave, DateTimeOffset.UtcNow.ToUnixTimeSeconds());
         }
@@ -87,8 +90,16 @@ internal static class PersistenceCommands
 
     private static void ShrinkLater(ref LocalContext cx)
     {
-        // A failure shows in INFO: the disk is full, and the log stays as it is.
-        _ = cx.Control.ShrinkLogAsync().AsTask();
+        _ = ShrinkAsync(cx.Control);
         cx.Reply.SimpleString("Background append only file rewriting started"u8);
+    }
+
+    /// <summary>A failure shows in INFO: the disk is full, and the log stays as it is.</summary>
+    private static async Task ShrinkAsync(INodeControl node)
+    {
+        var stats = node.Stats;
+        _ = Interlocked.Increment(ref stats.LogRewrites);
+        var outcome = await node.ShrinkLogAsync();
+        (stats.LogRewriteFailures, stats.LogBaseBytes) = outcome.Ok ? (0, node.Status.LogBytes) : (stats.LogRewriteFailures + 1, stats.LogBaseBytes);
     }
 }

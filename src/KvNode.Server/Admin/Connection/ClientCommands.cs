@@ -20,6 +20,15 @@ internal static class ClientCommands
         },
     ];
 
+    /// <summary>The row of the Sentinel port, whose clients see only their own connection.</summary>
+    public static CommandSpec[] OfSentinel() =>
+    [
+        new ContainerCommand("CLIENT", "connection", "This connection.")
+        {
+            Subcommands = [.. Subcommands().Where(static row => CommandNames.KeyOf(row) is "ID" or "GETNAME" or "SETNAME" or "SETINFO" or "CAPA" or "INFO")],
+        },
+    ];
+
     /// <summary>Whether CLIENT LIST can show it: printable ASCII without blanks. Empty means "no name".</summary>
     public static bool IsName(ReadOnlySpan<byte> text) => !text.ContainsAnyExceptInRange((byte)'!', (byte)'~');
 

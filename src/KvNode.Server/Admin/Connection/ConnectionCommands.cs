@@ -65,15 +65,21 @@ internal static class ConnectionCommands
             Since = "3.0.0",
             Acl = AclCategories.Connection,
         },
-        new AsyncCommand("HELLO", -1, KeySpec.None, Handshake, "connection",
-            "Chooses the protocol version, names the connection, and tells who answers.", HelloAsync)
-        {
-            Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
-            Since = "6.0.0",
-            CatchesUp = static args => args.HasWord(from: 2, "AUTH"u8),
-            IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
-        },
+        Hello(logsIn: true),
     ];
+
+    /// <summary>The rows of the Sentinel port.</summary>
+    public static CommandSpec[] OfSentinel() => [.. Table.Where(static row => row.Name is "PING" or "QUIT"), Hello(logsIn: false)];
+
+    /// <param name="logsIn">False: the words behind AUTH count for nothing.</param>
+    private static AsyncCommand Hello(bool logsIn) => new("HELLO", -1, KeySpec.None, Handshake, "connection",
+        "Chooses the protocol version, names the connection, and tells who answers.", cx => HelloAsync(cx, logsIn))
+    {
+        Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
+        Since = "6.0.0",
+        CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null,
+        IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
+    };
 
     private static void Ping(ref LocalContext cx)
     {
@@ -120,6 +126,8 @@ internal static class ConnectionCommands
         client.Info.EndTracking();
         client.SetReplies(ReplyMode.On);
         client.Info.Name = "";
+        client.Info.NoEvict = false;
+        client.Info.NoTouch = false;
         client.SelectDatabase(0);
         client.SetReadOnly(false);
         client.SetProtocol(2);
@@ -154,7 +162,7 @@ internal static class ConnectionCommands
         }
     }
 
-    private static async ValueTask HelloAsync(AsyncContext cx)
+    private static async ValueTask HelloAsync(AsyncContext cx, bool logsIn)
     {
         var version = 0L;
         if (cx.Args.Length > 1 && !CommandNumbers.TryParse(cx.Args[1], out version))
@@ -170,7 +178,7 @@ internal static class ConnectionCommands
         }
 
         if (!TryHelloOptions(cx, out var userAt, out var nameAt)
-            || (userAt > 0 && !await LoginCommands.TryLoginAsync(cx, cx.Args[userAt], cx.Args[userAt + 1])))
+            || (userAt > 0 && logsIn && !await LoginCommands.TryLoginAsync(cx, cx.Args[userAt], cx.Args[userAt + 1])))
         {
             return;
         }
@@ -229,13 +237,18 @@ internal static class ConnectionCommands
     private static void Introduce(AsyncContext cx)
     {
         var reply = cx.Reply;
-        reply.MapHeader(7);
+        var isSentinel = cx.Client.IsAtSentinelPort;
+        reply.MapHeader(isSentinel ? 6 : 7);
         reply.Pair("server"u8, "redis"u8);
         reply.Pair("version"u8, ProductVersion.Redis);
         reply.Pair("proto"u8, cx.Connection.Info.Protocol);
         reply.Pair("id"u8, cx.Connection.Info.Id);
-        reply.Pair("mode"u8, cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
-        reply.Pair("role"u8, cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
+        reply.Pair("mode"u8, isSentinel ? "sentinel"u8 : cx.Node.IsClusterMode ? "cluster"u8 : "standalone"u8);
+        if (!isSentinel)
+        {
+            reply.Pair("role"u8, cx.Control.Status.Role == RaftRole.Leader ? "master"u8 : "replica"u8);
+        }
+
         reply.Bulk("modules"u8);
         reply.ArrayHeader(0);
     }

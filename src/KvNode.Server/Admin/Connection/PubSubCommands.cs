@@ -47,14 +47,22 @@ internal static class PubSubCommands
         },
     ];
 
-    private static LocalCommand Subscribe(string name, string operand, string summary, TopicKind kind) =>
+    /// <summary>The rows of the Sentinel port. Its messages are in no log, so a subscriber waits for no leader.</summary>
+    public static CommandSpec[] OfSentinel() =>
+    [
+        Subscribe("SUBSCRIBE", "channel", "Listens to Sentinel's channels.", TopicKind.Channel, isAfterWrites: false),
+        Subscribe("PSUBSCRIBE", "pattern", "Listens to those whose names match.", TopicKind.Pattern, isAfterWrites: false),
+        .. Table.Where(static row => row.Name is "UNSUBSCRIBE" or "PUNSUBSCRIBE"),
+    ];
+
+    private static LocalCommand Subscribe(string name, string operand, string summary, TopicKind kind, bool isAfterWrites = true) =>
         new(name, -2, Listening, "pubsub", summary, (ref LocalContext cx) => Run(ref cx, kind, Subscribe), KeysOf(kind))
         {
             Syntax = $"{operand} [{operand} ...]",
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            IsAfterWrites = true,
+            IsAfterWrites = isAfterWrites,
             IsForSubscribers = true,
         };
 

@@ -53,11 +53,13 @@ internal static class ConfigCommands
         CommandHelp.Row("CONFIG", "server", "5.0.0"),
     ];
 
-    private static void Get(ref LocalContext cx)
+    private static void Get(ref LocalContext cx) => WriteMatching(ref cx, first: 2, AllSettings(cx.Node));
+
+    /// <param name="first">The arguments from this one on are patterns for the names.</param>
+    public static void WriteMatching(ref LocalContext cx, int first, KeyValuePair<string, string>[] settings)
     {
-        var settings = AllSettings(cx.Node);
         var wanted = new bool[settings.Length];
-        for (var i = 2; i < cx.Args.Count; i++)
+        for (var i = first; i < cx.Args.Count; i++)
         {
             if (!CommandGlob.Fits(cx.Args[i], cx.Reply))
             {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using KvNode.Commands.Keys;
@@ -16,17 +17,18 @@ internal static class NodeInfo
     /// <summary>A new one at each start, as in Redis.</summary>
     private static readonly string RunId = Convert.ToHexStringLower(RandomNumberGenerator.GetBytes(20));
 
-    public static void Server(InfoFields to, INodeControl node)
+    /// <summary>The part of the section Server that the Sentinel port shows too, without a login.</summary>
+    public static void Process(InfoFields to, INodeControl node, string mode, string? port)
     {
         to.Add("redis_version", ProductVersion.Redis);
         to.Add("kvnode_version", ProductVersion.KvNode);
-        to.Add("redis_mode", node.IsClusterMode ? "cluster" : "standalone");
+        to.Add("redis_mode", mode);
         to.Add("os", RuntimeInformation.OSDescription);
         to.Add("arch_bits", Environment.Is64BitProcess ? 64 : 32);
         to.Add("dotnet_version", Environment.Version.ToString());
         to.Add("process_id", Environment.ProcessId);
         to.Add("run_id", RunId);
-        if (node.Setting("port") is { } port)
+        if (port is not null)
         {
             to.Add("tcp_port", port);
         }
@@ -34,6 +36,11 @@ internal static class NodeInfo
         to.Add("server_time_usec", (DateTime.UtcNow - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
         to.Add("uptime_in_seconds", node.UptimeMs / 1000);
         to.Add("uptime_in_days", node.UptimeMs / 86_400_000);
+    }
+
+    public static void Server(InfoFields to, INodeControl node)
+    {
+        Process(to, node, node.IsClusterMode ? "cluster" : "standalone", node.Setting("port"));
         if (node.CertificateDaysLeft is { } days)
         {
             to.Add("tls_certificate_days_left", days);
@@ -41,16 +48,41 @@ internal static class NodeInfo
 
         to.Add("executable", Environment.ProcessPath ?? "");
         to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll io_threads_active:0");
+        to.Add("config_file", node.ConfigFile);
+        to.Add("monotonic_clock", "POSIX clock_gettime");
+
+        // A node sends no notice to a supervisor, and does its periodic work once a second.
+        to.AddConstants("process_supervised:no hz:1 configured_hz:1");
+        Listeners(to, node);
+    }
+
+    /// <summary>Redis numbers them by their kind.</summary>
+    private static void Listeners(InfoFields to, INodeControl node)
+    {
+        var isTls = node.CertificateDaysLeft is not null;
+        if (node.Setting("bind") is { } hosts)
+        {
+            var binds = string.Concat(hosts.Split(' ').Select(static host => $",bind={(host.Length == 0 ? "*" : host)}"));
+            to.Add(isTls ? "listener2" : "listener0", $"name={(isTls ? "tls" : "tcp")}{binds},port={node.Setting("port")}");
+        }
+
+        if (node.Setting("unixsocket") is { Length: > 0 } path)
+        {
+            to.Add("listener1", $"name=unix,bind={InfoFields.InList(path)}");
+        }
     }
 
     public static void Clients(InfoFields to, INodeControl node)
     {
-        long queryMax = 0, outputMax = 0, blocked = 0;
+        long queryMax = 0, outputMax = 0, blocked = 0, subscribers = 0, watching = 0, watched = 0;
         foreach (var client in node.Clients)
         {
             queryMax = Math.Max(queryMax, client.QueryBufferBytes);
             outputMax = Math.Max(outputMax, client.OutputBufferBytes);
             blocked += client.IsBlocked ? 1 : 0;
+            subscribers += client.Subscriptions is { Total: > 0 } ? 1 : 0;
+            watching += Math.Min(1, client.WatchedKeys);
+            watched += client.WatchedKeys;
         }
 
         to.Add("connected_clients", node.Clients.Count);
@@ -63,6 +95,12 @@ internal static class NodeInfo
         to.Add("client_recent_max_output_buffer", outputMax);
         to.Add("blocked_clients", blocked);
         to.Add("tracking_clients", node.Channels.Tracking.Clients);
+        to.Add("pubsub_clients", subscribers);
+        to.Add("watching_clients", watching);
+        to.Add("total_watched_keys", watched);
+        var (waitedKeys, endingWaits) = node.Stats.CountWaitedKeys();
+        to.Add("total_blocking_keys", waitedKeys);
+        to.Add("total_blocking_keys_on_nokey", endingWaits);
         to.AddConstants("cluster_connections:0 clients_in_timeout_table:0");
     }
 
@@ -78,7 +116,11 @@ internal static class NodeInfo
         to.AddBytes("used_memory_peak", peak);
         to.Add("used_memory_peak_perc", $"{100.0 * data / Math.Max(1, peak):F2}%");
         to.Add("used_memory_dataset", data);
+
+        // It counts nothing but the data.
+        to.AddConstants("used_memory_overhead:0 used_memory_startup:0 used_memory_dataset_perc:100.00%");
         to.AddBytes("used_memory_heap", heap);
+        Allocator(to, heap, process);
         to.AddBytes("used_memory_rss", process.Resident);
         to.AddBytes("used_memory_rss_peak", process.ResidentPeak);
         to.Add("used_memory_rss_anonymous", process.Anonymous);
@@ -99,13 +141,37 @@ internal static class NodeInfo
         to.Add("number_of_functions", functions);
         to.Add("number_of_libraries", libraries);
         to.Add("used_memory_functions", sourceBytes);
+        var (scripts, scriptBytes) = node.State.Scripts.Totals.In(view);
+        to.Add("number_of_cached_scripts", scripts);
+        to.Add("used_memory_scripts_eval", scriptBytes);
+        to.AddBytes("used_memory_scripts", scriptBytes + sourceBytes);
+        to.Add("mem_clients_normal", node.Clients.Where(static client => client.Replica is null).Sum(static client => client.HeldBytes));
+        to.Add("mem_total_replication_buffers", node.State.Sink?.Status is { } stream ? stream.End - stream.First : 0);
 
         // No interpreter outlives its script.
         to.AddBytes("used_memory_lua", 0);
         to.AddBytes("used_memory_vm_total", 0);
         to.AddConstants(
             "used_memory_vm_eval:0 used_memory_vm_functions:0 mem_not_counted_for_evict:0 mem_replication_backlog:0 mem_clients_slaves:0"
-            + " mem_cluster_links:0 mem_aof_buffer:0 active_defrag_running:0 lazyfree_pending_objects:0 lazyfreed_objects:0");
+            + " mem_cluster_links:0 mem_aof_buffer:0 active_defrag_running:0 lazyfree_pending_objects:0 lazyfreed_objects:0 mem_overhead_db_hashtable_rehashing:0");
+    }
+
+    /// <summary>The garbage collector is the allocator. The store's pages are resident beside it.</summary>
+    private static void Allocator(InfoFields to, long heap, ProcessMemory process)
+    {
+        var active = Math.Max(heap, GC.GetGCMemoryInfo().TotalCommittedBytes);
+        to.Add("allocator_allocated", heap);
+        to.Add("allocator_active", active);
+        to.Add("allocator_resident", process.Anonymous);
+        Excess("allocator_frag", active, heap);
+        Excess("allocator_rss", process.Anonymous, active);
+        Excess("rss_overhead", process.Resident, process.Anonymous);
+
+        void Excess(string name, long whole, long part)
+        {
+            to.Add($"{name}_ratio", (double)whole / Math.Max(1, part));
+            to.Add($"{name}_bytes", whole - part);
+        }
     }
 
     public static void Persistence(InfoFields to, INodeControl node)
@@ -120,14 +186,24 @@ internal static class NodeInfo
         to.Add("rdb_last_bgsave_status", node.Stats.HasSaveFailed ? "err" : "ok");
         to.Add("rdb_last_bgsave_time_sec", Interlocked.Read(ref node.Stats.LastSaveSeconds));
         to.Add("rdb_changes_since_last_save", status.AppliedIndex - Math.Min(status.AppliedIndex, status.LastSnapshot.Index));
+        to.Add("rdb_current_bgsave_time_sec", Volatile.Read(ref node.Stats.SaveBegan) is not 0 and var began ? (long)Stopwatch.GetElapsedTime(began).TotalSeconds : -1);
+        to.Add("rdb_saves", Interlocked.Read(ref node.Stats.Saves));
+        to.Add("rdb_last_load_keys_loaded", node.Stats.KeysAtStart);
         to.Add("aof_enabled", 1);
+        to.Add("aof_rewrites", Interlocked.Read(ref node.Stats.LogRewrites));
+        to.Add("aof_rewrites_consecutive_failures", node.Stats.LogRewriteFailures);
+        to.Add("aof_base_size", node.Stats.LogBaseBytes);
         to.Add("aof_last_write_status", status.WriteRefusal is null ? "ok" : "err");
         to.Add("aof_current_size", status.LogBytes);
 
         // Nothing forks, and the log is shortened without being rewritten.
         to.AddConstants(
             "aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_rewrite_time_sec:-1 aof_current_rewrite_time_sec:-1"
-            + " aof_last_bgrewrite_status:ok aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0");
+            + " aof_last_bgrewrite_status:ok aof_last_cow_size:0 rdb_last_cow_size:0 module_fork_in_progress:0 module_fork_last_cow_size:0"
+            + " aof_pending_rewrite:0 current_cow_peak:0 current_cow_size:0 current_cow_size_age:0 current_fork_perc:0.00");
+
+        // The log's thread writes and syncs by itself, and a start leaves out no key.
+        to.AddConstants("aof_buffer_length:0 aof_pending_bio_fsync:0 aof_delayed_fsync:0 rdb_last_load_keys_expired:0");
         ArchiveInfo.Write(to, node);
         to.Add("write_refusal", status.WriteRefusal ?? "");
         to.Add("wal_durable_index", status.DurableIndex);
@@ -187,6 +263,12 @@ internal static class NodeInfo
         to.Add("total_net_output_bytes", Interlocked.Read(ref stats.NetOutputBytes));
         to.Add("instantaneous_input_kbps", stats.InputBytesPerSecond / 1024);
         to.Add("instantaneous_output_kbps", stats.OutputBytesPerSecond / 1024);
+        to.Add("total_net_repl_input_bytes", Interlocked.Read(ref stats.ReplicationInputBytes));
+        to.Add("total_net_repl_output_bytes", Interlocked.Read(ref stats.ReplicationOutputBytes));
+        to.Add("instantaneous_input_repl_kbps", stats.ReplicationBytesPerSecond.Input / 1024);
+        to.Add("instantaneous_output_repl_kbps", stats.ReplicationBytesPerSecond.Output / 1024);
+        to.Add("total_reads_processed", stats.NetReads);
+        to.Add("total_writes_processed", stats.NetWrites);
         to.Add("rejected_connections", Interlocked.Read(ref stats.ConnectionsRejected));
         to.Add("sync_full", Interlocked.Read(ref stats.FullSyncs));
         to.Add("sync_partial_ok", Interlocked.Read(ref stats.PartialSyncs));
@@ -194,6 +276,10 @@ internal static class NodeInfo
         to.Add("expired_keys", node.StoreStatus.ExpiredKeys - stats.ExpiredBefore);
         to.Add("evicted_keys", Interlocked.Read(ref stats.EvictedKeys));
         to.Add("evicted_clients", Interlocked.Read(ref stats.ClientsEvicted));
+        to.Add("expired_subkeys", stats.ExpiredFields);
+        to.Add("evicted_scripts", stats.EvictedScripts);
+        to.Add("total_eviction_exceeded_time", stats.OverLimit.TotalMs);
+        to.Add("current_eviction_exceeded_time", stats.OverLimit.CurrentMs);
         to.Add("keyspace_hits", Interlocked.Read(ref stats.KeyspaceHits));
         to.Add("keyspace_misses", Interlocked.Read(ref stats.KeyspaceMisses));
         to.Add("pubsub_channels", node.Channels.Count(TopicKind.Channel));
@@ -206,11 +292,16 @@ internal static class NodeInfo
         to.Add("total_error_replies", stats.Errors.Total);
         CallsInfo.Denials(to, node);
         to.Add("clients_closed_by_limit", Interlocked.Read(ref stats.ClientsClosedByLimit));
+        to.Add("client_output_buffer_limit_disconnections", Interlocked.Read(ref stats.ClientsClosedByLimit));
+
+        // A command that is too long gets an error, and its client stays.
+        to.Add("client_query_buffer_limit_disconnections", 0);
         to.Add("clients_closed_idle", Interlocked.Read(ref stats.ClientsClosedIdle));
         to.AddConstants(
             "expired_stale_perc:0.00 expired_time_cap_reached_count:0 latest_fork_usec:0"
             + " total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 active_defrag_misses:0"
-            + " active_defrag_key_hits:0 active_defrag_key_misses:0 unexpected_error_replies:0 dump_payload_sanitizations:0");
+            + " active_defrag_key_hits:0 active_defrag_key_misses:0 unexpected_error_replies:0 dump_payload_sanitizations:0"
+            + " total_active_defrag_time:0 current_active_defrag_time:0 io_threaded_reads_processed:0 io_threaded_writes_processed:0");
     }
 
     public static void Processor(InfoFields to)

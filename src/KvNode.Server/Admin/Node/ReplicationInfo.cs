@@ -25,7 +25,16 @@ internal static class ReplicationInfo
             to.Add("master_port", port);
             to.Add("master_link_status", status.LeaderAddress is null ? "down" : "up");
             to.Add("master_last_io_seconds_ago", status.LastContact is { } contact ? (long)contact.TotalSeconds : -1);
+            to.Add("master_sync_in_progress", status.Transfers.Count > 0 || status.IsLoading ? 1 : 0);
+            to.Add("slave_read_repl_offset", stream?.End ?? (long)status.LastLog.Index);
             to.Add("slave_repl_offset", stream?.End ?? (long)status.AppliedIndex);
+            if (status.LeaderAddress is null)
+            {
+                to.Add("master_link_down_since_seconds", status.LastContact is { } last ? (long)last.TotalSeconds : -1);
+            }
+
+            to.Add("slave_priority", status.Members.Any(member => member.Id == status.NodeId && member.Voter) ? 100 : 0);
+            to.Add("replica_announced", 1);
             to.Add("slave_read_only", 1);
             to.Add("connected_slaves", node.Replicas.All.Count);
             PlainReplicas(to, node, number: 0);
@@ -49,6 +58,7 @@ internal static class ReplicationInfo
         to.Add("master_repl_offset", status.CommitIndex);
         to.Add("second_repl_offset", -1);
         to.Add("repl_backlog_active", 1);
+        to.Add("repl_backlog_size", node.Stats.Settings.ReplicaBacklogBytes);
         to.Add("repl_backlog_first_byte_offset", status.FirstLogIndex);
         to.Add("repl_backlog_histlen", status.LastLog.Index + 1 - Math.Min(status.FirstLogIndex, status.LastLog.Index + 1));
     }

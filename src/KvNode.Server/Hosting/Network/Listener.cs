@@ -60,9 +60,19 @@ internal sealed class Listener : IAsyncDisposable
         ListenAddress address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null,
         UnixFileMode socketMode = NodeOptions.OwnerAndGroup, params EndPoint[] further)
     {
+        var room = new ConnectionLimiter(clientsMax + Limits.ConnectionsBesideClients);
         Listener? listener = null;
         await OrSayWhereAsync(
-            address, async endPoint => listener = await ListenAsync([endPoint, .. further], connections, clients, clientsMax, tls, socketMode));
+            address, async endPoint => listener = await ListenAsync([endPoint, .. further], connections, clients, room, tls, socketMode));
+        return listener!;
+    }
+
+    /// <summary>Starts a listener for other connections, which take their places in the same <see cref="Room"/>.</summary>
+    /// <exception cref="ListenException">The address cannot be listened on.</exception>
+    public async Task<Listener> StartBesideAsync(ListenAddress address, RespConnection connections, TlsConnections? tls)
+    {
+        Listener? listener = null;
+        await OrSayWhereAsync(address, async endPoint => listener = await ListenAsync([endPoint], connections, _clients, Room, tls, NodeOptions.OwnerAndGroup));
         return listener!;
     }
 
@@ -120,9 +130,8 @@ internal sealed class Listener : IAsyncDisposable
     public async ValueTask DisposeAsync() => await StopAsync();
 
     private static async Task<Listener> ListenAsync(
-        EndPoint[] endPoints, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls, UnixFileMode socketMode)
+        EndPoint[] endPoints, RespConnection connections, ClientList clients, ConnectionLimiter room, TlsConnections? tls, UnixFileMode socketMode)
     {
-        var room = new ConnectionLimiter(clientsMax + Limits.ConnectionsBesideClients);
         var options = new KestrelServerOptions();
         foreach (var endPoint in endPoints)
         {

@@ -1,16 +1,18 @@
 using System.Net;
 using KvNode.Commands.Table;
 using KvNode.Raft.Transport;
+using KvNode.Server.Admin;
 using KvNode.Server.Http;
 using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>All addresses of a node: those for RESP and peers, <c>--http</c> and <c>--sync-http</c>.</summary>
+/// <summary>All addresses of a node: those for RESP and peers, <c>--sentinel-addr</c>, <c>--http</c> and <c>--sync-http</c>.</summary>
 internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
 {
     private readonly List<WebListener> _webs = [];
     private Listener? _listener;
+    private Listener? _sentinel;
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
     {
@@ -21,6 +23,13 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(log, address);
+        }
+
+        if (options.Sentinel.Listen is { } sentinel)
+        {
+            _sentinel = await _listener.StartBesideAsync(sentinel, new RespConnection(services.ForSentinelPort(), clients, log, peers: null), tls);
+            services.Node.Sentinel.Addresses.Own = options.Sentinel.AddressFor(options, ClusterCommands.Split(_sentinel.Address).Port);
+            Log.ListeningForSentinel(log, _sentinel.Address);
         }
 
         var settings = options.HttpSettings;
@@ -54,10 +63,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
             await web.DisposeAsync();
         }
 
-        if (_listener is not null)
-        {
-            await _listener.StopAsync();
-        }
+        await Task.WhenAll(_sentinel?.StopAsync() ?? Task.CompletedTask, _listener?.StopAsync() ?? Task.CompletedTask);
     }
 
     private HttpGate GateOf(ListenAddress address)

@@ -104,7 +104,8 @@ internal sealed class CommandLine
         _root.Directives.Clear();
 
         _config = Add<string>("--config", "FILE", "",
-            "File with one flag and its value a line, or a `redis.conf`. A flag on the command line and its variable win over the file.", ValueParsers.Text);
+            "File with one flag and its value a line, or a `redis.conf`. A flag on the command line and its variable win over the file.", ValueParsers.Text,
+            static (options, value) => options with { ConfigFile = string.IsNullOrEmpty(value) ? "" : Path.GetFullPath(value) });
         _address = Add<ListenAddress[]>("--addr", "HOST:PORT", "127.0.0.1:4920",
             "Address to listen on; `:4920` is every address. It may be given more than once: other nodes then know the first.",
             ListenAddress.TryParseAll, repeats: true);
@@ -122,6 +123,7 @@ internal sealed class CommandLine
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
             "The address at which clients and other nodes reach this one; without it, `--addr`.", ValueParsers.OptionalAddress);
         AddPromises();
+        AddSentinel();
         _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
         _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
             static (options, value) => options with { MaxClients = value });
@@ -261,6 +263,19 @@ internal sealed class CommandLine
         _ = AddChoice("--durability", [("low", Durability.Low), ("medium", Durability.Medium), ("high", Durability.High)], "high",
             "When the log is synced: left to the system, every second, before every `+OK`.",
             static (options, value) => options with { Durability = value });
+    }
+
+    private void AddSentinel()
+    {
+        _ = Add<ListenAddress?>("--sentinel-addr", "HOST:PORT", "",
+            "Address for clients of Redis Sentinel. It needs no login, shows no data and changes nothing.", ListenAddress.TryParseOptional,
+            static (options, value) => options with { Sentinel = options.Sentinel with { Listen = value } });
+        _ = Add<string>("--sentinel-advertise", "HOST:PORT", "",
+            "The address at which clients reach `--sentinel-addr`, if a port mapping changes it.", ValueParsers.OptionalAddress,
+            static (options, value) => options with { Sentinel = options.Sentinel with { Advertise = value ?? "" } });
+        _ = Add<string>("--sentinel-name", "NAME", "",
+            "Name under which this node's `SENTINEL MASTERS` lists the cluster, beside `mymaster`. It may be given more than once.", SentinelOptions.TryParseNames,
+            static (options, value) => options with { Sentinel = options.Sentinel with { Names = value ?? "" } }, repeats: true);
     }
 
     private (Setting<ListenAddress?> Address, Setting<HttpSettings?> Settings) AddHttp()

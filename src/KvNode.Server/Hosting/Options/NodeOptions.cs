@@ -36,6 +36,9 @@ internal sealed record NodeOptions
     /// <summary>Clients need the right to write to a Unix socket. The service's umask would leave it to the node's own user.</summary>
     public const UnixFileMode OwnerAndGroup = (UnixFileMode)0b111_111_000;
 
+    /// <summary>The name of the newest backup in the data directory.</summary>
+    public const string DumpFileName = "dump.kvnode";
+
     private const int UnixSocketBytesMax = 107;
 
     /// <summary><c>--addr</c>.</summary>
@@ -55,6 +58,12 @@ internal sealed record NodeOptions
 
     /// <summary><c>--sync-http</c>; null: none.</summary>
     public ListenAddress? SyncHttp { get; init; }
+
+    /// <summary><c>--sentinel-addr</c> and what belongs to it.</summary>
+    public SentinelOptions Sentinel { get; init; } = new();
+
+    /// <summary>The full path of <c>--config</c>; empty for none.</summary>
+    public string ConfigFile { get; init; } = "";
 
     /// <summary><c>--http-config</c>.</summary>
     public HttpSettings HttpSettings { get; init; } = HttpSettings.Default;
@@ -211,6 +220,11 @@ internal sealed record NodeOptions
         if (Archive is { Location: "", KeyFile.Length: > 0 })
         {
             return "--backup-key-file needs --backup-to: it encrypts only that archive, and there is none";
+        }
+
+        if (Sentinel is { Listen: null, Advertise.Length: > 0 })
+        {
+            return "--sentinel-advertise needs --sentinel-addr: it names that port to clients, and there is none";
         }
 
         if (JoinsItself)

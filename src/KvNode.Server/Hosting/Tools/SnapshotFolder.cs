@@ -9,11 +9,14 @@ namespace KvNode.Server.Hosting;
 internal sealed class SnapshotFolder : ISnapshotStore
 {
     private readonly SnapshotDirectory _directory;
+    private readonly string _root;
+    private readonly string _dataDirectory;
     private readonly ILogger _log;
 
     public SnapshotFolder(NodeOptions options, ILogger log)
     {
-        _directory = new SnapshotDirectory(JoinPlaces(options, log), options.SnapshotsKeep);
+        (_root, _dataDirectory) = (JoinPlaces(options, log), options.DataDirectory);
+        _directory = new SnapshotDirectory(_root, options.SnapshotsKeep);
         _log = log;
         Latest = _directory.List() is [var newest, ..] ? newest.Position : default;
     }
@@ -25,25 +28,27 @@ internal sealed class SnapshotFolder : ISnapshotStore
 
     public string Save(ISnapshotReader reader, CancellationToken end)
     {
-        if (_directory.List() is [var newest, ..] && newest.Position == reader.Meta.Position)
-        {
-            // The same state again would only push an older backup out.
-            return newest.Id;
-        }
-
-        var began = Stopwatch.GetTimestamp();
         try
         {
-            var info = _directory.Save(reader, end);
-            Latest = info.Position;
-            Log.SnapshotWritten(_log, info.Id, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
-            return info.Id;
+            // The same state again would only push an older backup out.
+            var id = _directory.List() is [var newest, ..] && newest.Position == reader.Meta.Position ? newest.Id : Write(reader, end);
+            DumpFile.Replace(_dataDirectory, Path.Combine(_root, id, SnapshotDirectory.StateFileName));
+            return id;
         }
         catch (IOException e)
         {
             Log.SnapshotFailed(_log, e.Message);
             throw;
         }
+    }
+
+    private string Write(ISnapshotReader reader, CancellationToken end)
+    {
+        var began = Stopwatch.GetTimestamp();
+        var info = _directory.Save(reader, end);
+        Latest = info.Position;
+        Log.SnapshotWritten(_log, info.Id, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
+        return info.Id;
     }
 
     /// <returns>The folder for new backups.</returns>

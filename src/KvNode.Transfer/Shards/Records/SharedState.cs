@@ -65,7 +65,7 @@ internal static class SharedState
 
         foreach (var item in items[Script])
         {
-            ScriptStore.Add(cx.Db, item[1], item[2], isLoaded: true);
+            _ = ScriptStore.Add(cx.Db, item[1], item[2], isLoaded: true);
         }
 
         var settings = ClusterSettings.In(cx.Db).WithShared(items[Settings].Single()[2]);

@@ -1,31 +1,62 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>As much of Redis Sentinel as its clients need to find the leader. Every node answers at its ordinary port: the nodes watch each
-/// other anyway. Commands that would change a Sentinel refuse, and say how KvNode does it.</summary>
+/// <summary>As much of Redis Sentinel as its clients need to find the leader. Every node answers, at its ordinary port and at its
+/// <see cref="SentinelPort"/>: the nodes watch each other anyway. Commands that would tune a Sentinel refuse, and say how KvNode does it.</summary>
 internal static class SentinelCommands
 {
-    private const string FlagsAreSettings = "KvNode has no Sentinels to set up: the nodes of the cluster watch each other.";
+    private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale;
+    private const string NoSettings = "KvNode has no Sentinels to set up: the nodes of the cluster watch each other.";
 
-    public static CommandSpec[] Table { get; } =
+    public static CommandSpec[] Table { get; } = [Container(mayChange: true)];
+
+    /// <param name="mayChange">False: MONITOR and REMOVE refuse too.</param>
+    public static ContainerCommand Container(bool mayChange) => new("SENTINEL", "sentinel", "The cluster as Redis Sentinel's clients see one.")
+    {
+        Since = "2.8.4",
+        Subcommands =
+        [
+            .. OfLeader("MASTER", "MASTERS", "2.8.4", ClusterLevel.First),
+            .. OfOthers(),
+            Refuse("FAILOVER", 3, "master-name", "RAFT TRANSFER makes another node the leader."),
+            Change("MONITOR", 6, "name ip port quorum", "Adds a name to SENTINEL MASTERS on all nodes. The address is that of any member.",
+                mayChange ? SentinelNames.MonitorAsync : null),
+            Change("REMOVE", 3, "master-name", "Removes a name that SENTINEL MONITOR has added.", mayChange ? SentinelNames.RemoveAsync : null),
+            Refuse("SET", -5, "master-name option value [option value ...]", NoSettings),
+            .. OfLeader("PRIMARY", "PRIMARIES", "8.0.0", ClusterLevel.Third),
+            .. ForTools(),
+            CommandHelp.Row("SENTINEL", "sentinel", "6.2.0"),
+        ],
+    };
+
+    /// <summary>The subcommands that Valkey spells otherwise.</summary>
+    private static CommandSpec[] OfLeader(string one, string all, string since, int level) =>
     [
-        new ContainerCommand("SENTINEL", "sentinel", "The cluster as Redis Sentinel's clients see one.")
+        Named($"GET-{one}-ADDR-BY-NAME", "Returns host and port of the leader, whatever name the client gives the cluster.", Address, since, level),
+        new LocalCommand($"SENTINEL|{all}", 2, CommandFlags.Stale, "sentinel", "Describes the leader, under mymaster and each monitored name.", Masters)
         {
-            Since = "2.8.4",
-            Subcommands = Subcommands(),
+            Since = since,
+            Level = level,
+        },
+        Named(one, "Describes the leader.", static (ref cx) => DescribeMaster(ref cx, Encoding.ASCII.GetString(cx.Args[2])), since, level),
+        new LocalCommand($"SENTINEL|IS-{one}-DOWN-BY-ADDR", 6, CommandFlags.Stale, "sentinel",
+            "Tells whether the last leader has this address, and none is known now. It gives no vote.", IsDown)
+        {
+            Syntax = "ip port current-epoch runid",
+            Since = since,
+            Level = ClusterLevel.Third,
         },
     ];
 
-    private static CommandSpec[] Subcommands() =>
+    private static CommandSpec[] OfOthers() =>
     [
-        Named("GET-MASTER-ADDR-BY-NAME", "Returns host and port of the leader, whatever name the client gives the cluster.", Address),
-        new LocalCommand("SENTINEL|MASTERS", 2, CommandFlags.Stale, "sentinel", "Describes the leader, under the name mymaster.", Masters),
-        Named("MASTER", "Describes the leader.", static (ref cx) => DescribeMaster(ref cx, Encoding.ASCII.GetString(cx.Args[2]))),
         Named("REPLICAS", "Describes the other nodes as replicas.", Replicas),
         Named("SLAVES", "Describes the other nodes as replicas.", Replicas),
         Named("SENTINELS", "Describes the other nodes as Sentinels.", Sentinels),
@@ -42,45 +73,96 @@ internal static class SentinelCommands
         },
         new LocalCommand("SENTINEL|FLUSHCONFIG", 2, CommandFlags.Stale, "sentinel", "Does nothing: the members are on disk already.",
             static (ref LocalContext cx) => cx.Reply.Ok()),
-        Refuse("FAILOVER", 3, "master-name", "RAFT TRANSFER makes another node the leader."),
-        Refuse("MONITOR", 6, "name ip port quorum", FlagsAreSettings),
-        Refuse("REMOVE", 3, "master-name", FlagsAreSettings),
-        Refuse("SET", -5, "master-name option value [option value ...]", FlagsAreSettings),
-        CommandHelp.Row("SENTINEL", "sentinel", "6.2.0"),
+    ];
+
+    private static CommandSpec[] ForTools() =>
+    [
+        new LocalCommand("SENTINEL|CONFIG", -4, Admin, "sentinel", "GET returns the settings of a Sentinel that have a meaning here. SET refuses.", Config)
+        {
+            Syntax = "action parameter [parameter ...]",
+            Since = "6.2.0",
+            Level = ClusterLevel.Third,
+        },
+        new LocalCommand("SENTINEL|PENDING-SCRIPTS", 2, CommandFlags.Stale, "sentinel", "Returns an empty list: a failover runs no scripts.",
+            static (ref LocalContext cx) => cx.Reply.ArrayHeader(0))
+        {
+            Since = "2.8.4",
+            Level = ClusterLevel.Third,
+        },
+    ];
+
+    /// <summary>The other members as Sentinels: at their ordinary ports, or for a client of the Sentinel port at theirs.</summary>
+    public static List<RaftMember> SentinelsFor(ClientInfo client, INodeControl node, NodeStatus status) =>
+    [
+        .. status.Members.Where(member => member.Id != status.NodeId)
+            .Select(member => client.IsAtSentinelPort ? member with { Address = node.Sentinel.Addresses.Of(member.Id) ?? "" } : member)
+            .Where(static member => member.Address.Length > 0),
     ];
 
     /// <summary>A subcommand about the cluster, whose name may be any word. A node that finds no leader knows no cluster.</summary>
-    private static LocalCommand Named(string name, string summary, LocalHandler run) =>
+    private static LocalCommand Named(string name, string summary, LocalHandler run, string since = "2.8.4", int level = ClusterLevel.First) =>
         new($"SENTINEL|{name}", 3, CommandFlags.Stale, "sentinel", summary, (ref LocalContext cx) =>
         {
             if (cx.Control.Sentinel.KnowsMaster && cx.Control.Sentinel.TryAddName(cx.Args[2]))
             {
                 run(ref cx);
             }
-            else if (name == "GET-MASTER-ADDR-BY-NAME")
+            else if (name.EndsWith("-ADDR-BY-NAME", StringComparison.Ordinal))
             {
                 cx.Reply.NullArray();
             }
             else
             {
-                cx.Reply.Error("ERR No such master with that name"u8);
+                cx.Reply.Error(SentinelNames.Unknown);
             }
         })
         {
             Syntax = "master-name",
-            Since = "2.8.4",
+            Since = since,
+            Level = level,
         };
+
+    /// <param name="run">Null at the Sentinel port.</param>
+    private static CommandSpec Change(string name, int arity, string syntax, string summary, AsyncHandler? run) => run is null
+        ? Refuse(name, arity, syntax, $"The Sentinel port changes nothing. Send SENTINEL {name} to the node's ordinary port.")
+        : new AsyncCommand($"SENTINEL|{name}", arity, KeySpec.None, Admin, "sentinel", summary, run) { Syntax = syntax, Since = "2.8.4" };
 
     private static LocalCommand Refuse(string name, int arity, string syntax, string advice)
     {
         var error = Encoding.ASCII.GetBytes($"ERR {advice}");
-        return new LocalCommand(
-            $"SENTINEL|{name}", arity, CommandFlags.Admin | CommandFlags.Stale, "sentinel", $"Refuses. {advice}",
-            (ref LocalContext cx) => cx.Reply.Error(error))
+        return new LocalCommand($"SENTINEL|{name}", arity, Admin, "sentinel", $"Refuses. {advice}", (ref LocalContext cx) => cx.Reply.Error(error))
         {
             Syntax = syntax,
             Since = "2.8.4",
         };
+    }
+
+    private static void IsDown(ref LocalContext cx)
+    {
+        if (!CommandNumbers.TryParse(cx.Args[3], out var port) || !CommandNumbers.TryParse(cx.Args[4], out _))
+        {
+            cx.Reply.Error(RespError.NotInteger);
+            return;
+        }
+
+        var last = ClusterCommands.Split(cx.Control.Sentinel.LeaderAddress ?? "");
+        cx.Reply.ArrayHeader(3);
+        cx.Reply.Integer(cx.Control.Status.LeaderAddress is null && last.Port == port && Ascii.Equals(cx.Args[2], last.Host) ? 1 : 0);
+        cx.Reply.Bulk("*"u8);
+        cx.Reply.Integer(0);
+    }
+
+    private static void Config(ref LocalContext cx)
+    {
+        if (!Ascii.EqualsIgnoreCase(cx.Args[2], "GET"u8))
+        {
+            cx.Reply.Error(Encoding.ASCII.GetBytes($"ERR Only SENTINEL CONFIG GET is supported. {NoSettings}"));
+            return;
+        }
+
+        var (host, port) = ClusterCommands.Split(cx.Control.Sentinel.Addresses.Own);
+        ConfigCommands.WriteMatching(
+            ref cx, first: 3, [new("resolve-hostnames", "yes"), new("announce-hostnames", "yes"), new("announce-ip", host), new("announce-port", Text(port))]);
     }
 
     private static void Address(ref LocalContext cx)
@@ -94,23 +176,23 @@ internal static class SentinelCommands
     private static void Masters(ref LocalContext cx)
     {
         // RedisInsight takes every server that answers for a Sentinel, and then shows no keys. It names all its connections.
-        if (cx.Client.Info.Name.StartsWith("redisinsight", StringComparison.OrdinalIgnoreCase))
+        if (!cx.Client.Info.IsAtSentinelPort && cx.Client.Info.Name.StartsWith("redisinsight", StringComparison.OrdinalIgnoreCase))
         {
             RespError.UnknownCommand(cx.Reply, cx.Args);
             return;
         }
 
-        cx.Reply.ArrayHeader(cx.Control.Sentinel.LeaderAddress is null ? 0 : 1);
-        DescribeMaster(ref cx, SentinelNews.DefaultName);
+        var names = cx.Control.Sentinel.LeaderAddress is null ? [] : cx.Control.Sentinel.Listed.All;
+        cx.Reply.ArrayHeader(names.Length);
+        foreach (var name in names)
+        {
+            DescribeMaster(ref cx, name);
+        }
     }
 
     private static void DescribeMaster(ref LocalContext cx, string name)
     {
-        if (cx.Control.Sentinel.LeaderAddress is not { } address)
-        {
-            return;
-        }
-
+        var address = cx.Control.Sentinel.LeaderAddress!;
         var status = cx.Control.Status;
         var others = OthersThan(address, status);
         var member = status.Members.FirstOrDefault(member => member.Address == address);
@@ -126,7 +208,7 @@ internal static class SentinelCommands
                 ("role-reported-time", "0"),
                 ("config-epoch", Text(status.Term)),
                 ("num-slaves", Text(others.Count)),
-                ("num-other-sentinels", Text(status.Members.Count - 1)),
+                ("num-other-sentinels", Text(SentinelsFor(cx.Client.Info, cx.Control, status).Count)),
                 ("quorum", Text(MajorityOf(status))),
                 ("failover-timeout", "0"),
                 ("parallel-syncs", Text(others.Count)),
@@ -166,19 +248,17 @@ internal static class SentinelCommands
     private static void Sentinels(ref LocalContext cx)
     {
         var status = cx.Control.Status;
-        cx.Reply.ArrayHeader(status.Members.Count - 1);
-        foreach (var member in status.Members)
+        var sentinels = SentinelsFor(cx.Client.Info, cx.Control, status);
+        cx.Reply.ArrayHeader(sentinels.Count);
+        foreach (var member in sentinels)
         {
-            if (member.Id != status.NodeId)
-            {
-                Describe(
-                    cx.Reply,
-                    ClusterCommands.IdOf(member.Id),
-                    member.Address,
-                    member.Id,
-                    FlagsOf(member, status, "sentinel"),
-                    [("last-hello-message", "0"), ("voted-leader", "?"), ("voted-leader-epoch", "0")]);
-            }
+            Describe(
+                cx.Reply,
+                ClusterCommands.IdOf(member.Id),
+                member.Address,
+                member.Id,
+                FlagsOf(member, status, "sentinel"),
+                [("last-hello-message", "0"), ("voted-leader", "?"), ("voted-leader-epoch", "0")]);
         }
     }
 

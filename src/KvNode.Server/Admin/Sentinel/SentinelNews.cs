@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands.PubSub;
 using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
@@ -8,19 +9,16 @@ namespace KvNode.Server.Admin;
 /// tells StackExchange.Redis, which looks for the leader when a message comes on a channel of its own; else once a minute.</summary>
 /// <remarks><para>Each node tells its own clients what it sees. No message is in the log, as one must reach them while nobody leads.</para>
 /// <para>Any thread.</para></remarks>
-/// <param name="announce">Takes a channel and a message for it.</param>
+/// <param name="announce">Takes a channel and a message for the subscribers of the ordinary port.</param>
 internal sealed class SentinelNews(Action<string, string> announce)
 {
-    /// <summary>The name under which SENTINEL MASTERS lists the cluster.</summary>
-    public const string DefaultName = "mymaster";
-
     private const string LeaderChannel = "__Booksleeve_MasterChanged";
     private const int InVainMax = 5;
 
     private readonly Lock _lock = new();
 
-    // Newest first. Clients ignore messages about other names than theirs.
-    private readonly List<string> _names = [DefaultName];
+    // The names that clients have asked for, newest first. Clients ignore messages about other names than theirs.
+    private readonly List<string> _names = [];
 
     // The other members, and whether they can be reached.
     private readonly Dictionary<string, bool> _others = new(StringComparer.Ordinal);
@@ -32,6 +30,14 @@ internal sealed class SentinelNews(Action<string, string> announce)
     private (ulong Term, string? Address) _told;
     private int _looks;
     private int _looksInVain;
+
+    /// <summary>The names that SENTINEL MASTERS lists. Messages always name them.</summary>
+    public SentinelNames Listed { get; init; } = new();
+
+    /// <summary>The subscribers of the Sentinel port. No client's message and no keyspace event gets there.</summary>
+    public Channels PortChannels { get; } = new();
+
+    public SentinelAddresses Addresses { get; } = new();
 
     /// <summary>The leader's address, or that of the last one while nobody leads; null: this node has never known one.</summary>
     public string? LeaderAddress
@@ -61,7 +67,7 @@ internal sealed class SentinelNews(Action<string, string> announce)
     /// <returns>False for a word that cannot stand in a message.</returns>
     public bool TryAddName(ReadOnlySpan<byte> name)
     {
-        if (name.IsEmpty || name.Length > Limits.MasterNameBytesMax || name.ContainsAnyExceptInRange((byte)'!', (byte)'~'))
+        if (!SentinelNames.IsName(name))
         {
             return false;
         }
@@ -73,8 +79,7 @@ internal sealed class SentinelNews(Action<string, string> announce)
             _names.Insert(0, text);
             if (_names.Count > Limits.MasterNamesMax)
             {
-                // The default name stays.
-                _names.RemoveAt(_names[^1] == DefaultName ? _names.Count - 2 : _names.Count - 1);
+                _names.RemoveAt(_names.Count - 1);
             }
         }
 
@@ -113,6 +118,18 @@ internal sealed class SentinelNews(Action<string, string> announce)
         }
     }
 
+    /// <summary>Tells the subscribers of the Sentinel port of another node's.</summary>
+    public void OnSentinel(ulong member, string address)
+    {
+        lock (_lock)
+        {
+            if (_leader is { } leader)
+            {
+                Notify("+sentinel", name => $"sentinel {ClusterCommands.IdOf(member)} {Words(address)} @ {name} {Words(leader)}", isForPortOnly: true);
+            }
+        }
+    }
+
     /// <summary>Compares the members with what they were the last time. Once a second.</summary>
     public void Poll(NodeStatus status)
     {
@@ -136,11 +153,12 @@ internal sealed class SentinelNews(Action<string, string> announce)
                 var isReachable = member.Role is not null || member.Id == status.NodeId;
                 var isKnown = _others.TryGetValue(member.Address, out var wasReachable);
                 _others[member.Address] = isReachable;
-                if (isKnown && isReachable != wasReachable && member.Address != leader)
+                if ((!isKnown || isReachable != wasReachable) && member.Address != leader)
                 {
                     Notify(
-                        isReachable ? "-sdown" : "+sdown",
-                        name => $"slave {member.Address} {Words(member.Address)} @ {name} {Words(leader)}");
+                        !isKnown ? "+slave" : isReachable ? "-sdown" : "+sdown",
+                        name => $"slave {member.Address} {Words(member.Address)} @ {name} {Words(leader)}",
+                        isForPortOnly: !isKnown);
                 }
             }
         }
@@ -166,11 +184,15 @@ internal sealed class SentinelNews(Action<string, string> announce)
     }
 
     // Under the lock.
-    private void Notify(string channel, Func<string, string> message)
+    private void Notify(string channel, Func<string, string> message, bool isForPortOnly = false)
     {
-        foreach (var name in _names)
+        foreach (var text in _names.Union(Listed.All, StringComparer.Ordinal).Select(message))
         {
-            announce(channel, message(name));
+            PortChannels.Announce(Encoding.ASCII.GetBytes(channel), Encoding.UTF8.GetBytes(text));
+            if (!isForPortOnly)
+            {
+                announce(channel, text);
+            }
         }
     }
 }

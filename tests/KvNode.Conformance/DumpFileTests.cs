@@ -1,0 +1,69 @@
+using KvNode.Testing;
+
+namespace KvNode.Conformance;
+
+/// <summary>A backup script for Redis: SAVE, and then the file that <c>dir</c> and <c>dbfilename</c> name.</summary>
+public sealed class DumpFileTests : IDisposable
+{
+    private readonly TempDirectory _directory = new("dump-file");
+
+    public void Dispose() => _directory.Dispose();
+
+    [Fact]
+    public void TheFileIsTheNewestBackupAndOutlivesItsFolder()
+    {
+        using var node = NodeProcess.Start(_directory.Sub("data"), "--snapshots-keep", "1");
+        using var client = node.Connect();
+        var path = Path.Combine(client.Call("CONFIG", "GET", "dir")[1].Text, client.Call("CONFIG", "GET", "dbfilename")[1].Text);
+        foreach (var value in (string[])["first", "second"])
+        {
+            Assert.Equal("+OK", client.Text("SET", "key", value));
+            Assert.Equal("+OK", client.Text("SAVE"));
+        }
+
+        // A script may move the file away, and SAVE brings it back also if nothing has changed.
+        File.Move(path, _directory.Sub("moved"));
+        Assert.Equal("+OK", client.Text("SAVE"));
+        File.SetLastWriteTimeUtc(path, DateTime.UnixEpoch);
+        Assert.Equal("+OK", client.Text("SAVE"));
+        Assert.NotEqual(DateTime.UnixEpoch, File.GetLastWriteTimeUtc(path));
+        Assert.Equal([path], Directory.GetFiles(_directory.Sub("data"), "dump.*"));
+        Assert.Equal("+OK", client.Text("SET", "key", "third"));
+        Assert.Equal("+OK", client.Text("SAVE"));
+
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", _directory.Sub("moved"), "--data", _directory.Sub("restored")]);
+        using var restored = NodeProcess.Start(_directory.Sub("restored"));
+        using var reader = restored.Connect();
+        Assert.Equal("second", reader.Call("GET", "key").Text);
+    }
+
+    [Fact]
+    public void BackupsOnAnotherDiskAreCopied()
+    {
+        var elsewhere = Directory.CreateDirectory($"/dev/shm/kvnode-{Guid.NewGuid():N}");
+        try
+        {
+            _ = Directory.CreateSymbolicLink(Path.Combine(Directory.CreateDirectory(_directory.Sub("data")).FullName, "snapshots"), elsewhere.FullName);
+            using var node = NodeProcess.Start(_directory.Sub("data"));
+            using var client = node.Connect();
+            Assert.Equal("+OK", client.Text("SET", "key", "value"));
+            Assert.Equal("+OK", client.Text("SAVE"));
+            var state = Assert.Single(elsewhere.GetFiles("state.bin", SearchOption.AllDirectories));
+            Assert.Equal(File.ReadAllBytes(state.FullName), File.ReadAllBytes(_directory.Sub("data/dump.kvnode")));
+        }
+        finally
+        {
+            elsewhere.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
+    public void SaveFailsIfTheFileCannotBeReplaced()
+    {
+        _ = Directory.CreateDirectory(_directory.Sub("data/dump.kvnode"));
+        using var node = NodeProcess.Start(_directory.Sub("data"));
+        using var client = node.Connect();
+        Assert.Equal("+OK", client.Text("SET", "key", "value"));
+        Assert.Contains("dump.kvnode' was not replaced", client.Text("SAVE"), StringComparison.Ordinal);
+    }
+}
