@@ -38,14 +38,6 @@ internal static class Limits
     /// <summary>The longest name of a channel; patterns of PSUBSCRIBE have at most <see cref="CommandLimits.PatternBytesMax"/>.</summary>
     public const int ChannelBytesMax = 1 * KiB;
 
-    /// <summary>A subscriber that has not taken so much is disconnected: Redis's hard limit for them.</summary>
-    public const int SubscriberBytesMax = 32 * MiB;
-
-    /// <summary>So is one that has not taken so much for <see cref="SubscriberLagSeconds"/>: Redis's soft limit.</summary>
-    public const int SubscriberLagBytesMax = 8 * MiB;
-
-    public const int SubscriberLagSeconds = 60;
-
     /// <summary>Clients stay for so long at a node that the others go on without: it may catch up.</summary>
     public const int CutOffSeconds = 5;
 

@@ -50,18 +50,21 @@ internal static partial class Log
     [LoggerMessage(1011, LogLevel.Warning, "These variables are no settings of kvnode and have no effect: {Names}")]
     public static partial void UnknownVariables(ILogger logger, string names);
 
-    [LoggerMessage(1030, LogLevel.Warning, "These settings of --config have no effect here: {Names}")]
+    [LoggerMessage(1030, LogLevel.Warning, "These settings have no effect here: {Names}")]
     public static partial void IgnoredSettings(ILogger logger, string names);
 
     [LoggerMessage(1031, LogLevel.Warning, "{Warning}")]
     public static partial void SettingWarning(ILogger logger, string warning);
 
-    [LoggerMessage(1032, LogLevel.Information, "--config has changed these settings of the cluster: {Names}")]
+    [LoggerMessage(1032, LogLevel.Information, "This node has changed these settings of the cluster: {Names}")]
     public static partial void SettingsTaken(ILogger logger, string names);
 
     [LoggerMessage(1033, LogLevel.Warning,
-        "The cluster has other values than --config for: {Names}. The cluster's values count; CONFIG SET and REPLICAOF change them")]
+        "The cluster has other values than this node for: {Names}. The cluster's values count; CONFIG SET and REPLICAOF change them")]
     public static partial void SettingsDiffer(ILogger logger, string names);
+
+    [LoggerMessage(1029, LogLevel.Warning, "These settings of the cluster wait: {Names}. The node sets them as soon as it can, but {Reason}")]
+    public static partial void SettingsWait(ILogger logger, string names, string reason);
 
     [LoggerMessage(1034, LogLevel.Warning, "The node uses {UsedMiB} of its {LimitMiB} MiB. If the system ends it now: {Need}")]
     public static partial void MemoryNearLimit(ILogger logger, long usedMiB, long limitMiB, string need);

@@ -28,7 +28,7 @@ public sealed class RedisConfTests : IDisposable
         Assert.True(OperatingSystem.IsWindows() || File.GetUnixFileMode(_directory.Sub("s")) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
         Assert.Equal(("+OK", "nil"), (client.Text("AUTH", "ann", "a b"), client.Text("GET", "b")));
         Assert.StartsWith("-NOPERM", client.Text("GET", "c"), StringComparison.Ordinal);
-        var line = Assert.Single(node.LogWith("have no effect").Split('\n'), static line => line.Contains("These settings of --config have no effect", StringComparison.Ordinal));
+        var line = Assert.Single(node.LogWith("have no effect").Split('\n'), static line => line.Contains("These settings have no effect", StringComparison.Ordinal));
         Assert.Contains("appendfsync", line, StringComparison.Ordinal);
     }
 
@@ -46,7 +46,7 @@ public sealed class RedisConfTests : IDisposable
         using var later = new RespClient(_port, Patience);
         Assert.Equal(
             ("2147483648", "noeviction", "xE"), (Setting(later, "maxmemory"), Setting(later, "maxmemory-policy"), Setting(later, "notify-keyspace-events")));
-        WaitForLine(again, "other values than --config for: notify-keyspace-events");
+        WaitForLine(again, "other values than this node for: notify-keyspace-events");
     }
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class RedisConfTests : IDisposable
         using var changed = Start($"replicaof localhost {redis.Port}\nmasterauth theirs");
         using var later = new RespClient(_port, Patience);
         Assert.Equal(":4", later.Text("APPEND", "k", "!"));
-        WaitForLine(changed, "other values than --config for: replicaof");
+        WaitForLine(changed, "other values than this node for: replicaof");
     }
 
     [Fact]

@@ -20,8 +20,10 @@ public sealed class ServiceTests : IDisposable
         machine.Settings["KVNODE_UNIX_SOCKET"] = "/run/kvnode/kvnode.sock";
         var sentinelPort = Ports.Free();
         machine.Settings["KVNODE_SENTINEL_ADDR"] = $"127.0.0.1:{sentinelPort}";
+        machine.Settings["KVNODE_SLOWLOG_MAX_LEN"] = "77";
         FillAndRestartCold(machine.Start());
         Assert.Equal("sentinel\nmymaster\n", Tool.RunOk("redis-cli", ["-p", $"{sentinelPort}", "--tls", "--insecure", "ROLE"]).Text);
+        Assert.Contains("77", machine.Ask("CONFIG", "GET", "slowlog-max-len"), StringComparison.Ordinal);
         Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-s", machine.PathOf("run/kvnode.sock"), "-a", Stage.Password, "DBSIZE"]).Text);
 
         _stage.Variables["MAINPID"] = $"{machine.Process.Pid}";

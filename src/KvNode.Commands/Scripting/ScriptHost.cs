@@ -1,7 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Scripting.Level1;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Common;
@@ -37,6 +39,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     /// <inheritdoc cref="WriteContext.HasNoSpace"/>
     public bool HasNoSpace { get; set; }
+
+    /// <summary>The setting in the script's view.</summary>
+    public CommandRenames? Renames { get; set; }
 
     /// <summary>A script whose command has a longer reply ends.</summary>
     /// <remarks>Never less than the buffer that the writer keeps from an earlier script: only one that must grow looks at its limit.</remarks>
@@ -99,7 +104,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _reply.Reset();
         _reply.Protocol = protocol;
         var args = ArgumentsOf(command);
-        if (Refusal(args, out var spec) is { IsEmpty: false } refusal)
+        if (Refusal(ref args, out var spec) is { IsEmpty: false } refusal)
         {
             _reply.Error(refusal);
             Watch.Reject(spec, refusal);
@@ -126,7 +131,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     public bool? IsPermitted(ScriptCommand command)
     {
         var args = ArgumentsOf(command);
-        return !table.TryFindAtLevel(args, _level, out var spec) ? null
+        return !TryFind(ref args, out var spec) ? null
             : _restricted is null || (ArityFits(spec, args) ? _restricted.Check(spec, args, out _, _level) == Denial.None : _restricted.MayRun(spec, args));
     }
 
@@ -155,11 +160,17 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     private bool ArityFits(CommandSpec spec, CommandArgs args) => FirstArity.Fits(spec, args.Count, _level);
 
+    private bool TryFind(scoped ref CommandArgs args, [NotNullWhen(true)] out CommandSpec? spec)
+    {
+        spec = null;
+        return (Renames is null || Renames.TryTranslate(ref args)) && table.TryFindAtLevel(args, _level, out spec);
+    }
+
     /// <summary>Why a script may not run this command; empty when it may.</summary>
-    private ReadOnlySpan<byte> Refusal(CommandArgs args, out CommandSpec? spec)
+    private ReadOnlySpan<byte> Refusal(scoped ref CommandArgs args, out CommandSpec? spec)
     {
         var isFirstLevel = _level < ClusterLevel.Second;
-        if (!table.TryFindAtLevel(args, _level, out spec))
+        if (!TryFind(ref args, out spec))
         {
             var reason = isFirstLevel ? null : MissingFamilies.Explain(args[0]);
             return Encoding.ASCII.GetBytes("ERR Unknown Redis command called from script" + (reason is null ? "" : $", {reason}"));

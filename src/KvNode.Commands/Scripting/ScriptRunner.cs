@@ -141,7 +141,8 @@ internal sealed class ScriptRunner : IFeature
         }
 
         var isFirstLevel = level < ClusterLevel.Second;
-        var settings = ClusterSettings.In(view).ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
+        var ofCluster = ClusterSettings.In(view);
+        var settings = ofCluster.ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
         settings = (writes is null ? _state.OwnMemory : _state.EntryMemory).Limit(settings);
         settings = used?.Limit(settings) ?? settings;
         var walked = used?.Walked ?? 0;
@@ -153,6 +154,7 @@ internal sealed class ScriptRunner : IFeature
         host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user ?? _state.Users.DefaultIn(view), walked, seeds.Next());
         host.Watch.Begin(ClientInfo.Behind(reply), user?.Name ?? User.DefaultName);
         host.ReplyBytesMax = settings.BytesMax;
+        host.Renames = ofCluster.Renames;
         host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
         var mark = writes?.Mark() ?? default;

@@ -2,29 +2,39 @@ using System.Globalization;
 
 namespace KvNode.Commands.Settings;
 
-/// <summary>Redis's limits for the unsent replies of each class of clients: <c>normal 0 0 0 slave 0 0 0 pubsub 0 0 0</c>.</summary>
-internal static class ClassLimits
+/// <summary>The limits for the unsent replies of one class of clients. A size of 0 is no limit.</summary>
+/// <param name="SoftSeconds">A client may stay beyond the soft limit for so long.</param>
+internal readonly record struct ClassLimit(long HardBytes, long SoftBytes, int SoftSeconds)
 {
-    public const string Default = "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60";
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{HardBytes} {SoftBytes} {SoftSeconds}");
+}
+
+/// <summary>The value of <c>client-output-buffer-limit</c>: <c>normal 0 0 0 slave 0 0 0 pubsub 0 0 0</c>.</summary>
+internal sealed record ClassLimits(ClassLimit Normal, ClassLimit Replica, ClassLimit Subscriber)
+{
+    public const string Name = "client-output-buffer-limit";
 
     private const int WordsPerClass = 4;
+    private const int MiB = 1024 * 1024;
 
-    /// <summary>Changes the classes that a client names. The others stay.</summary>
+    /// <summary>Redis's.</summary>
+    public static ClassLimits Default { get; } = new(default, new(256 * MiB, 64 * MiB, 60), new(32 * MiB, 8 * MiB, 60));
+
+    /// <summary>Changes the classes that the text names. The others stay.</summary>
     /// <returns>Null, and what is wrong with the text, in Redis's words.</returns>
-    public static (string? Changed, string Problem) Change(string limits, string text)
+    public (ClassLimits? Changed, string Problem) Change(string text)
     {
-        var words = limits.Split(' ');
         var given = text.Length == 0 ? [] : text.Split(' ');
         if (given.Length % WordsPerClass != 0)
         {
             return (null, "Wrong number of arguments in buffer limit configuration.");
         }
 
+        var limits = this;
         for (var i = 0; i < given.Length; i += WordsPerClass)
         {
             var name = given[i].ToLowerInvariant();
-            var at = Array.IndexOf(words, name == "replica" ? "slave" : name);
-            if (at < 0 || at % WordsPerClass != 0)
+            if (name is not ("normal" or "slave" or "replica" or "pubsub"))
             {
                 return (null, "Invalid client class specified in buffer limit configuration.");
             }
@@ -35,11 +45,13 @@ internal static class ClassLimits
                 return (null, "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
             }
 
-            (words[at + 1], words[at + 2], words[at + 3]) = (Text(hard), Text(soft), Text(seconds));
+            var limit = new ClassLimit(hard, soft, seconds);
+            limits = name == "normal" ? limits with { Normal = limit } : name == "pubsub" ? limits with { Subscriber = limit } : limits with { Replica = limit };
         }
 
-        return (string.Join(' ', words), "");
+        return (limits, "");
     }
 
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    /// <summary>PERSISTED.</summary>
+    public override string ToString() => $"normal {Normal} slave {Replica} pubsub {Subscriber}";
 }

@@ -14,6 +14,8 @@ internal sealed record ClusterSetting(
     Func<ClusterSettings, string> TextOf,
     Func<ClusterSettings, string, (ClusterSettings? Changed, string Problem)> Change)
 {
+    public const string Immutable = "can't set immutable config";
+
     /// <summary>The first cluster level at which every node knows the setting.</summary>
     public int Level { get; init; } = ClusterLevel.First;
 
@@ -22,6 +24,9 @@ internal sealed record ClusterSetting(
 
     /// <summary>It is a second name of another setting, and the store keeps only that one.</summary>
     public bool IsAlias { get; init; }
+
+    /// <summary>Only the flags and the file of a node can set it. Clients can neither change it nor see it.</summary>
+    public bool IsHidden { get; init; }
 
     public static ClusterSetting Number(
         string name, Bounds bounds, string meaning, Func<ClusterSettings, long> get, Func<ClusterSettings, long, ClusterSettings> set) =>
@@ -70,7 +75,7 @@ internal sealed record ClusterSetting(
             : (null, "argument must be 'yes' or 'no'"));
 
     /// <summary>A setting that CONFIG SET cannot change.</summary>
-    public static ClusterSetting Fixed(string name) => new(name, "", static _ => "", static (_, _) => (null, "can't set immutable config"));
+    public static ClusterSetting Fixed(string name) => new(name, "", static _ => "", static (_, _) => (null, Immutable));
 
     private static string Outside(long min, long max) => $"argument must be between {min} and {max} inclusive";
 

@@ -21,6 +21,12 @@ internal sealed record ClusterSettings
         "latency-tracking", "Whether nodes note the times of commands for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
         static settings => settings.TracksLatency ? "yes" : "no", static (settings, value) => settings with { TracksLatency = value == "yes" });
 
+    private static ClusterSetting OutputLimitsRow { get; } = new(
+        ClassLimits.Name, "Unsent replies at which a client of the class `normal` or `pubsub` is closed, as in Redis. `--client-output-buffer` also holds.",
+        static settings => settings.ChosenOutputLimits?.ToString() ?? "",
+        static (settings, text) => settings.OutputLimits.Change(text) is var (limits, problem) && limits is not null
+            ? (settings with { ChosenOutputLimits = limits }, "") : (null, problem));
+
     /// <summary>PERSISTED. In the order of <see cref="XInfoFields"/>.</summary>
     private static string[] XInfoWords { get; } = ["used", "all", "oldest"];
 
@@ -97,6 +103,7 @@ internal sealed record ClusterSettings
         ClusterSetting.OfFlag(
             "tcp-keepalive", CommandLimits.KeepAliveSeconds, "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
             static settings => settings.KeepAliveSeconds, static (settings, value) => settings with { KeepAliveSeconds = value }),
+        OutputLimitsRow,
         new ClusterSetting(
             "notify-keyspace-events", "Classes of events that subscribers hear of, in Redis's letters; empty for none.",
             static settings => KeyEventText.Write(settings.KeyEvents),
@@ -110,6 +117,18 @@ internal sealed record ClusterSettings
         new ClusterSetting(
             "requirepass", "Password of the user `default`; without one, only clients on the same machine are served. Only its hash is kept.",
             static settings => settings.Password, static (settings, text) => (settings with { Password = PasswordRule(text) }, "")),
+        ClusterSetting.Word(
+            "acl-pubsub-default", ["allchannels", "resetchannels"], "The channels that a new user or selector has, and a user after the rule `reset`.",
+            static settings => settings.GrantsAllChannels ? "allchannels" : "resetchannels",
+            static (settings, value) => settings with { GrantsAllChannels = value == "allchannels" }) with { Level = ClusterLevel.Third },
+        new ClusterSetting(
+            CommandRenames.Name, "Commands and their [new names](#renamed-commands). `CONFIG` neither shows nor changes them.",
+            static settings => settings.Renames?.Text ?? "",
+            static (settings, text) => CommandRenames.TryParse(text, out var renames) ? (settings with { Renames = renames }, "") : (null, "argument couldn't be parsed"))
+        {
+            Level = ClusterLevel.Third,
+            IsHidden = true,
+        },
         ClusterSetting.Line(
             "masteruser", "User by whose name the cluster follows another Redis; empty for `default`.",
             static settings => settings.ForeignUser, static (settings, value) => settings with { ForeignUser = value }),
@@ -150,11 +169,16 @@ internal sealed record ClusterSettings
         "tls-ca-cert-file", "aclfile", "protected-mode",
     ], ClusterSetting.Fixed);
 
-    // PERSISTED: the order of the lines. Release 1.0.0 writes latency-tracking among the idle settings.
+    // PERSISTED: the order of the lines. Release 1.0.0 writes two of the rows among the idle settings.
     private static readonly ClusterSetting[] StoredRows =
     [
-        .. Rows.Where(static row => !ReferenceEquals(row, LatencyTracking)),
-        .. IdleSettings.Rows.SelectMany(static row => row.Name == "activerehashing" ? [LatencyTracking, row] : (ClusterSetting[])[row]),
+        .. Rows.Where(static row => !ReferenceEquals(row, LatencyTracking) && !ReferenceEquals(row, OutputLimitsRow)),
+        .. IdleSettings.Rows.SelectMany(static row => row.Name switch
+        {
+            "activerehashing" => [LatencyTracking, row],
+            "busy-reply-threshold" => [OutputLimitsRow, row],
+            _ => (ClusterSetting[])[row],
+        }),
     ];
 
     private static Parsed s_last = new([], Default);
@@ -171,6 +195,14 @@ internal sealed record ClusterSettings
 
     /// <summary>The rule that gives the user <c>default</c> its password, as CONFIG SET said last; empty for none.</summary>
     public string Password { get; private init; } = "";
+
+    /// <summary><c>acl-pubsub-default allchannels</c>.</summary>
+    public bool GrantsAllChannels { get; private init; }
+
+    /// <summary>Null: each command has its own name.</summary>
+    public CommandRenames? Renames { get; private init; }
+
+    public ClassLimits OutputLimits => ChosenOutputLimits ?? ClassLimits.Default;
 
     public string ForeignUser { get; private init; } = "";
 
@@ -250,6 +282,8 @@ internal sealed record ClusterSettings
 
     /// <summary>The <see cref="IdleSettings"/> that clients have changed, by name.</summary>
     public ImmutableDictionary<string, string> Idle { get; init; } = ImmutableDictionary<string, string>.Empty;
+
+    private ClassLimits? ChosenOutputLimits { get; init; }
 
     private static ReadOnlySpan<byte> Key => "c"u8;
 

@@ -41,11 +41,6 @@ internal static class IdleSettings
         Number("stream-node-max-entries", 100),
         Memory("hll-sparse-max-bytes", 3000),
 
-        // --client-output-buffer limits all clients.
-        new("client-output-buffer-limit", "", static settings => Value(settings, "client-output-buffer-limit", ""), static (settings, text) =>
-            ClassLimits.Change(Value(settings, "client-output-buffer-limit", ClassLimits.Default), text) is var (limits, problem) && limits is not null
-                ? (Change(settings, "client-output-buffer-limit", limits), "") : (null, problem)),
-
         // A script's steps are limited, and not its time.
         Number("busy-reply-threshold", 5000),
         Number("lua-time-limit", 5000, sameAs: "busy-reply-threshold"),

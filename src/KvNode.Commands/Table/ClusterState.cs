@@ -93,6 +93,15 @@ internal sealed class ClusterState
     /// <summary>The setting as it was read last; null: it may have changed since. The apply thread's.</summary>
     public WorkBudget? Budget { get; set; }
 
+    /// <summary>The applied setting. The apply thread sets it; any thread reads.</summary>
+    public CommandRenames? Renames { get; private set; }
+
+    /// <summary>The names that this node's flags ask for, until it knows that the cluster has them or others. Not replicated.</summary>
+    public CommandRenames? PendingRenames { get; set; }
+
+    /// <summary>The names by which this node's clients call commands.</summary>
+    public CommandRenames? ClientRenames => PendingRenames ?? Renames;
+
     /// <summary>The feature of exactly this class, at the cost of an array index. The program's list must have it.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public T Feature<T>()
@@ -102,6 +111,7 @@ internal sealed class ClusterState
     public void Load(KeyspaceView view)
     {
         Budget = null;
+        Renames = ClusterSettings.In(view).Renames;
         foreach (var feature in _features)
         {
             feature.Load(view);
@@ -112,6 +122,7 @@ internal sealed class ClusterState
     public void TakeSettings(ClusterSettings settings, WriteView view, Channels channels, ServerStats? stats)
     {
         Budget = null;
+        Renames = settings.Renames;
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;

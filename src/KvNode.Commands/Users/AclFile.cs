@@ -10,7 +10,8 @@ internal static class AclFile
 {
     /// <summary>Reads all users of a file, or none.</summary>
     /// <inheritdoc cref="TextFile.Read" path="/exception"/>
-    public static IReadOnlyList<ListedUser> Read(string path) => Parse(TextFile.Read(path, CommandLimits.UserFileBytesMax));
+    public static IReadOnlyList<ListedUser> Read(string path, bool grantsAllChannels = false) =>
+        Parse(TextFile.Read(path, CommandLimits.UserFileBytesMax), grantsAllChannels);
 
     /// <summary>Replaces the file in one step.</summary>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
@@ -30,7 +31,7 @@ internal static class AclFile
         }
 
         var file = TextFile.Parse(path, text);
-        foreach (var (line, user, read) in file.Lines.Zip(users, Parse(file)))
+        foreach (var (line, user, read) in file.Lines.Zip(users, Parse(file, grantsAllChannels: false)))
         {
             if (user.Name != read.Name || !user.Rights.IsSameAs(read.Rights))
             {
@@ -39,9 +40,9 @@ internal static class AclFile
         }
     }
 
-    private static IReadOnlyList<ListedUser> Parse(TextFile file)
+    private static IReadOnlyList<ListedUser> Parse(TextFile file, bool grantsAllChannels)
     {
-        var users = new UserList();
+        var users = new UserList(grantsAllChannels);
         foreach (var line in file.Lines.Where(static line => !line.IsBlankOrComment))
         {
             var words = WordsOf(line.Bytes.Span);

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -35,7 +36,7 @@ internal static class AclFileCommands
         try
         {
             // The thread that serves all clients must not wait for a disk.
-            await LoadAsync(cx, path, await Task.Run(() => AclFile.Read(path)));
+            await LoadAsync(cx, path, await Task.Run(() => AclFile.Read(path, ClusterSettings.Of(cx.Node.Store).GrantsAllChannels)));
         }
         catch (TextFileException e)
         {

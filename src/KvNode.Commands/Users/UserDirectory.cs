@@ -145,7 +145,9 @@ internal sealed class UserDirectory : IFeature
     public string? TryChange(WriteView view, ReadOnlySpan<byte> name, IEnumerable<string> rules, int level = ClusterLevel.First)
     {
         var user = Find(view, name);
-        var rights = UserRights.From(user?.Rights.Rules ?? [], level);
+        var grantsAllChannels = level >= ClusterLevel.Third && ClusterSettings.In(view).GrantsAllChannels;
+        var rights = UserRights.From(user?.Rights.Rules ?? (grantsAllChannels ? ["allchannels"] : []), level);
+        rights.GrantsAllChannels = grantsAllChannels;
         foreach (var rule in rules)
         {
             if (rights.Apply(rule) is { } problem)

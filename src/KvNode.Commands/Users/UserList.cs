@@ -12,12 +12,17 @@ internal sealed record ListedUser(string Name, UserRights Rights)
     /// <summary>Its share of <see cref="UserDirectory.Bytes"/>.</summary>
     public int Bytes => 1 + Name.Length + Record.Length;
 
-    /// <summary>The command that makes this user at any cluster level. It holds no password, only hashes.</summary>
-    public byte[][] Command => [.. ((string[])["ACL", "SETUSER", Name, "reset", .. Rights.Rules]).Select(Encoding.Latin1.GetBytes)];
+    /// <summary>The command that makes this user at any cluster level, whatever <c>acl-pubsub-default</c> is. It holds no password, only hashes.</summary>
+    public byte[][] Command =>
+    [
+        .. ((string[])["ACL", "SETUSER", Name, "reset", "resetchannels"])
+            .Concat(Rights.Rules.Select(static rule => rule is ['(', .. var rest] ? "(resetchannels " + rest : rule)).Select(Encoding.Latin1.GetBytes),
+    ];
 }
 
 /// <summary>Checks the <c>user</c> lines of a file as a whole. The log then refuses none of the users.</summary>
-internal sealed class UserList
+/// <param name="grantsAllChannels">See <see cref="UserRights.GrantsAllChannels"/>.</param>
+internal sealed class UserList(bool grantsAllChannels)
 {
     private const int ProblemsShown = 10;
 
@@ -103,7 +108,7 @@ internal sealed class UserList
             return RuleProblem.TooLong;
         }
 
-        var rights = new UserRights(isStrict: true);
+        var rights = new UserRights(isStrict: true) { GrantsAllChannels = grantsAllChannels };
         if (UserRights.JoinSelectors(line.Words.Skip(1).Select(Encoding.Latin1.GetString), ClusterLevel.OfThisProgram, out var rules) is { } open)
         {
             return Shown(open);

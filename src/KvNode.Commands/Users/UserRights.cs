@@ -22,6 +22,9 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     private readonly List<string> _passwords = [];
     private string _sanitizing = "";
 
+    /// <summary><c>acl-pubsub-default allchannels</c> holds for the rules that follow. The stored rules never depend on it.</summary>
+    public bool GrantsAllChannels { get; set; }
+
     /// <summary>One may log in.</summary>
     public bool IsOn { get; private set; }
 
@@ -65,6 +68,8 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         .. Flags, .. _passwords.Select(static hash => "#" + hash), .. Selectors[0].Rules,
         .. Selectors.Skip(1).Select(static selector => $"({string.Join(' ', selector.Rules)})"),
     ];
+
+    private string FirstChannels => GrantsAllChannels ? "allchannels" : "resetchannels";
 
     /// <summary>The user that there is before anybody has said anything: everybody is it, and may do all.</summary>
     public static UserRights OfDefault() => From(["on", "nopass", "~*", "&*", "+@all"]);
@@ -207,7 +212,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
 
     private void Reset()
     {
-        foreach (var rule in (string[])["resetpass", "resetkeys", "resetchannels", "off", Sanitizes, "clearselectors", "-@all"])
+        foreach (var rule in (string[])["resetpass", "resetkeys", FirstChannels, "off", Sanitizes, "clearselectors", "-@all"])
         {
             _ = Apply(rule);
         }
@@ -240,6 +245,7 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     private string? ApplySelector(string rules)
     {
         var selector = new Selector(isStrict, level);
+        _ = selector.Apply(FirstChannels);
         foreach (var rule in rules.Split(' ', StringSplitOptions.RemoveEmptyEntries))
         {
             if (selector.Apply(rule) is { } problem)

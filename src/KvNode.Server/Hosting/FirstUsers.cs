@@ -39,7 +39,7 @@ internal sealed class FirstUsers
         {
             try
             {
-                return new FirstUsers(AclFile.Read(options.UserFile), password: null, options.UserFile);
+                return new FirstUsers(AclFile.Read(options.UserFile, options.GrantsAllChannels), password: null, options.UserFile);
             }
             catch (TextFileException e)
             {
@@ -47,7 +47,7 @@ internal sealed class FirstUsers
             }
         }
 
-        var lines = new UserList();
+        var lines = new UserList(options.GrantsAllChannels);
         foreach (var line in options.UserLines)
         {
             lines.Add(line);

@@ -62,7 +62,7 @@ internal sealed class Node : IAsyncDisposable
         _security = security;
         _certificates = security.Tls is { } tls ? new CertificateWatch(tls, log) : null;
         _certificates?.Poll(DateTimeOffset.UtcNow);
-        _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.Memory.ClientBytes };
+        _clients = new ClientList(_stats, TimeSpan.FromSeconds(options.IdleSeconds)) { HeldBytesMax = options.AllClientsBytes };
         var fatal = new FatalExit();
         _logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
         _store = Store.Open(options.DataDirectory, new StoreOptions
@@ -96,7 +96,7 @@ internal sealed class Node : IAsyncDisposable
         _executor.Channels.Skipped = () => _clients.EndSubscribers("messages were skipped by a snapshot");
         _executor.Channels.Tracking.Begun = _machine.WatchExpiry;
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
-        _settings = new SettingsWatch(options.Wanted, _store, _executor.State, options.DataDirectory, log);
+        _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(RaftOptionsOf(options, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
         (_engine.IsShard, _engine.ShardRefusal) = (() => SlotTable.Of(_store) is not null, NodeSettings.ShardRefusal(options));
@@ -237,6 +237,7 @@ internal sealed class Node : IAsyncDisposable
         await _watch.DisposeAsync();
         _memory.Dispose();
         await _users.DisposeAsync();
+        await _settings.DisposeAsync();
         _alarm?.Dispose();
         EachFeature(static feature => feature.Stop());
         await _engine.HandOverAsync();
@@ -295,7 +296,7 @@ internal sealed class Node : IAsyncDisposable
             new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved))
         {
             Pending = _machine.Pending,
-            ReplyBytesMax = _options.Memory.BufferBytesMax,
+            ReplyBytesMax = Math.Max(_options.OutputBufferBytes, _options.Memory.BufferBytesMax),
             Latency = new BatchLatency(CommandTable.Default, _stats),
         };
         _sizeLimit = new SizeLimit(_store, _engine, proposer, _stats);
@@ -319,20 +320,16 @@ internal sealed class Node : IAsyncDisposable
             _executor,
             _control,
             _stats,
-            new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = Math.Min(_options.QueryBufferBytes, _options.Memory.BufferBytesMax) },
+            new RespLimits { ValueBytesMax = _options.MaxValueBytes, CommandBytesMax = _options.QueryBufferBytes },
             new SessionSettings(
-                Math.Min(_options.OutputBufferBytes, _options.Memory.BufferBytesMax), _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
+                _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
                 _options.Security.IsProtected, _options.HangsUp)
             {
                 HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),
             },
             _answers);
         await _users.BeginAsync(_engine, proposer);
-        if (_options.Join is null && _engine.Status.Members.Count <= 1)
-        {
-            await _settings.ApplyAsync(proposer, _engine.ClusterLevel);
-        }
-
+        await _settings.BeginAsync(_engine, proposer);
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _archiver?.Start(_engine, _machine, _options.DataDirectory);
@@ -371,7 +368,6 @@ internal sealed class Node : IAsyncDisposable
         _certificates?.Poll(DateTimeOffset.UtcNow);
         var status = _engine.Status;
         _users.Compare(status);
-        _settings.Compare(status);
         _sentinel.Poll(status);
         _sentinel.Addresses.Poll(_engine, status);
         _executor.Channels.Others?.Notify();

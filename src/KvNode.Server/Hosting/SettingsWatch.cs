@@ -1,131 +1,219 @@
-using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The lines of <c>--config</c> that concern the whole cluster.</summary>
-/// <param name="Values">By name, as CONFIG GET would show them.</param>
-/// <param name="Source">The Redis of <c>replicaof</c>; null for none.</param>
-internal sealed record WantedSettings(IReadOnlyDictionary<string, string> Values, WantedSource? Source);
-
-internal sealed record WantedSource(string Host, int Port)
+/// <summary>Gives the cluster each of the <see cref="WantedSettings"/> that is new, changed or gone since the node's last start, and logs those that differ.</summary>
+/// <remarks>A restart with the same settings must not undo a CONFIG SET, a REPLICAOF NO ONE or another member's change. A node that joins
+/// changes nothing.</remarks>
+internal sealed class SettingsWatch : IAsyncDisposable
 {
-    public string Address => $"{Host}:{Port}";
-}
+    private const string Source = "replicaof";
+    private const string Password = "requirepass";
 
-/// <summary>Gives a cluster of one node each of the <see cref="WantedSettings"/> that is new, changed or gone, and logs those that differ.</summary>
-/// <remarks>A restart with the same file must not undo a CONFIG SET or a REPLICAOF NO ONE, because CONFIG REWRITE writes no file. So the node
-/// notes what it has taken. PERSISTED, in the data directory:
-/// <code>
-/// config-applied:  for each line taken: name, blank, SHA-256 of the value in hexadecimal, line feed
-/// </code></remarks>
-/// <param name="wanted">Null without <c>--config</c>.</param>
-internal sealed class SettingsWatch(WantedSettings? wanted, Store store, ClusterState state, string dataDirectory, ILogger log)
-{
-    private const string FileName = "config-applied";
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
-    private bool _isCompared;
+    private readonly WantedSettings _wanted;
+    private readonly SettingNotes _notes;
+    private readonly Store _store;
+    private readonly ClusterState _state;
+    private readonly ILogger _log;
+    private readonly bool _joins;
+    private readonly CancellationTokenSource _stop = new();
+    private Task _settling = Task.CompletedTask;
 
-    /// <summary>Puts the changes into the log. Only a node without other members calls it, before it serves clients.</summary>
-    /// <param name="level">The cluster's. At the first start after an upgrade it can still be too low for a setting, which then waits for the next start.</param>
-    /// <exception cref="IOException">The log refused them, or the note cannot be written.</exception>
-    public async Task ApplyAsync(Proposer proposer, int level)
+    /// <summary>Call it before the engine starts.</summary>
+    /// <exception cref="IOException">The notes cannot be read or written.</exception>
+    public SettingsWatch(NodeOptions options, Store store, ClusterState state, ILogger log)
     {
-        if (wanted is not var (values, source))
+        (_wanted, _store, _state, _log, _joins) = (options.Wanted, store, state, log, options.Join is not null);
+        var isNew = ClusterRecovery.IsNew(options.DataDirectory);
+        _notes = new SettingNotes(options.DataDirectory, isNew);
+        if (isNew)
         {
-            return;
-        }
-
-        if (source is not null && !state.Table.TryFindFull("RAFT|FOLLOW"u8, out _))
-        {
-            // The entry would stop this node at each start.
-            throw new IOException("this program has no feature for the setting replicaof");
-        }
-
-        values = values.Where(value => ClusterSettings.Find(Encoding.Latin1.GetBytes(value.Key))!.Level <= level).ToDictionary(StringComparer.Ordinal);
-        var path = Path.Combine(dataDirectory, FileName);
-        var taken = File.Exists(path) ? await File.ReadAllLinesAsync(path) : [];
-        var changes = Changes(values, ClusterSettings.Of(store), taken);
-        if (changes.Count > 0)
-        {
-            await RunAsync(proposer, ["CONFIG", "SET", .. changes.SelectMany(static change => (string[])[change.Name, change.Text])]);
-            Log.SettingsTaken(log, string.Join(", ", changes.Select(static change => change.Name)));
-        }
-
-        // Following replaces all keys. A line that somebody forgot must not do that to keys that clients have written here.
-        string[] sourceNote = source is null ? [] : [NoteOf("replicaof", source.Address)];
-        if (source is not null && !taken.Contains(sourceNote[0]) && (state.Primary is not null || store.CountKeys() == 0))
-        {
-            await RunAsync(proposer, ["RAFT", "FOLLOW", source.Host, $"{source.Port}"]);
-        }
-        else if (source is null && state.Primary is { } followed && taken.Contains(NoteOf("replicaof", followed)))
-        {
-            await RunAsync(proposer, ["RAFT", "UNFOLLOW"]);
-        }
-
-        string[] notes = [.. values.Select(static value => NoteOf(value.Key, value.Value)), .. sourceNote];
-        if (!notes.SequenceEqual(taken, StringComparer.Ordinal))
-        {
-            await File.WriteAllLinesAsync(path + ".new", notes);
-            File.Move(path + ".new", path, overwrite: true);
+            Note(_ => _joins);
         }
     }
 
-    /// <summary>Says once that the cluster has other values than the file. Every second.</summary>
-    public void Compare(NodeStatus status)
+    /// <summary>Call it before the node listens. A node that is alone makes its changes at once. A member makes them when it has caught up.</summary>
+    /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
+    public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
     {
-        if (_isCompared || wanted is null || status.LeaderId == 0 || status.AppliedIndex == 0 || status.AppliedIndex < status.CommitIndex)
+        if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0)
         {
             return;
         }
 
-        _isCompared = true;
-        var settings = ClusterSettings.Of(store);
-        var names = ClusterSettings.Rows.Where(row => wanted.Values.TryGetValue(row.Name, out var text) && text != row.TextOf(settings))
-            .Select(static row => row.Name).ToList();
-        if (wanted.Source is { } source && source.Address != state.Primary)
+        _ = CommandRenames.TryParse(_wanted.Values.GetValueOrDefault(CommandRenames.Name, ""), out var renames);
+        _state.PendingRenames = renames;
+        if (!_joins && engine.Status.Members.Count <= 1)
         {
-            names.Add("replicaof");
+            var (_, failure) = await TakeAsync(proposer, engine.ClusterLevel, ClusterSettings.Of(_store));
+            if ((failure ?? await FollowAsync(proposer)) is { } problem)
+            {
+                throw new IOException(problem);
+            }
+        }
+        else if (!_notes.AreCurrent)
+        {
+            Note(name => IsOfFile(name) || _notes.Has(name));
+        }
+
+        _settling = SettleAsync(engine, proposer);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _settling;
+        _stop.Dispose();
+    }
+
+    /// <returns>The problem, or null.</returns>
+    private async Task<string?> RunAsync(Proposer proposer, params string[] command)
+    {
+        var reply = await OwnReply.ToAsync(proposer, CommandArgs.Encode(Array.ConvertAll(command, Encoding.Latin1.GetBytes))).WaitAsync(_stop.Token);
+        return reply is [(byte)'+', ..] ? null : $"{command[0]} {command[1]} failed: {Encoding.UTF8.GetString(reply).Trim()}";
+    }
+
+    /// <summary>A change waits for its cluster level, for a leader, and on a follower that forwards no writes until the node leads.</summary>
+    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer)
+    {
+        try
+        {
+            for (ClusterSettings? first = null; ; await Task.Delay(Pause, _stop.Token))
+            {
+                await engine.CatchUpAsync(ReadLevel.Linearizable).WaitAsync(_stop.Token);
+                if (!UserWatch.HasCaughtUp(engine.Status))
+                {
+                    continue;
+                }
+
+                var isFirst = first is null;
+                var (waiting, failure) = await TakeAsync(proposer, engine.ClusterLevel, first ??= ClusterSettings.Of(_store));
+                _state.PendingRenames = waiting.Contains(CommandRenames.Name) ? _state.PendingRenames : null;
+                if (waiting.Count == 0)
+                {
+                    Compare();
+                    return;
+                }
+
+                if (isFirst)
+                {
+                    Log.SettingsWait(_log, string.Join(", ", waiting), failure ?? "not all members have a version that knows them");
+                }
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            // The node stops.
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            _state.PendingRenames = null;
+            Log.SettingWarning(_log, $"The node cannot note its settings of the cluster, so its next start will set them again: {e.Message}");
+        }
+    }
+
+    /// <param name="first">The settings when the node had caught up. A later change of the cluster wins over one that still waits here.</param>
+    /// <returns>The names that still wait, and the log's refusal if there was one.</returns>
+    private async Task<(List<string> Waiting, string? Failure)> TakeAsync(Proposer proposer, int level, ClusterSettings first)
+    {
+        var settings = ClusterSettings.Of(_store);
+        var changes = ClusterSettings.Rows.Select(row => (Row: row, Text: NextOf(row, row.TextOf(settings))))
+            .Where(change => change.Text != change.Row.TextOf(settings) && change.Row.TextOf(settings) == change.Row.TextOf(first)).ToList();
+        var due = changes.FindAll(change => change.Row.Level <= level);
+        var failure = due.Count == 0 ? null
+            : await RunAsync(proposer, ["CONFIG", "SET", .. due.SelectMany(static change => (string[])[change.Row.Name, change.Text])]);
+        if (due.Count > 0 && failure is null)
+        {
+            Log.SettingsTaken(_log, string.Join(", ", due.Select(static change => change.Row.Name)));
+        }
+
+        var waiting = (failure is null ? changes.Except(due) : changes).Select(static change => change.Row.Name).ToList();
+        Note(name => name != Source && !waiting.Contains(name));
+        return (waiting, failure);
+    }
+
+    private string NextOf(ClusterSetting row, string present)
+    {
+        if (row.Name == Password)
+        {
+            // The first password is one of the first users. A flag that is forgotten must not open the cluster.
+            return _wanted.Password is { } password && _notes.Has(Password) && !_notes.Has(Password, password) ? password : present;
+        }
+
+        return _wanted.Values.TryGetValue(row.Name, out var text) ? _notes.Has(row.Name, text) ? present : text
+            : !IsGone(row.Name) || !_notes.Has(row.Name, present) ? present
+            : row.Name == ClassLimits.Name ? ClassLimits.Default.ToString()
+            : row.TextOf(ClusterSettings.Default);
+    }
+
+    /// <returns>The problem, or null.</returns>
+    private async Task<string?> FollowAsync(Proposer proposer)
+    {
+        var failure = _wanted.Source switch
+        {
+            // The entry would stop this node at each start.
+            not null when !_state.Table.TryFindFull("RAFT|FOLLOW"u8, out _) => "this program has no feature for the setting replicaof",
+
+            // Following replaces all keys. A line that somebody forgot must not do that to keys that clients have written here.
+            { } source when !_notes.Has(Source, source.Address) && (_state.Primary is not null || _store.CountKeys() == 0) =>
+                await RunAsync(proposer, "RAFT", "FOLLOW", source.Host, $"{source.Port}"),
+            null when IsGone(Source) && _state.Primary is { } followed && _notes.Has(Source, followed) => await RunAsync(proposer, "RAFT", "UNFOLLOW"),
+            _ => null,
+        };
+        Note(name => name == Source && failure is null);
+        return failure;
+    }
+
+    private bool IsOfFile(string name) => _wanted.OfFiles?.Contains(name) == true;
+
+    /// <summary>For a setting that is not wanted. A start without any file says nothing about the lines of one.</summary>
+    private bool IsGone(string name) => name != Password && (_wanted.OfFiles is not null || !_notes.IsOfFile(name));
+
+    /// <summary>Brings the notes of some settings up to date.</summary>
+    private void Note(Func<string, bool> isDone)
+    {
+        foreach (var name in _notes.Names.Union(_wanted.Values.Keys, StringComparer.Ordinal).Concat([Source, Password]).Where(isDone).ToList())
+        {
+            if ((name == Source ? _wanted.Source?.Address : name == Password ? _wanted.Password : _wanted.Values.GetValueOrDefault(name)) is { } text)
+            {
+                _notes.Set(name, text, IsOfFile(name));
+            }
+            else if (IsGone(name))
+            {
+                _notes.Remove(name);
+            }
+        }
+
+        _notes.Save(evenIfEmpty: _wanted.OfFiles is not null);
+    }
+
+    private void Compare()
+    {
+        var settings = ClusterSettings.Of(_store);
+        var names = ClusterSettings.Rows.Where(row => _wanted.Values.TryGetValue(row.Name, out var text) && text != row.TextOf(settings))
+            .Select(static row => row.Name).ToList();
+        if (_wanted.Source is { } source && source.Address != _state.Primary)
+        {
+            names.Add(Source);
+        }
+
+        if (_wanted.Password is null && _notes.Has(Password, settings.Password))
+        {
+            names.Add(Password);
         }
 
         if (names.Count > 0)
         {
-            Log.SettingsDiffer(log, string.Join(", ", names));
+            Log.SettingsDiffer(_log, string.Join(", ", names));
         }
-    }
-
-    private static string NoteOf(string name, string text) => $"{name} {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)))}";
-
-    private static async Task RunAsync(Proposer proposer, string[] command)
-    {
-        var reply = await OwnReply.ToAsync(proposer, CommandArgs.Encode(Array.ConvertAll(command, Encoding.Latin1.GetBytes)));
-        if (reply is not [(byte)'+', ..])
-        {
-            throw new IOException($"--config: {command[0]} {command[1]} failed: {Encoding.UTF8.GetString(reply).Trim()}");
-        }
-    }
-
-    private static List<(string Name, string Text)> Changes(IReadOnlyDictionary<string, string> values, ClusterSettings settings, string[] taken)
-    {
-        var changes = new List<(string Name, string Text)>();
-        foreach (var row in ClusterSettings.Rows)
-        {
-            var present = row.TextOf(settings);
-            var next = values.TryGetValue(row.Name, out var text)
-                ? taken.Contains(NoteOf(row.Name, text)) ? present : text
-                : taken.Contains(NoteOf(row.Name, present)) ? row.TextOf(ClusterSettings.Default) : present;
-            if (next != present)
-            {
-                changes.Add((row.Name, next));
-            }
-        }
-
-        return changes;
     }
 }

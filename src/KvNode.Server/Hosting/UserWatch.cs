@@ -110,7 +110,7 @@ internal sealed class UserWatch : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private static bool HasCaughtUp(NodeStatus status) =>
+    public static bool HasCaughtUp(NodeStatus status) =>
         status is { LeaderId: not 0, AppliedIndex: > 0, IsLoading: false } && status.AppliedIndex >= status.CommitIndex;
 
     /// <summary>A follower that sends clients to the leader has no read barrier.</summary>

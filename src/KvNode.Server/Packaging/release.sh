@@ -4,6 +4,7 @@
 #   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd unit and its settings
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET
+#   container                           what the Dockerfile copies beside the program
 # "./build.sh release" runs this file. It takes no time when nothing has changed.
 set -euo pipefail
 
@@ -102,6 +103,8 @@ make_release() {
     version=$("$new/kvnode" --version)
     version=${version#kvnode }
     make_tarball "$version"
+    install -D -m 755 --target-directory "$new/container" "$packaging/container/docker-entrypoint.sh"
+    install -m 644 "$packaging/container/redis-defaults.conf" "$new/container"
     make_deb "$version" || die 1 "the Debian package failed (see above)"
     rm -rf "$release"
     mv "$new" "$release"

@@ -130,7 +130,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         EvictLargest();
         foreach (var (_, session) in _sessions)
         {
-            session.CheckSubscriber();
+            session.CheckOutput(stats.Settings.OutputLimits);
         }
 
         var idleMs = stats.Settings.IdleSeconds * 1000 ?? (long)idleTimeout.TotalMilliseconds;

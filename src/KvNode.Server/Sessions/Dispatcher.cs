@@ -116,6 +116,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         var isCold = _services.Store.HasColdPages;
         var roomBytes = _services.Node.RoomBytes;
         var parser = _connection.Parser;
+        var renames = _services.Executor.State.ClientRenames;
         while (true)
         {
             if (IsOver)
@@ -137,6 +138,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
             _commands++;
             var turn = status != ReadStatus.Command ? RefuseBytes(status)
+                : renames is not null && !renames.TryTranslate(ref args) ? RefuseGone(args)
                 : isCold ? DispatchIfWarm(args)
                 : _isSupervised ? DispatchSupervised(args) : Dispatch(args);
             if (turn == Turn.Next && _reply.Length > CommandLimits.ReplyChunkBytes)
@@ -338,6 +340,15 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
 
         // After a protocol error nobody knows where the next command begins.
         return status == ReadStatus.ProtocolError ? Turn.Close : Turn.Next;
+    }
+
+    /// <summary><c>rename-command</c> has taken this name away.</summary>
+    private readonly Turn RefuseGone(CommandArgs args)
+    {
+        var skips = _client.BeginCommand();
+        RespError.UnknownCommand(_reply, args);
+        _session.Transaction.Refuse();
+        return skips ? Turn.Full : Turn.Next;
     }
 
     /// <param name="replyAt">Start of the error that the gate has written.</param>

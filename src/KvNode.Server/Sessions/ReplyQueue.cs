@@ -137,12 +137,12 @@ internal sealed class ReplyQueue(SessionOutput output)
                 delivery.WriteTo(writer);
                 if (writer.Length > CommandLimits.ReplyChunkBytes)
                 {
-                    PushNow(writer.Written, Limits.SubscriberBytesMax);
+                    PushNow(writer.Written, output.SubscriberBytesMax);
                     writer.Reset();
                 }
             }
 
-            PushNow(writer.Written, Limits.SubscriberBytesMax);
+            PushNow(writer.Written, output.SubscriberBytesMax);
         }
 
         writer.Reset();

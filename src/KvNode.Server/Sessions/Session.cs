@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Diagnostics;
 using KvNode.Commands.Clients;
+using KvNode.Commands.Settings;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
@@ -105,14 +106,18 @@ internal sealed class Session : IDisposable
         Connection.Dispose();
     }
 
-    /// <summary>Cuts off a subscriber that has been far behind each time for so long. Once a second.</summary>
-    public void CheckSubscriber()
+    /// <summary>Cuts off a client that is beyond <c>client-output-buffer-limit</c>. The backlog limits a replica. Once a second.</summary>
+    public void CheckOutput(ClassLimits limits)
     {
-        _secondsBehind = Client.IsSubscriber && Connection.Output.UnsentBytes > Limits.SubscriberLagBytesMax ? _secondsBehind + 1 : 0;
-        if (_secondsBehind == Limits.SubscriberLagSeconds)
+        var limit = Client.NextOwner is not null ? default : Client.IsSubscriber ? limits.Subscriber : limits.Normal;
+        var unsent = Connection.Output.Closed ? 0 : Connection.Output.UnsentBytes;
+        _secondsBehind = limit.SoftBytes > 0 && unsent > limit.SoftBytes ? _secondsBehind + 1 : 0;
+
+        // Each message checks a subscriber's hard limit.
+        if (_secondsBehind >= Math.Max(1, limit.SoftSeconds) || (!Client.IsSubscriber && limit.HardBytes > 0 && unsent > limit.HardBytes))
         {
             Interlocked.Increment(ref Services.Stats.ClientsClosedByLimit);
-            Connection.CutOff("the subscriber has been slow for too long");
+            Connection.CutOff("it has more unread replies than client-output-buffer-limit allows");
         }
     }
 

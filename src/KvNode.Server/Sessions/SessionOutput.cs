@@ -35,6 +35,9 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     /// <summary>Bytes answered and not yet handed to the socket since the client fell behind.</summary>
     public long UnsentBytes { get; private set; }
 
+    /// <summary>The hard limit of the class <c>pubsub</c>.</summary>
+    public long SubscriberBytesMax => stats.Settings.OutputLimits.Subscriber.HardBytes is > 0 and var bytes ? bytes : long.MaxValue;
+
     /// <summary>Sends bytes, or keeps them while the client is behind. Past the limit the client is cut off, and they are not
     /// even copied: no socket takes that much at once.</summary>
     /// <param name="waits">The bytes may wait for <see cref="SendGathered"/>.</param>

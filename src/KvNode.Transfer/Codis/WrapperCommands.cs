@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
 using KvNode.Protocol.Resp;
@@ -49,7 +50,7 @@ internal static class WrapperCommands
     private static void Run(ref WriteContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Level, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], spec is WriteCommand, cx.Reply))
         {
             return;
         }
@@ -73,7 +74,7 @@ internal static class WrapperCommands
     private static void Read(ref ReadContext cx)
     {
         var args = cx.Args.From(CommandAt);
-        if (!TryFind(args, cx.Level, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Reply))
+        if (!TryFind(args, cx.Level, cx.State.Renames, cx.Reply, out var spec) || !IsHere(cx.Db, cx.Args[1], mayWrite: false, cx.Reply))
         {
             return;
         }
@@ -95,9 +96,10 @@ internal static class WrapperCommands
         }
     }
 
-    private static bool TryFind(CommandArgs args, int level, RespWriter reply, [NotNullWhen(true)] out CommandSpec? spec)
+    private static bool TryFind(CommandArgs args, int level, CommandRenames? renames, RespWriter reply, [NotNullWhen(true)] out CommandSpec? spec)
     {
-        spec = Find(args, level);
+        // The rights were checked for the word as it stands, so a renamed command cannot run here by either name.
+        spec = renames is null || (renames.TryFind(args[0], out var real) && real is null) ? Find(args, level) : null;
         if (spec is null)
         {
             Answer(reply, IsWrong);

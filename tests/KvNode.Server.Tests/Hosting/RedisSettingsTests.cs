@@ -23,7 +23,7 @@ public sealed class RedisSettingsTests : IDisposable
             + "cluster-enabled yes\nunixsocket /run/r.sock\nmaxmemory-policy ALLKEYS-LRU\nprimaryauth 'p é'\nslaveof ::1 6380\nrequirepass \"\"");
         Assert.Equal((_folder.Sub("sub"), _folder.Sub("sub/users.acl"), "/run/r.sock"), (options.DataDirectory, options.Security.UserFile, options.UnixSocket));
         Assert.Equal((7, LogLevel.Information, 2 << 20, 1 << 30), (options.MaxClients, options.LogLevel, options.MaxValueBytes, options.QueryBufferBytes));
-        Assert.Equal(("allkeys-lru", "::1:6380"), (options.Wanted!.Values["maxmemory-policy"], options.Wanted.Source!.Address));
+        Assert.Equal(("allkeys-lru", "::1:6380"), (options.Wanted.Values["maxmemory-policy"], options.Wanted.Source!.Address));
         Assert.Equal("p é"u8.ToArray(), Encoding.Latin1.GetBytes(options.Wanted.Values["masterauth"]));
         Assert.True(options.IsClusterMode);
         Assert.Empty(options.IgnoredSettings);
@@ -88,7 +88,6 @@ public sealed class RedisSettingsTests : IDisposable
         Assert.Equal(mode, Convert.ToString((int)_folder.Options(text).UnixSocketMode, 8));
 
     [Theory]
-    [InlineData("rename-command FLUSHALL \"\"", "would stay open")]
     [InlineData("loadmodule /lib/ldap.so", "no modules")]
     [InlineData("tls-ciphers HIGH", "other ciphers")]
     [InlineData("tls-protocols TLSv1.3", "both")]
@@ -103,7 +102,7 @@ public sealed class RedisSettingsTests : IDisposable
     [InlineData("sentinel monitor m 10.0.0.1 6379 2", "Sentinel")]
     [InlineData("requirepas x", "no flag --requirepas")]
     [InlineData("apendonly yes", "no such setting")]
-    [InlineData("port 0", "needs a TCP port")]
+    [InlineData("port 0", "needs unixsocket")]
     [InlineData("port 65536", "65536")]
     [InlineData("bind 127.0.0.1,10.0.0.1", "no address")]
     [InlineData("bind 127.0.0.1 # local", "comment")]

@@ -94,7 +94,7 @@ public sealed class ReplyQueueTests
     {
         var output = new SessionOutput(_pipe.Writer, new ServerStats(), bytesMax: long.MaxValue, static _ => { });
         var replies = new ReplyQueue(output);
-        replies.Answer(new byte[Limits.SubscriberBytesMax + 1]);
+        replies.Answer(new byte[output.SubscriberBytesMax + 1]);
         replies.Push("!"u8);
         Assert.False(output.Closed);
         replies.Push([], protocol: 2);

@@ -330,8 +330,8 @@ public sealed class SupervisionTests : IAsyncLifetime
             Assert.Equal(":1", publisher.Text("PUBLISH", "news", new string('x', 1 << 20)));
         }
 
-        Assert.True(SpinWait.SpinUntil(() => _node.Clients.Infos.Max(static client => client.OutputBufferBytes) > Limits.SubscriberLagBytesMax, TimeSpan.FromSeconds(60)));
-        Sweep(Limits.SubscriberLagSeconds - 1);
+        Assert.True(SpinWait.SpinUntil(() => _node.Clients.Infos.Max(static client => client.OutputBufferBytes) > 8 << 20, TimeSpan.FromSeconds(60)));
+        Sweep(59);
         Assert.Equal(":1", publisher.Text("PUBLISH", "news", "x"));
         Sweep(1);
         Assert.True(SpinWait.SpinUntil(() => publisher.Text("PUBLISH", "news", "x") == ":0", TimeSpan.FromSeconds(60)));

@@ -39,9 +39,10 @@ internal static class ConfigCommands
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             AppliesSlowly = true,
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
-            Check = static (args, reply) => Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
+            Check = static (args, reply) => NamesNoHidden(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
             Event = KeyEvent.None,
-            IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8),
+            IsSecret = static (args, at) => args.IsBehind(at, "requirepass"u8) || args.IsBehind(at, "masterauth"u8) || args.IsBehind(at, "sync-pairs"u8)
+                || args.IsBehind(at, "rename-command"u8),
         },
         new LocalCommand("CONFIG|RESETSTAT", 2, OfAll | CommandFlags.Admin | CommandFlags.NoScript, "server",
             "Lets this node's statistics begin anew.", ResetStatistics),
@@ -88,7 +89,8 @@ internal static class ConfigCommands
     {
         using var view = node.OpenView();
         var ofCluster = ClusterSettings.In(view);
-        var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
+        var rows = ClusterSettings.Rows.Concat(IdleSettings.Rows).Where(static row => !row.IsHidden)
+            .Select(row => KeyValuePair.Create(row.Name, row.TextOf(ofCluster))).ToArray();
 
         // Some can also be set by a flag, which counts until CONFIG SET says something else.
         return
@@ -123,6 +125,21 @@ internal static class ConfigCommands
 
             cx.Reply.Ok();
         }
+    }
+
+    /// <summary>Only the gate asks this, so a node can still give such a setting to the log.</summary>
+    private static bool NamesNoHidden(CommandArgs args, RespWriter reply)
+    {
+        for (var i = 2; i < args.Count; i += 2)
+        {
+            if (ClusterSettings.Find(args[i]) is { IsHidden: true } row)
+            {
+                RespError.SettingRefused(reply, row.Name, ClusterSetting.Immutable);
+                return false;
+            }
+        }
+
+        return true;
     }
 
     private static ClusterSetting? NewerThan(int level, CommandArgs args)

@@ -26,7 +26,7 @@ internal static class IntrospectionCommands
     private static CommandSpec[] Subcommands() =>
     [
         new LocalCommand("COMMAND|COUNT", 2, Anytime, "server", "Returns the number of commands.",
-            (ref LocalContext cx) => cx.Reply.Integer(CommandTable.Default.Rows.Length))
+            (ref LocalContext cx) => cx.Reply.Integer(RowsOf(cx.Node).Length))
         {
             Acl = AclCategories.Connection,
         },
@@ -65,9 +65,23 @@ internal static class IntrospectionCommands
             Acl = AclCategories.Connection,
         };
 
+    private static Func<CommandSpec, bool> Enabled(IFeatureHost node) =>
+        node.State.ClientRenames is { } renames ? row => !renames.IsDisabled(row.Name) : static _ => true;
+
+    private static CommandSpec[] RowsOf(IFeatureHost node) => [.. CommandTable.Default.Rows.ToArray().Where(Enabled(node))];
+
+    /// <summary>As in Redis, a renamed command is found by its new name, and is described by its real one.</summary>
+    private static CommandSpec? Find(IFeatureHost node, ReadOnlySpan<byte> name)
+    {
+        var end = name.IndexOf((byte)'|') is >= 0 and var bar ? bar : name.Length;
+        byte[]? real = null;
+        return node.State.ClientRenames?.TryFind(name[..end], out real) != false
+            && CommandTable.Default.TryFindFull(real is null ? name : [.. real, .. name[end..]], out var row) ? row : null;
+    }
+
     private static void DescribeAll(ref LocalContext cx)
     {
-        var rows = CommandTable.Default.Rows;
+        var rows = RowsOf(cx.Node);
         cx.Reply.ArrayHeader(rows.Length);
         foreach (var row in rows)
         {
@@ -86,7 +100,7 @@ internal static class IntrospectionCommands
         cx.Reply.ArrayHeader(cx.Args.Count - 2);
         for (var i = 2; i < cx.Args.Count; i++)
         {
-            if (CommandTable.Default.TryFindFull(cx.Args[i], out var row))
+            if (Find(cx.Node, cx.Args[i]) is { } row)
             {
                 CommandDescription.WriteInfo(cx.Reply, row);
             }
@@ -102,13 +116,13 @@ internal static class IntrospectionCommands
         var rows = new List<CommandSpec>();
         if (cx.Args.Count == 2)
         {
-            rows.AddRange(CommandTable.Default.Rows);
+            rows.AddRange(RowsOf(cx.Node));
         }
 
         for (var i = 2; i < cx.Args.Count; i++)
         {
             // Unknown names are left out, as in Redis.
-            if (CommandTable.Default.TryFindFull(cx.Args[i], out var row))
+            if (Find(cx.Node, cx.Args[i]) is { } row)
             {
                 rows.Add(row);
             }
@@ -124,9 +138,10 @@ internal static class IntrospectionCommands
     private static void List(ref LocalContext cx)
     {
         var filter = cx.Args.Count == 5 && Ascii.EqualsIgnoreCase(cx.Args[2], "FILTERBY"u8) ? cx.Args[3] : default;
+        var isEnabled = Enabled(cx.Node);
         if (cx.Args.Count == 2)
         {
-            CommandDescription.WriteNames(cx.Reply, static _ => true);
+            CommandDescription.WriteNames(cx.Reply, isEnabled);
         }
         else if (Ascii.EqualsIgnoreCase(filter, "MODULE"u8))
         {
@@ -136,7 +151,7 @@ internal static class IntrospectionCommands
         else if (Ascii.EqualsIgnoreCase(filter, "ACLCAT"u8))
         {
             var wanted = CommandDescription.CategoryOf(cx.Args[4]);
-            CommandDescription.WriteNames(cx.Reply, row => wanted is { } category && row.AllCategories.HasFlag(category));
+            CommandDescription.WriteNames(cx.Reply, row => isEnabled(row) && wanted is { } category && row.AllCategories.HasFlag(category));
         }
         else if (!Ascii.EqualsIgnoreCase(filter, "PATTERN"u8))
         {
@@ -145,7 +160,7 @@ internal static class IntrospectionCommands
         else if (CommandGlob.Fits(cx.Args[4], cx.Reply))
         {
             var glob = new CommandGlob(cx.Args[4]);
-            CommandDescription.WriteNames(cx.Reply, row => glob.Matches(row.DisplayName));
+            CommandDescription.WriteNames(cx.Reply, row => isEnabled(row) && glob.Matches(row.DisplayName));
         }
     }
 

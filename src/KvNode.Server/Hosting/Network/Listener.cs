@@ -51,16 +51,29 @@ internal sealed class Listener : IAsyncDisposable
         return Task.CompletedTask;
     });
 
+    /// <param name="address">Null: only the further end points.</param>
     /// <param name="clientsMax">Connections served at one time; a few more may be open to be told so.</param>
     /// <param name="tls">Null: the port serves plain TCP. Else TLS only.</param>
     /// <param name="socketMode">The mode of a Unix socket's file.</param>
     /// <param name="further">Further end points. A Unix socket is never inside TLS.</param>
     /// <exception cref="ListenException">The address cannot be listened on.</exception>
     public static async Task<Listener> StartAsync(
-        ListenAddress address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null,
+        ListenAddress? address, RespConnection connections, ClientList clients, int clientsMax, TlsConnections? tls = null,
         UnixFileMode socketMode = NodeOptions.OwnerAndGroup, params EndPoint[] further)
     {
         var room = new ConnectionLimiter(clientsMax + Limits.ConnectionsBesideClients);
+        if (address is null)
+        {
+            try
+            {
+                return await ListenAsync(further, connections, clients, room, tls, socketMode);
+            }
+            catch (Exception e) when (e is IOException or SocketException)
+            {
+                throw new ListenException($"{further[0]}", e);
+            }
+        }
+
         Listener? listener = null;
         await OrSayWhereAsync(
             address, async endPoint => listener = await ListenAsync([endPoint, .. further], connections, clients, room, tls, socketMode));

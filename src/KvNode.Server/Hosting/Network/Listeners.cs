@@ -19,7 +19,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         var connections = new RespConnection(services, clients, log, peers);
         var tls = material is null ? null : new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         _listener = await Listener.StartAsync(
-            options.Listen, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync());
+            options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync());
         foreach (var address in _listener.Addresses)
         {
             Log.Listening(log, address);

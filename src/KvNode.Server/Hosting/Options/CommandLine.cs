@@ -165,6 +165,7 @@ internal sealed class CommandLine
     [
         .. names.Where(name => name.StartsWith("KVNODE_", StringComparison.Ordinal)
             && !_settings.Exists(setting => setting.Variable == name)
+            && !ClusterLines.Rows.Any(row => ISetting.VariableOf(row.Name) == name)
             && !Array.Exists(OtherVariables, other => name.Contains(other, StringComparison.Ordinal))).Order(StringComparer.Ordinal),
     ];
 
@@ -175,7 +176,11 @@ internal sealed class CommandLine
     {
         try
         {
-            return Read(TrueOrFalse(TwoDashes(arguments)));
+            var flags = _settings.ToDictionary(static setting => setting.Flag[2..], StringComparer.Ordinal);
+            var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word));
+            var own = TrueOrFalse(TwoDashes(ofRedis.Rest));
+            _file = ConfigFile.Read(ConfigFile.Find(own, _config.Flag, _environment(_config.Variable)), ofRedis, _environment, flags, out var problem);
+            return Read(own, problem);
         }
         catch (TextFileException wrong)
         {
@@ -183,13 +188,10 @@ internal sealed class CommandLine
         }
     }
 
-    private Invocation Read(string[] arguments)
+    /// <param name="problem">Of the settings that are no flags of KvNode; null if they are sound.</param>
+    private Invocation Read(string[] arguments, string? problem)
     {
         var configuration = new ParserConfiguration { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
-        string? problem = null;
-        _file = ConfigFile.Find(arguments, _config.Flag, _environment(_config.Variable)) is { } path
-            ? ConfigFile.Read(path, _settings, out problem)
-            : null;
         var result = CommandLineParser.Parse(_root, arguments, configuration);
         if (result.GetResult(_help) is { Implicit: false })
         {
@@ -397,7 +399,7 @@ internal sealed class CommandLine
             ? new Invocation.Recover(
                 data,
                 OrElse(result.GetValue(_logDirectory), data),
-                OrElse(result.GetValue(_advertise), Addresses(result)[0].Reachable()))
+                OrElse(result.GetValue(_advertise), FirstOf(Addresses(result)).Reachable()))
             : new Invocation.Refuse(
                 "recover needs --force-new-cluster: it makes this node a cluster of its own, and what only the other nodes "
                 + "have is lost. It is for when a majority of the nodes is gone for good");
@@ -408,7 +410,7 @@ internal sealed class CommandLine
         var data = result.GetRequiredValue(_data);
         var memory = new MemoryPlan(result.GetValue(_memory) ?? MemoryLimit.Read());
         return arguments.Read(result, from => new RestoreOptions(
-            from, data, OrElse(result.GetValue(_logDirectory), data), OrElse(result.GetValue(_advertise), Addresses(result)[0].Reachable()))
+            from, data, OrElse(result.GetValue(_logDirectory), data), OrElse(result.GetValue(_advertise), FirstOf(Addresses(result)).Reachable()))
         {
             WriteBufferBytes = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes,
         });
@@ -449,11 +451,12 @@ internal sealed class CommandLine
         var writeBuffer = IsSet(result, _writeBuffer) ? result.GetValue(_writeBuffer) : memory.WriteBufferBytes;
         var options = new NodeOptions
         {
-            Listen = listen[0],
-            ListenToo = listen[1..],
+            Listen = FirstOf(listen),
+            HasTcp = listen.Length > 0,
+            ListenToo = listen.Length > 1 ? listen[1..] : [],
             Http = result.GetValue(_http) ?? AddressIn(http),
             HttpSettings = http,
-            Advertise = OrElse(result.GetValue(_advertise), listen[0].Reachable()),
+            Advertise = OrElse(result.GetValue(_advertise), FirstOf(listen).Reachable()),
             DataDirectory = data,
             LogDirectory = OrElse(result.GetValue(_logDirectory), data),
             QueryBufferBytes = BufferBytes(result, _queryBuffer),
@@ -470,13 +473,23 @@ internal sealed class CommandLine
 
         // All machines may have the same line. It has no effect on a node that has started before.
         options = options.JoinsItself && !ClusterRecovery.IsNew(data) ? options with { Join = null } : options;
-        options = _file?.Complete(options, flag => IsSet(result, _settings.Single(setting => setting.Flag == flag))) ?? options;
+        options = _file?.Complete(options, IsFlagSet) ?? options;
+        return options.Problem() is { } problem ? new Invocation.Refuse(problem)
+            : new Invocation.RunNode(options.RedisFiles.Check(ClientBuffers.Fit(options, IsFlagSet, _file?.OutputLimits)));
 
-        return options.Problem() is { } problem ? new Invocation.Refuse(problem) : new Invocation.RunNode(options.RedisFiles.Check(options));
+        bool IsFlagSet(string flag) => IsSet(result, _settings.Single(setting => setting.Flag == flag));
     }
 
-    private ListenAddress[] Addresses(ParseResult result) =>
-        (IsSet(result, _address) ? null : _file?.RedisAddresses()) ?? result.GetRequiredValue(_address);
+    /// <returns>Empty for <c>port 0</c>.</returns>
+    private ListenAddress[] Addresses(ParseResult result)
+    {
+        var own = result.GetRequiredValue(_address);
+        var origin = result.GetResult(_address) is { Implicit: false } ? ConfigOrigin.Argument : ConfigOrigin.Variable;
+        return _file?.RedisAddresses(IsSet(result, _address) ? own : null, origin) ?? own;
+    }
+
+    /// <summary>A node without a port also has an address among the members.</summary>
+    private static ListenAddress FirstOf(ListenAddress[] addresses) => addresses is [var first, ..] ? first : new ListenAddress("127.0.0.1", 0);
 
     private static ListenAddress? AddressIn(HttpSettings settings) =>
         ListenAddress.TryParseOptional(settings.Address, out var address) is { } problem
@@ -493,8 +506,12 @@ internal sealed class CommandLine
     private bool IsSet(ParseResult result, ISetting setting) =>
         result.GetResult((Option)setting) is { Implicit: false } || ValueElsewhere(setting) is not null;
 
-    private (string Source, string Text)? ValueElsewhere(ISetting setting) =>
-        _environment(setting.Variable) is { Length: > 0 } text ? (setting.Variable, text) : _file?.ValueOf(setting.Flag);
+    private (string Source, string Text)? ValueElsewhere(ISetting setting)
+    {
+        var line = _file?.ValueOf(setting.Flag);
+        return line?.Origin != ConfigOrigin.Argument && _environment(setting.Variable) is { Length: > 0 } text ? (setting.Variable, text)
+            : line is var (source, value, _) ? (source, value) : null;
+    }
 
     /// <summary>Go's one-dash form of a known flag becomes the two-dash form; everything else stays as it is.</summary>
     private string[] TwoDashes(string[] arguments)

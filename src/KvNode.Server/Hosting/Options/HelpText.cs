@@ -18,6 +18,9 @@ internal static class HelpText
 
             Usage:
               kvnode [flags]                    run a node until SHUTDOWN, SIGTERM or SIGINT
+              kvnode [redis-server] [FILE] [--DIRECTIVE VALUE ...] [flags]
+                                                the same with a redis.conf and its directives, such as --maxmemory 1gb;
+                                                with the word redis-server it listens on port 6379 by default
               kvnode --parse-snapshot FILE      write a snapshot as commands, for redis-cli --pipe
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
               kvnode check ARCHIVE [--history NAME] [--backup-key-file FILE [--allow-unencrypted]]
@@ -62,6 +65,7 @@ internal static class HelpText
               --version
                   Name and version.
 
+            Each setting of the cluster also has a variable, such as KVNODE_MAXMEMORY; see docs/configuration.md.
             Sizes are bytes, or with kb, mb, gb (powers of 1024) or k, m, g (powers of 1000).
 
             Exit codes:

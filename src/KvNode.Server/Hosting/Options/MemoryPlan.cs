@@ -48,7 +48,7 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>This node can afford so much for one write: a quarter of the first 2 GiB, and half of the rest.</summary>
     public uint WriteMiB => (uint)Math.Clamp(Math.Max(Limit.Bytes / 4, (Limit.Bytes - (1024 * MiB)) / 2) / MiB, 1, uint.MaxValue);
 
-    /// <summary>One client's unread command, and its reply unless that leaves in pieces. Each is in memory about twice on its way.</summary>
+    /// <summary>One client's unread command, and its reply unless that leaves in pieces, if no flag says more. Each is in memory about twice on its way.</summary>
     public int BufferBytesMax => (int)Math.Min((WriteMiB + 1L) * MiB, int.MaxValue);
 
     /// <summary>Of a write's records, and of a text that it decompresses, so much stays in memory. The rest goes into a file.</summary>

@@ -44,6 +44,9 @@ internal sealed record NodeOptions
     /// <summary><c>--addr</c>.</summary>
     public required ListenAddress Listen { get; init; }
 
+    /// <summary>False: <c>port 0</c>. The node then does not listen on <see cref="Listen"/>.</summary>
+    public bool HasTcp { get; init; } = true;
+
     /// <summary>Further addresses of <c>--addr</c>.</summary>
     public IReadOnlyList<ListenAddress> ListenToo { get; init; } = [];
 
@@ -62,7 +65,7 @@ internal sealed record NodeOptions
     /// <summary><c>--sentinel-addr</c> and what belongs to it.</summary>
     public SentinelOptions Sentinel { get; init; } = new();
 
-    /// <summary>The full path of <c>--config</c>; empty for none.</summary>
+    /// <summary>The full path of the file before the flags, or of <c>--config</c>; empty for none.</summary>
     public string ConfigFile { get; init; } = "";
 
     /// <summary><c>--http-config</c>.</summary>
@@ -122,6 +125,9 @@ internal sealed record NodeOptions
     /// <summary><c>--client-output-buffer</c>.</summary>
     public required int OutputBufferBytes { get; init; }
 
+    /// <summary>The most bytes in the buffers of all clients: <c>maxmemory-clients</c>, or the share of the memory.</summary>
+    public long AllClientsBytes { get; init; }
+
     /// <summary><c>--snapshots-keep</c>.</summary>
     public int SnapshotsKeep { get; init; }
 
@@ -155,13 +161,13 @@ internal sealed record NodeOptions
     /// <summary><c>--log-format</c>.</summary>
     public LogFormat LogFormat { get; init; }
 
-    /// <summary>The settings of the cluster in <c>--config</c>; null without a file.</summary>
-    public WantedSettings? Wanted { get; init; }
+    /// <summary>The settings of the cluster among the flags, variables and lines.</summary>
+    public WantedSettings Wanted { get; init; } = WantedSettings.None;
 
     /// <summary>The files that a Redis would load in this node's place.</summary>
     public RedisFiles RedisFiles { get; init; } = RedisFiles.Default;
 
-    /// <summary>The names in <c>--config</c> that have no effect.</summary>
+    /// <summary>The names of Redis's settings that have no effect.</summary>
     public string[] IgnoredSettings { get; init; } = [];
 
     /// <summary>Sentences for the log about settings that do less than their writer may expect.</summary>

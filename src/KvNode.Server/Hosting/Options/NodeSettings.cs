@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands.Settings;
 using KvNode.Raft;
 using KvNode.Storage;
 
@@ -28,8 +29,7 @@ internal static class NodeSettings
         Setting("tcp-keepalive", options.KeepAliveSeconds),
         Setting("proto-max-bulk-len", options.MaxValueBytes),
         Setting("client-query-buffer-limit", options.QueryBufferBytes),
-        Setting("client-output-buffer-limit",
-            $"normal {options.OutputBufferBytes} 0 0 slave 0 0 0 pubsub {Limits.SubscriberBytesMax} {Limits.SubscriberLagBytesMax} {Limits.SubscriberLagSeconds}"),
+        Setting(ClassLimits.Name, $"{ClassLimits.Default with { Normal = new ClassLimit(options.OutputBufferBytes, 0, 0), Replica = default }}"),
         Setting("loglevel", options.LogLevel.ToString().ToLowerInvariant()),
         Setting("log-dir", Path.GetFullPath(options.LogDirectory)),
         Setting("consistency", Name(options.Consistency)),

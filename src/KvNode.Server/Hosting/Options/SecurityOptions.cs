@@ -44,6 +44,9 @@ internal sealed record SecurityOptions
     /// <summary>The <c>user</c> lines of <c>--config</c>.</summary>
     public IReadOnlyList<UserLine> UserLines { get; init; } = [];
 
+    /// <summary><c>acl-pubsub-default allchannels</c>, for the first users.</summary>
+    public bool GrantsAllChannels { get; init; }
+
     /// <summary><c>--protected-mode</c>.</summary>
     public bool IsProtected { get; init; } = true;
 

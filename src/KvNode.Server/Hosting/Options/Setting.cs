@@ -30,6 +30,9 @@ internal interface ISetting
 
     /// <summary>The flag may be given more than once. The parser gets all values, with commas between them.</summary>
     bool Repeats { get; }
+
+    /// <summary><c>--max-value</c> becomes <c>KVNODE_MAX_VALUE</c>.</summary>
+    static string VariableOf(string flag) => "KVNODE_" + flag.TrimStart('-').Replace('-', '_').ToUpperInvariant();
 }
 
 /// <summary>One setting: a flag, or else its environment variable, or else its default; all three read by one parser.</summary>
@@ -46,7 +49,7 @@ internal sealed class Setting<T> : Option<T>, ISetting
         Default = defaultText;
         Meaning = meaning;
         _parse = parse;
-        Variable = VariableOf(flag);
+        Variable = ISetting.VariableOf(flag);
         Arity = ArgumentArity.ExactlyOne;
         CustomParser = result => Read(
             result, Flag, result.Tokens.Count > 0 ? string.Join(',', result.Tokens.Select(static token => token.Value)) : Alone!);
@@ -86,9 +89,6 @@ internal sealed class Setting<T> : Option<T>, ISetting
             Arity = value is null ? ArgumentArity.ExactlyOne : ArgumentArity.ZeroOrOne;
         }
     }
-
-    /// <summary><c>--max-value</c> becomes <c>KVNODE_MAX_VALUE</c>.</summary>
-    private static string VariableOf(string flag) => "KVNODE_" + flag[2..].Replace('-', '_').ToUpperInvariant();
 
     private T Read(ArgumentResult result, string source, string text)
     {

@@ -2,14 +2,17 @@
 #   ./build.sh release
 #   docker build --tag kvnode:1.2.0 --file src/KvNode.Server/Packaging/container/Dockerfile artifacts/release
 FROM debian:bookworm-slim
-# The authorities that sign the certificates of rediss:// sources and https:// mirrors.
-RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
+# The authorities that sign the certificates of rediss:// sources and https:// mirrors, and redis-cli for health checks.
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates redis-tools && rm -rf /var/lib/apt/lists/*
 COPY kvnode /usr/bin/kvnode
+COPY container /usr/lib/kvnode
+RUN for name in docker-entrypoint.sh redis-server valkey-server; do ln -s /usr/lib/kvnode/docker-entrypoint.sh /usr/local/bin/$name; done \
+    && ln -s /usr/bin/redis-cli /usr/local/bin/valkey-cli
 RUN useradd --system --uid 4920 --home-dir /data --create-home kvnode
 USER 4920
 WORKDIR /data
 VOLUME /data
 # Every flag is a variable. Other machines are served once there is a password: KVNODE_REQUIREPASS.
 ENV KVNODE_ADDR=0.0.0.0:4920 KVNODE_HTTP=0.0.0.0:7379 KVNODE_DATA=/data
-EXPOSE 4920 7379
-ENTRYPOINT ["/usr/bin/kvnode"]
+EXPOSE 4920 6379 7379
+ENTRYPOINT ["/usr/local/bin/docker-entrypoint.sh"]

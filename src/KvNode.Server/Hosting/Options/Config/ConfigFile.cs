@@ -1,8 +1,11 @@
+using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Settings;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The file of <c>--config</c>. Each line has a flag, with or without dashes, or a setting of Redis. The later line wins.</summary>
+/// <summary>The file of <c>--config</c>, and behind it the variables and arguments that name settings of Redis. Each line has a flag, with or without
+/// dashes, or a setting of Redis. The later line wins.</summary>
 /// <remarks>
 /// <code>
 /// # a comment
@@ -13,7 +16,7 @@ namespace KvNode.Server.Hosting;
 /// </remarks>
 internal sealed class ConfigFile
 {
-    private readonly Dictionary<string, (string Source, string Text)> _values = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (string Source, string Text, ConfigOrigin Origin)> _values = new(StringComparer.Ordinal);
     private readonly List<string> _warnings = [];
     private readonly ConfigLines _lines;
     private readonly RedisSettings _redis;
@@ -22,13 +25,15 @@ internal sealed class ConfigFile
     // Only such a file can have been written for release 1.0.0, which refuses all other names.
     private readonly bool _hasOnlyFlags;
 
-    private ConfigFile(ConfigLines lines, Dictionary<string, ISetting> flags)
+    private readonly RedisArguments _arguments;
+
+    private ConfigFile(ConfigLines lines, IReadOnlyDictionary<string, ISetting> flags, RedisArguments arguments)
     {
-        _lines = lines;
-        _listening = new RedisListening(lines, _warnings);
+        (_lines, _arguments) = (lines, arguments);
+        _listening = new RedisListening(lines, arguments.NamesRedis, _warnings);
         _redis = new RedisSettings(lines, _listening.HasTls, _warnings);
-        _hasOnlyFlags = lines.All.All(line => flags.ContainsKey(line.Name));
-        if (lines.All.Count == 0)
+        _hasOnlyFlags = !arguments.NamesRedis && lines.All.All(line => line.Origin != ConfigOrigin.File || flags.ContainsKey(line.Name));
+        if (lines.HasFile && lines.All.All(static line => line.Origin != ConfigOrigin.File))
         {
             _warnings.Add("The file of --config has no settings");
         }
@@ -46,6 +51,9 @@ internal sealed class ConfigFile
         }
     }
 
+    /// <inheritdoc cref="RedisSettings.OutputLimits"/>
+    public ClassLimits? OutputLimits => _redis.OutputLimits;
+
     /// <summary>The file that the arguments or the environment name; null when they name none.</summary>
     /// <param name="arguments">With two dashes before each flag.</param>
     public static string? Find(string[] arguments, string flag, string? environment)
@@ -61,26 +69,34 @@ internal sealed class ConfigFile
         return found is { Length: > 0 } ? found : null;
     }
 
-    /// <returns>Null after the problem has been found.</returns>
-    public static ConfigFile? Read(string path, IReadOnlyList<ISetting> settings, out string? problem)
+    /// <param name="path">Of <c>--config</c>; null for none. It is read first.</param>
+    /// <param name="flags">By their names without dashes.</param>
+    /// <returns>Null if there are no such settings, or after the problem has been found.</returns>
+    public static ConfigFile? Read(
+        string? path, RedisArguments arguments, Func<string, string?> environment, IReadOnlyDictionary<string, ISetting> flags, out string? problem)
     {
         problem = null;
+        string[] paths = path is null ? arguments.Files : [path, .. arguments.Files];
+        var later = ClusterLines.Rows.Select(static row => (row.Name, Variable: ISetting.VariableOf(row.Name)))
+            .Where(one => environment(one.Variable) is { Length: > 0 })
+            .Select(one => ConfigLine.OfVariable(one.Name, one.Variable, environment(one.Variable)!))
+            .Concat(arguments.Lines).ToList();
         try
         {
-            return new ConfigFile(ConfigLines.Read(path), settings.ToDictionary(static setting => setting.Flag[2..], StringComparer.Ordinal));
+            return paths.Length + later.Count > 0 || arguments.NamesRedis ? new ConfigFile(ConfigLines.Read(paths, later), flags, arguments) : null;
         }
         catch (Exception e) when (e is TextFileException or IOException or UnauthorizedAccessException)
         {
-            problem = e is TextFileException ? e.Message : $"--config: {e.Message}";
+            problem = e is TextFileException ? e.Message : path is null ? e.Message : $"--config: {e.Message}";
             return null;
         }
     }
 
     /// <summary>The place and the text of a flag's value; null when the file does not have it.</summary>
-    public (string Source, string Text)? ValueOf(string flag) => _values.TryGetValue(flag, out var value) ? value : null;
+    public (string Source, string Text, ConfigOrigin Origin)? ValueOf(string flag) => _values.TryGetValue(flag, out var value) ? value : null;
 
     /// <inheritdoc cref="RedisListening.Addresses"/>
-    public ListenAddress[]? RedisAddresses() => _listening.Addresses();
+    public ListenAddress[]? RedisAddresses(ListenAddress[]? own, ConfigOrigin origin) => _listening.Addresses(own, origin);
 
     /// <summary>Adds the settings that no flag stands for, and the lines for the log.</summary>
     /// <param name="isSet">Tells whether a flag is set anywhere. It then wins over Redis's lines for the same thing.</param>
@@ -93,25 +109,32 @@ internal sealed class ConfigFile
             options = options with { Security = options.Security with { LiteralSecret = secret.Literal } };
         }
 
-        var unused = _lines.All.Select(static line => line.Name).Where(name => name is "bind" or "port" && isSet("--addr"));
+        if (_arguments.NamesRedis && options.Security.Password is { Length: > 0 } password)
+        {
+            options = options with { Wanted = options.Wanted with { Password = PasswordHash.Rule(Encoding.UTF8.GetBytes(password)) } };
+        }
+
         return options with
         {
-            RedisFiles = _hasOnlyFlags ? options.RedisFiles : RedisFiles.Of(_lines),
-            IgnoredSettings = [.. options.IgnoredSettings, .. unused.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
+            ConfigFile = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : options.ConfigFile,
+            RedisFiles = _hasOnlyFlags && _lines.All.All(static line => line.Origin != ConfigOrigin.Argument) ? options.RedisFiles : RedisFiles.Of(_lines),
+            IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
         };
     }
 
     private void AddFlag(ConfigLine line, ISetting setting)
     {
-        var text = line.Name == "config" ? throw line.Error("config has no effect within the file: write include FILE") : TextOf(line);
-        if (!_hasOnlyFlags && _redis.TryTranslateValue(line.Name, text, out var translated))
+        var text = line.Name == "config" ? throw line.Error("config has no effect within the file: write include FILE")
+            : line.Origin == ConfigOrigin.Argument && line.Words() is [] && setting.Alone is not null ? ""
+            : TextOf(line);
+        if ((!_hasOnlyFlags || line.Origin == ConfigOrigin.Argument) && _redis.TryTranslateValue(line, text, out var translated))
         {
             Set(setting.Flag, line, translated);
         }
         else if (setting.Repeats && _values.TryGetValue(setting.Flag, out var before))
         {
-            _values[setting.Flag] = ($"{before.Source}, {line.Source}", $"{before.Text},{text}");
+            _values[setting.Flag] = ($"{before.Source}, {line.Source}", $"{before.Text},{text}", line.Origin);
         }
         else
         {
@@ -149,7 +172,7 @@ internal sealed class ConfigFile
         }
         else
         {
-            _values[flag] = (line.Source, text);
+            _values[flag] = (line.Source, text, line.Origin);
         }
     }
 }

@@ -7,7 +7,15 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>One setting in the file of <c>--config</c>: a name, and a value with Redis's quoting.</summary>
+/// <summary>The place of a setting. A later one wins.</summary>
+internal enum ConfigOrigin
+{
+    File,
+    Variable,
+    Argument,
+}
+
+/// <summary>One setting: a name, and a value. In a file the value has Redis's quoting.</summary>
 /// <remarks>Each method that reads the value throws a <see cref="TextFileException"/> that names the line. The message never repeats
 /// the value, because it may be a password.</remarks>
 internal sealed class ConfigLine
@@ -16,7 +24,6 @@ internal sealed class ConfigLine
 
     private static readonly SearchValues<char> NameLetters = SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-_.");
 
-    private readonly TextLine _line;
     private readonly string _rest;
 
     // Null: Redis would refuse the quotes.
@@ -24,7 +31,7 @@ internal sealed class ConfigLine
 
     public ConfigLine(TextLine line)
     {
-        _line = line;
+        Source = line.Source;
         var text = line.Text.Trim();
         var end = text.AsSpan().IndexOfAny(" \t=");
         Name = (end < 0 ? text : text[..end]).TrimStart('-').ToLowerInvariant();
@@ -36,11 +43,15 @@ internal sealed class ConfigLine
         }
     }
 
+    private ConfigLine(string name, string source, ConfigOrigin origin, byte[][]? words) => (Name, Source, Origin, _words, _rest) = (name, source, origin, words, "");
+
     /// <summary>In lower case, without dashes before it.</summary>
     public string Name { get; }
 
-    /// <inheritdoc cref="TextLine.Source"/>
-    public string Source => _line.Source;
+    /// <summary><c>file:line</c>, the flag or the variable, for messages.</summary>
+    public string Source { get; }
+
+    public ConfigOrigin Origin { get; }
 
     /// <summary>The value as release 1.0.0 reads it: the rest of the line, without double quotes around it and without escapes.</summary>
     public string Literal => _rest is ['"', .., '"'] ? _rest[1..^1] : _rest;
@@ -49,11 +60,22 @@ internal sealed class ConfigLine
     public bool HasOpenQuote => IsQuoted && _words is null;
 
     /// <summary>Redis would drop characters that the writer may have meant: the quotes of <c>a"b"</c>, or the backslash of <c>"a\d"</c>.</summary>
-    public bool IsAmbiguous => _words is [var word] && (IsQuoted ? HasUnknownEscape() : !word.AsSpan().SequenceEqual(Encoding.UTF8.GetBytes(_rest)));
+    public bool IsAmbiguous => Origin == ConfigOrigin.File && _words is [var word]
+        && (IsQuoted ? HasUnknownEscape() : !word.AsSpan().SequenceEqual(Encoding.UTF8.GetBytes(_rest)));
 
     private bool IsQuoted => _rest is ['"' or '\'', ..];
 
-    /// <summary>The value of a setting that has one. A value without quotes may contain blanks.</summary>
+    /// <param name="attached">The rest of the argument behind the name: empty, <c>=</c> and one value, or a blank and words as in a file.</param>
+    /// <param name="values">The further arguments. Each is one word.</param>
+    public static ConfigLine OfArguments(string name, string attached, string[] values)
+    {
+        var first = attached is ['=', .. var value] ? [Encoding.UTF8.GetBytes(value)] : Split(attached);
+        return new ConfigLine(name, "--" + name, ConfigOrigin.Argument, first is null ? null : [.. first, .. values.Select(Encoding.UTF8.GetBytes)]);
+    }
+
+    public static ConfigLine OfVariable(string name, string variable, string value) => new(name, variable, ConfigOrigin.Variable, [Encoding.UTF8.GetBytes(value)]);
+
+    /// <summary>The value of a setting that has one. In a file, a value without quotes may contain blanks.</summary>
     public string Value()
     {
         if (_rest is ['\u201C' or '\u201E' or '\u2018', .., '\u201D' or '\u201C' or '\u2019'])
@@ -64,6 +86,11 @@ internal sealed class ConfigLine
         if (_words is [var only])
         {
             return TextOf(only);
+        }
+
+        if (Origin != ConfigOrigin.File)
+        {
+            throw Error(Words().Length == 0 ? "it needs a value" : "it takes one value. A file must come before all flags");
         }
 
         RefuseStrayWords();
@@ -82,6 +109,9 @@ internal sealed class ConfigLine
         return Array.ConvertAll(Words(), TextOf);
     }
 
+    /// <summary>The same, and they may also stand together in one word, as in <c>--save "60 1"</c>.</summary>
+    public string[] Parts() => Values() is var values && values is [var only] && Split(only) is [_, ..] words ? Array.ConvertAll(words, TextOf) : values;
+
     /// <summary>The words after the name. A word may be any bytes, and may begin with <c>#</c>.</summary>
     public byte[][] Words() => _words ?? throw Error("a quote is not closed, or no blank follows it");
 
@@ -89,8 +119,12 @@ internal sealed class ConfigLine
     public T Parse<T>(ValueParser<T> parse) => parse(Value(), out var value) is { } problem ? throw Error($"{Name}: {problem}") : value;
 
     /// <inheritdoc cref="TextLine.Error"/>
-    public TextFileException Error(string problem) =>
-        _line.Error(string.Join('\'', problem.Split('\'').Select(static part => Passwords.AreIn(part) && !part.Contains(' ') ? Passwords.Hide(part) : part)));
+    public TextFileException Error(string problem)
+    {
+        var parts = problem.Split('\'').Select(static part => Passwords.AreIn(part) && !part.Contains(' ') ? Passwords.Hide(part) : part);
+        var namesItself = Origin == ConfigOrigin.Argument && problem.StartsWith(Name, StringComparison.Ordinal);
+        return new TextFileException((namesItself ? "--" : Source + ": ") + string.Join('\'', parts));
+    }
 
     private static byte[][]? Split(string text)
     {

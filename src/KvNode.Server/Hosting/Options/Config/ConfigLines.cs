@@ -2,7 +2,7 @@ using KvNode.Commands;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>The settings of a file in their order, with the settings of each included file in the place of its <c>include</c>.</summary>
+/// <summary>The settings of the files, variables and arguments in their order, with the settings of each included file in the place of its <c>include</c>.</summary>
 internal sealed class ConfigLines
 {
     private readonly List<ConfigLine> _lines = [];
@@ -17,16 +17,27 @@ internal sealed class ConfigLines
 
     public IReadOnlyList<ConfigLine> All => _lines;
 
+    public bool HasFile => _files > 0;
+
     /// <summary>The directory that the <c>dir</c> lines lead to; empty without one.</summary>
     public string RedisDirectory => Path.TrimEndingDirectorySeparator(_directory);
 
     /// <exception cref="TextFileException">A line is wrong, or an included file cannot be read.</exception>
-    /// <exception cref="IOException">The file itself cannot be read.</exception>
-    /// <exception cref="UnauthorizedAccessException">This user may not read the file itself.</exception>
-    public static ConfigLines Read(string path)
+    /// <exception cref="IOException">One of these files cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">This user may not read one of these files.</exception>
+    public static ConfigLines Read(IEnumerable<string> paths, IEnumerable<ConfigLine> later)
     {
         var lines = new ConfigLines();
-        lines.Add(path);
+        foreach (var path in paths)
+        {
+            lines.Add(path);
+        }
+
+        foreach (var line in later)
+        {
+            lines.Add(line);
+        }
+
         return lines;
     }
 
@@ -56,21 +67,23 @@ internal sealed class ConfigLines
         _files++;
         foreach (var text in TextFile.Read(path, Limits.SettingsFileBytesMax).Lines)
         {
-            if (text.IsBlankOrComment || text.Text.Trim() is [] or ['#', ..])
+            if (!text.IsBlankOrComment && text.Text.Trim() is not ([] or ['#', ..]))
             {
-                continue;
+                Add(new ConfigLine(text));
             }
-
-            var line = new ConfigLine(text);
-            if (line.Name == "include")
-            {
-                Include(line);
-                continue;
-            }
-
-            _directory = line.Name == "dir" ? Resolve(line.Parse<string>(ValueParsers.Path)) : _directory;
-            _lines.Add(line);
         }
+    }
+
+    private void Add(ConfigLine line)
+    {
+        if (line.Name == "include")
+        {
+            Include(line);
+            return;
+        }
+
+        _directory = line.Name == "dir" ? Resolve(line.Parse<string>(ValueParsers.Path)) : _directory;
+        _lines.Add(line);
     }
 
     private void Include(ConfigLine line)

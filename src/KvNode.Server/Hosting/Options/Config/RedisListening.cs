@@ -6,7 +6,8 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>The lines of a redis.conf that together decide who can connect: addresses, ports, client certificates and the socket's mode.</summary>
 /// <remarks>Each member throws a <see cref="TextFileException"/> for a line that it cannot honour.</remarks>
-internal sealed class RedisListening(ConfigLines lines, List<string> warnings)
+/// <param name="namesRedis">The command line begins with <c>redis-server</c>, so Redis's address is the default.</param>
+internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<string> warnings)
 {
     private const int PortOfRedis = 6379;
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
@@ -15,33 +16,48 @@ internal sealed class RedisListening(ConfigLines lines, List<string> warnings)
 
     public bool HasTls => TlsPort > 0;
 
+    /// <summary>The names of the lines over which <c>--addr</c> has won in <see cref="Addresses"/>.</summary>
+    public IEnumerable<string> Overridden { get; private set; } = [];
+
     private int TlsPort => lines.Last("tls-port")?.Parse(PortNumber) ?? 0;
 
     public static bool Reads(string name) => name is "bind" or "port" or "tls-port" or "tls-auth-clients" or "tls-cluster" or "unixsocketperm";
 
-    /// <summary>The addresses of <c>bind</c>, <c>port</c> and <c>tls-port</c>, with Redis's defaults; null if the file has none of them.</summary>
-    public ListenAddress[]? Addresses()
+    /// <summary>The addresses of <c>bind</c>, <c>port</c> and <c>tls-port</c>, with Redis's defaults.</summary>
+    /// <param name="own">Those of <c>--addr</c>; null if it is not set. Only arguments win over it, and not if it is an argument too.</param>
+    /// <returns>Null: no line counts. Empty: <c>port 0</c>.</returns>
+    public ListenAddress[]? Addresses(ListenAddress[]? own, ConfigOrigin origin)
     {
-        var (bind, plain) = (lines.Last("bind"), lines.Last("port"));
-        if (bind is null && plain is null && !HasTls)
+        ConfigLine? Counting(string name) =>
+            lines.Last(name) is { } line && (own is null || (line.Origin == ConfigOrigin.Argument && origin != ConfigOrigin.Argument)) ? line : null;
+
+        Overridden = [.. lines.All.Select(static line => line.Name).Where(name => name is "bind" or "port" && Counting(name) is null)];
+        var (bind, plain, hasTlsPort) = (Counting("bind"), Counting("port"), HasTls && Counting("tls-port") is not null);
+        if (bind is null && plain is null && !hasTlsPort && (own is not null || !namesRedis))
         {
             return null;
         }
 
-        var port = plain?.Parse(PortNumber) ?? PortOfRedis;
-        if (HasTls && port > 0)
+        var port = plain?.Parse(PortNumber) ?? own?[0].Port ?? PortOfRedis;
+        if (HasTls && port > 0 && port != TlsPort)
         {
             warnings.Add($"A node with certificates serves only TLS: it listens on tls-port {TlsPort}, and has no plain port {port}");
         }
 
-        port = HasTls ? TlsPort : port > 0 ? port : throw plain!.Error("a node needs a TCP port. For this machine alone, write bind 127.0.0.1 and a port");
-        return [.. (bind is null ? [""] : HostsOf(bind)).Select(host => new ListenAddress(host, port))];
+        port = HasTls ? TlsPort : port;
+        var hosts = bind is not null ? HostsOf(bind) : own?.Select(static address => address.Host).Distinct(StringComparer.Ordinal) ?? [""];
+        return port == 0 && plain is not null ? [] : [.. hosts.Select(host => new ListenAddress(host, port))];
     }
 
     /// <summary>Adds the rules for certificates and the mode of the Unix socket.</summary>
     /// <param name="hasClientRule"><c>--tls-require-client-cert</c> is set.</param>
     public NodeOptions Complete(NodeOptions options, bool hasClientRule)
     {
+        if (!options.HasTcp && (options.UnixSocket.Length == 0 || options.Join is not null))
+        {
+            throw lines.Last("port")!.Error(options.Join is null ? "with port 0, a node needs unixsocket or tls-port" : "a member of a cluster needs a TCP port");
+        }
+
         var security = options.Security;
         if (HasTls && (security.CertificateFile.Length == 0 || security.KeyFile.Length == 0 || security.AuthorityFile.Length == 0))
         {
@@ -93,7 +109,7 @@ internal sealed class RedisListening(ConfigLines lines, List<string> warnings)
 
     private string[] HostsOf(ConfigLine bind)
     {
-        var words = bind.Values();
+        var words = bind.Parts();
         var hosts = Array.ConvertAll(words, word => HostOf(bind, word));
         var (hasAllV4, hasAllV6) = (hosts.Contains($"{IPAddress.Any}"), hosts.Contains($"{IPAddress.IPv6Any}"));
         if (hasAllV6)

@@ -8,7 +8,7 @@ internal static class RedisNames
     // CONFIG GET * of Redis 7.0, Redis 8.8 and Valkey 9.1 gives most of them. The others are hidden or retired there.
     private const string Text =
         """
-        acl-pubsub-default active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
+        active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us active-defrag-ignore-bytes
         active-defrag-max-scan-fields active-defrag-threshold-lower active-defrag-threshold-upper always-show-logo aof-disable-auto-gc
         aof-load-corrupt-tail-max-size aof-rewrite-cpulist aof-timestamp-enabled aof_rewrite_cpulist appenddirname appendfilename appendfsync
         array-slice-size array-sparse-kmax array-sparse-kmin availability-zone bgsave-cpulist bgsave_cpulist bind-source-addr bio-cpulist
@@ -27,7 +27,7 @@ internal static class RedisNames
         io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms
         lazyexpire-nested-arbitrary-keys list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes loadmodule
         locale-collate log-timestamp-format logfile lookahead lua-enable-deprecated-api lua-enable-insecure-api lua-replicate-commands
-        max-new-connections-per-cycle max-new-tls-connections-per-cycle maxmemory-clients min-io-threads-avoid-copy-reply min-replicas-max-lag
+        max-new-connections-per-cycle max-new-tls-connections-per-cycle min-io-threads-avoid-copy-reply min-replicas-max-lag
         min-replicas-to-write min-slaves-max-lag min-slaves-to-write min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
         mptcp oom-score-adj oom-score-adj-values pidfile prefetch-batch-max-size proc-title-template propagation-error-behavior rdb-del-sync-files
         rdb-key-save-delay rdb-version-check rdbchecksum rdma-bind rdma-completion-vector rdma-port rdma-rx-size repl-diskless-load
@@ -47,5 +47,11 @@ internal static class RedisNames
     private static readonly HashSet<string> Names =
         new([.. Text.Split([' ', '\n']), .. IdleSettings.Rows.Select(static row => row.Name)], StringComparer.Ordinal);
 
-    public static bool Contains(string name) => Names.Contains(name);
+    // The modules that come with Redis 8 have settings of their own.
+    private static readonly string[] ModulePrefixes = ["search-", "bf-", "cf-", "ts-"];
+
+    public static bool Contains(string name) => Names.Contains(name) || Array.Exists(ModulePrefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal));
+
+    public static bool HasSeveralValues(string name) =>
+        name is "save" or "oom-score-adj-values" or "shutdown-on-sigint" or "shutdown-on-sigterm" or "rdma-bind";
 }

@@ -1,6 +1,8 @@
-using System.Text;
+using System.Globalization;
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Users;
+using KvNode.Protocol;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -13,12 +15,25 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     // Packages of Redis 8 load these. They only add commands.
     private static readonly string[] BundledModules = ["redisbloom.so", "redisearch.so", "rejson.so", "redistimeseries.so"];
 
-    private readonly Dictionary<string, string> _ofCluster = new(StringComparer.Ordinal);
+    // Beside those of RedisNames, ClusterLines and RedisListening.
+    private static readonly string[] Names =
+    [
+        "dir", "aclfile", "unixsocket", "maxclients", "maxmemory-clients", "proto-max-bulk-len", "client-query-buffer-limit", "cluster-enabled", "loglevel",
+        "user", "include", "sentinel", "requirepass", "timeout", "tcp-keepalive", "protected-mode", "enable-debug-command", "log-format",
+    ];
+
+    private readonly ClusterLines _cluster = new(lines, warnings);
     private readonly List<UserLine> _users = [];
     private readonly List<string> _ignored = [];
 
     /// <summary>The names of the lines without an effect.</summary>
     public IReadOnlyList<string> Ignored => _ignored;
+
+    /// <summary>Null: no line has <c>client-output-buffer-limit</c>.</summary>
+    public ClassLimits? OutputLimits => lines.Last(ClassLimits.Name) is null ? null : _cluster.Settings.OutputLimits;
+
+    /// <summary>Redis, Valkey or the cluster has a setting of this name.</summary>
+    public static bool Knows(string name) => Names.Contains(name) || RedisNames.Contains(name) || ClusterLines.Reads(name) || RedisListening.Reads(name);
 
     /// <summary>Takes a line whose name is no flag.</summary>
     /// <returns>The flag that the line stands for, and its value: null for the default.</returns>
@@ -30,15 +45,15 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
             return flag;
         }
 
-        if (ClusterRowOf(line.Name) is { } row)
+        if (ClusterLines.Reads(line.Name))
         {
-            AddOfCluster(line, row);
+            _cluster.Add(line);
         }
         else if (line.Name == "user")
         {
             _users.Add(new UserLine(line.Source, line.Words()));
         }
-        else if (line.Name is not ("replicaof" or "slaveof") && !RedisListening.Reads(line.Name))
+        else if (line.Name != "maxmemory-clients" && !RedisListening.Reads(line.Name))
         {
             Ignore(line);
         }
@@ -48,47 +63,42 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     /// <summary>Some flags have the name of a setting of Redis, which has further values.</summary>
     /// <param name="value">The flag's value; null for its default.</param>
-    public bool TryTranslateValue(string name, string text, out string? value)
+    public bool TryTranslateValue(ConfigLine line, string text, out string? value)
     {
-        value = null;
+        var name = line.Name;
+        value = name == "timeout" ? Within(line, CommandLimits.IdleSeconds) : name == "tcp-keepalive" ? Within(line, CommandLimits.KeepAliveSeconds) : null;
+        if ((name, text, line.Origin) is ("requirepass", "", ConfigOrigin.Argument))
+        {
+            warnings.Add("--requirepass is empty, so it sets no password");
+        }
+
         if ((name, text.ToLowerInvariant()) is ("enable-debug-command", "local") or ("log-format", "logfmt"))
         {
             _ignored.Add(name);
             return true;
         }
 
-        return (name, text.ToLowerInvariant()) is ("requirepass", "") or ("log-format", "legacy");
+        return value is not null || (name, text.ToLowerInvariant()) is ("requirepass", "") or ("log-format", "legacy");
     }
 
     /// <summary>Adds the users, the settings of the cluster and the Redis to follow.</summary>
-    /// <exception cref="Commands.TextFileException"><c>replicaof</c> is wrong.</exception>
-    public NodeOptions Complete(NodeOptions options) => options with
+    /// <exception cref="Commands.TextFileException">A line is wrong.</exception>
+    public NodeOptions Complete(NodeOptions options)
     {
-        Security = options.Security with { UserLines = _users },
-        Wanted = new WantedSettings(_ofCluster, SourceOf(lines.Last("replicaof", "slaveof"))),
-    };
-
-    private static ClusterSetting? ClusterRowOf(string name)
-    {
-        var own = name switch
+        var valueBytes = options.QueryBufferBytes - ProtocolLimits.CommandBytesAroundValue;
+        if (lines.Last("client-query-buffer-limit") is { } line && options.MaxValueBytes > valueBytes)
         {
-            "primaryauth" => "masterauth",
-            "primaryuser" => "masteruser",
-            "commandlog-execution-slower-than" => "slowlog-log-slower-than",
-            "commandlog-slow-execution-max-len" => "slowlog-max-len",
-            _ => name,
-        };
-        return own == "sync-orders" ? null : ClusterSettings.Rows.FirstOrDefault(row => row.Name == own);
-    }
+            warnings.Add($"{line.Source}: a value must be 1mb shorter than the query buffer, so its limit is {ValueParsers.SizeText(valueBytes)}");
+            options = options with { MaxValueBytes = valueBytes };
+        }
 
-    private static WantedSource? SourceOf(ConfigLine? line) => line?.Values() switch
-    {
-        null => null,
-        [var no, var one] when Ascii.EqualsIgnoreCase(no, "no") && Ascii.EqualsIgnoreCase(one, "one") => null,
-        [var host, var port] when Uri.CheckHostName(host) != UriHostNameType.Unknown && ListenAddress.TryParse($":{port}", out var address) is null
-            && address is { Host: "", Port: > 0 } => new WantedSource(host, address.Port),
-        _ => throw line.Error($"{line.Name} needs a host and a port, with a blank between them"),
-    };
+        return options with
+        {
+            Security = options.Security with { UserLines = _users, GrantsAllChannels = _cluster.Settings.GrantsAllChannels },
+            AllClientsBytes = lines.Last("maxmemory-clients") is { } clients ? BytesOfClients(clients) : 0,
+            Wanted = _cluster.Finish(),
+        };
+    }
 
     private static string LevelOf(ConfigLine line) => line.Value().ToLowerInvariant() switch
     {
@@ -122,37 +132,51 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         "tls-cert-file" when hasTls => ("--tls-cert", PathOf(line)),
         "tls-key-file" when hasTls => ("--tls-key", PathOf(line)),
         "tls-ca-cert-file" when hasTls => ("--tls-ca", PathOf(line)),
-        "maxclients" => ("--max-clients", line.Value()),
-        "proto-max-bulk-len" => ("--max-value", line.Value()),
-        "client-query-buffer-limit" => ("--query-buffer", line.Value()),
+        "maxclients" => ("--max-clients", Within(line, Limits.Clients)),
+        "proto-max-bulk-len" => ("--max-value", Within(line, CommandLimits.ValueBytes, isSize: true)),
+        "client-query-buffer-limit" => ("--query-buffer", Within(line, Limits.QueryBufferBytes, isSize: true)),
         "cluster-enabled" => ("--cluster-mode", line.Value()),
         "loglevel" => ("--log-level", LevelOf(line)),
         _ => null,
     };
 
-    private string? PathOf(ConfigLine line) => lines.Resolve(line.Value()) is { Length: > 0 } path ? path : null;
-
-    private void AddOfCluster(ConfigLine line, ClusterSetting row)
+    /// <summary>Redis allows more than a node does. A text that is no number is left to the parser of the flag.</summary>
+    private string Within(ConfigLine line, Bounds bounds, bool isSize = false)
     {
-        // The cluster keeps the bytes of a setting as Latin-1 characters.
-        var (changed, problem) = row.Change(ClusterSettings.Default, Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(line.Value())));
-        var text = changed is null ? throw line.Error($"{line.Name}: {problem}") : row.TextOf(changed);
-        _ofCluster[row.Name] = text.Contains('\n') ? throw line.Error($"{line.Name}: argument must be one line") : text;
+        var text = line.Value();
+        var isNumber = isSize ? MemorySize.TryParse(text, out var number) : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out number);
+        if (!isNumber || number == 0 || bounds.Contain(number))
+        {
+            return text;
+        }
+
+        var limit = Math.Clamp(number, bounds.Min, bounds.Max);
+        var held = isSize ? ValueParsers.SizeText(limit) : $"{limit}";
+        warnings.Add($"{line.Source}: {line.Name} {text} is beyond the limits of a node, so {held} holds");
+        return held;
     }
+
+    /// <summary>A size, or a percentage of <c>maxmemory</c>.</summary>
+    private long BytesOfClients(ConfigLine line) => line.Value() switch
+    {
+        [.. var digits, '%'] when byte.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var percent) && percent <= 100 =>
+            _cluster.Settings.MaxMemoryBytes / 100 * percent,
+        var text => MemorySize.TryParse(text, out var bytes) ? bytes : throw line.Error($"{line.Name}: argument must be a memory or percent value"),
+    };
+
+    private string? PathOf(ConfigLine line) => lines.Resolve(line.Value()) is { Length: > 0 } path ? path : null;
 
     private void Ignore(ConfigLine line)
     {
         var refusal = line.Name switch
         {
-            "rename-command" => "rename-command is not supported, and the command would stay open to all. Take it from the users instead, "
-                + "with a rule such as -flushall in a user line",
             "loadmodule" when line.Values() is not [var module, ..] || !BundledModules.Contains(Path.GetFileName(module)) =>
                 "KvNode loads no modules, and this one might check logins or filter commands",
             "sentinel" => "this is the file of a Sentinel. A KvNode cluster elects its leader by itself",
             _ when !RedisNames.Contains(line.Name) => $"there is no flag --{line.Name}, and Redis has no such setting",
             _ => null,
         };
-        var value = refusal is null ? string.Join(' ', line.Values()) : throw line.Error(refusal);
+        var value = refusal is null ? ValueOfIgnored(line) : throw line.Error(refusal);
         _ignored.Add(line.Name);
         if (DangerOf(line, value) is { } danger && lines.Last(line.Name) == line)
         {
@@ -165,11 +189,28 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         }
     }
 
+    /// <summary>A stray argument may be a file with a password, so it must not pass for a part of a value.</summary>
+    private static string ValueOfIgnored(ConfigLine line)
+    {
+        if (line.Origin == ConfigOrigin.File || line.Name == "loadmodule")
+        {
+            return string.Join(' ', line.Values());
+        }
+
+        var value = RedisNames.HasSeveralValues(line.Name) ? string.Join(' ', line.Parts()) : line.Value();
+        return IdleSettings.Rows.FirstOrDefault(row => row.Name == line.Name)?.Change(ClusterSettings.Default, value) is (null, var problem)
+            ? throw line.Error($"{line.Name}: {problem}")
+            : value;
+    }
+
     private static string? WarningOf(string name, string value) => name switch
     {
         "loadmodule" => "the module's commands do not exist",
         "databases" when value != $"{StoreLimits.Databases}" => $"there are {StoreLimits.Databases} databases",
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
+        "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground",
+        "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error",
+        "replica-announce-ip" or "slave-announce-ip" or "cluster-announce-ip" or "cluster-announce-hostname" when value != "" => "--advertise names the node's address",
         "tls-cert-file" when value != "" => "as in Redis, it needs tls-port",
         _ => null,
     };

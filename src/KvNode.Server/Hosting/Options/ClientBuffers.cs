@@ -1,0 +1,42 @@
+using KvNode.Commands.Settings;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Fits the buffers of clients to the node's memory. A size that the operator has set stays, and gets a warning if it does not fit.</summary>
+internal static class ClientBuffers
+{
+    /// <param name="isSet">Tells whether a flag is set anywhere.</param>
+    /// <param name="classes">Null: the node has no <c>client-output-buffer-limit</c>.</param>
+    public static NodeOptions Fit(NodeOptions options, Func<string, bool> isSet, ClassLimits? classes)
+    {
+        var (memory, warnings) = (options.Memory, options.Warnings.ToList());
+        var query = isSet("--query-buffer") ? options.QueryBufferBytes : Math.Min(options.QueryBufferBytes, memory.BufferBytesMax);
+        var hardBytes = classes is null ? 0 : Math.Max(classes.Normal.HardBytes, classes.Subscriber.HardBytes);
+        var output = isSet("--client-output-buffer") ? options.OutputBufferBytes
+            : (int)Math.Clamp(hardBytes, Math.Min(options.OutputBufferBytes, memory.BufferBytesMax), Limits.OutputBufferBytes.Max);
+        if (hardBytes > output || classes is { Subscriber.HardBytes: 0 })
+        {
+            warnings.Add($"{ClassLimits.Name} asks for more than --client-output-buffer, so the limit is {ValueParsers.SizeText(output)}");
+        }
+
+        var writeBytes = memory.WriteMiB * 1024L * 1024 / 2;
+        var ofMemory = $"With {memory.Limit.Bytes >> 20} MiB of memory ({memory.Limit.Source})";
+        if ((isSet("--max-value") && options.MaxValueBytes > writeBytes) || query > memory.BufferBytesMax)
+        {
+            warnings.Add($"{ofMemory} a write may be {writeBytes >> 20} MiB long, whatever --max-value and --query-buffer allow");
+        }
+
+        if (Math.Max(query, output) > Math.Max(memory.ClientBytes, memory.BufferBytesMax) || options.AllClientsBytes > memory.ClientBytes)
+        {
+            warnings.Add($"{ofMemory} all clients together may hold {memory.ClientBytes >> 20} MiB in their buffers, whatever other settings allow");
+        }
+
+        return options with
+        {
+            QueryBufferBytes = query,
+            OutputBufferBytes = output,
+            AllClientsBytes = options.AllClientsBytes > 0 ? Math.Min(options.AllClientsBytes, memory.ClientBytes) : memory.ClientBytes,
+            Warnings = [.. warnings],
+        };
+    }
+}

@@ -1,0 +1,68 @@
+using System.Security.Cryptography;
+using System.Text;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The <see cref="WantedSettings"/> that a node has dealt with. By them it knows at a later start which ones the operator has changed.</summary>
+/// <remarks>PERSISTED, in the data directory. Release 1.1.0 writes only lines of files, and only while the node is alone.
+/// <code>
+/// config-applied:  the line "version 2"
+///                  for each setting: "--" unless a file has it, name, blank, SHA-256 of the value in hexadecimal, line feed
+/// </code></remarks>
+internal sealed class SettingNotes
+{
+    private const string Version = "version 2";
+
+    private readonly SortedDictionary<string, (string Hash, bool IsOfFile)> _notes = new(StringComparer.Ordinal);
+    private readonly string _path;
+    private string[] _saved;
+
+    /// <param name="isNew">The node has no state, so notes in its directory are those of another one.</param>
+    public SettingNotes(string dataDirectory, bool isNew)
+    {
+        _path = Path.Combine(dataDirectory, "config-applied");
+        _saved = File.Exists(_path) ? File.ReadAllLines(_path) : [];
+        foreach (var line in isNew ? [] : _saved)
+        {
+            if (line != Version && line.Split(' ') is [var name, var hash])
+            {
+                _notes[name.TrimStart('-')] = (hash, !name.StartsWith('-'));
+            }
+        }
+    }
+
+    /// <summary>False: the file may have changed while the node was one of several members.</summary>
+    public bool AreCurrent => _saved.Contains(Version);
+
+    public IReadOnlyList<string> Names => [.. _notes.Keys];
+
+    public bool Has(string name) => _notes.ContainsKey(name);
+
+    public bool Has(string name, string text) => _notes.TryGetValue(name, out var note) && note.Hash == HashOf(text);
+
+    public bool IsOfFile(string name) => _notes.GetValueOrDefault(name).IsOfFile;
+
+    public void Set(string name, string text, bool isOfFile) => _notes[name] = (HashOf(text), isOfFile);
+
+    public void Remove(string name) => _notes.Remove(name);
+
+    /// <param name="evenIfEmpty">The next start must know that there was a file without such settings.</param>
+    /// <exception cref="IOException">The file cannot be written.</exception>
+    public void Save(bool evenIfEmpty)
+    {
+        string[] lines = [Version, .. _notes.Select(static note => $"{(note.Value.IsOfFile ? "" : "--")}{note.Key} {note.Value.Hash}")];
+        if ((evenIfEmpty || _notes.Count > 0 || _saved.Length > 0) && !lines.SequenceEqual(_saved, StringComparer.Ordinal))
+        {
+            using (var file = File.Create(_path + ".new"))
+            {
+                file.Write(Encoding.UTF8.GetBytes(string.Join('\n', lines) + "\n"));
+                file.Flush(flushToDisk: true);
+            }
+
+            File.Move(_path + ".new", _path, overwrite: true);
+            _saved = lines;
+        }
+    }
+
+    private static string HashOf(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+}
