@@ -1,6 +1,6 @@
-#!/bin/sh
+#!/usr/bin/env bash
 # The entry point of the image, which also has it under the names redis-server and valkey-server. It takes the commands that Redis's image takes.
-set -eu
+set -euo pipefail
 image_addr=0.0.0.0:4920
 
 # The image's own variables must not win over a redis.conf, or open a port that Redis does not have.

@@ -24,7 +24,7 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
     public static bool Reads(string name) => name is "bind" or "port" or "tls-port" or "tls-auth-clients" or "tls-cluster" or "unixsocketperm";
 
     /// <summary>The addresses of <c>bind</c>, <c>port</c> and <c>tls-port</c>, with Redis's defaults.</summary>
-    /// <param name="own">Those of <c>--addr</c>; null if it is not set. Only arguments win over it, and not if it is an argument too.</param>
+    /// <param name="own">The addresses of <c>--addr</c>; null if it is not set. Only arguments win over it, and not if it is an argument too.</param>
     /// <returns>Null: no line counts. Empty: <c>port 0</c>.</returns>
     public ListenAddress[]? Addresses(ListenAddress[]? own, ConfigOrigin origin)
     {
