@@ -149,6 +149,9 @@ internal static class CommandLimits
     /// <summary>The longest name of a user.</summary>
     public const int UserNameBytesMax = 1 * KiB;
 
+    /// <summary>An SPOP of more members, and of most of its set, copies those that stay. It is a part of the log's meaning.</summary>
+    public const int PoppedSinglyMax = 1024;
+
     /// <summary>The node's log names the client of a PDEL that deletes so many keys.</summary>
     public const int ReportedDeletionKeysMin = 1000;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
@@ -14,11 +15,7 @@ public sealed class KeyCounterTests : IDisposable
     [Fact]
     public async Task TheCountIsExactWhileAFlushEnds()
     {
-        using var store = Store.Open(_directory, new StoreOptions
-        {
-            Layouts = TestLayouts.All,
-            Fatal = static e => throw new InvalidOperationException("the store gave up", e),
-        });
+        using var store = Open();
         var met = 0;
         for (var i = 1UL; met < 20; i++)
         {
@@ -48,18 +45,114 @@ public sealed class KeyCounterTests : IDisposable
         }
     }
 
-    /// <summary>The count of a reader is of no use to the writer once a key has expired. A script that asks in a loop looks at all keys
-    /// once.</summary>
+    /// <summary>Half of the keys are on disk, and ten of each half expire between two counts. A view that another one has overtaken pays no more.</summary>
+    [Fact]
+    public void ACountLooksOnlyAtTheKeysThatHaveExpiredSinceTheLast()
+    {
+        const int Half = 20_000;
+        using var store = Open();
+        var index = 0UL;
+        foreach (var place in (string[])["disk", "buffer"])
+        {
+            store.Checkpoint();
+            using var batch = new TestBatch(store, ++index, clockMs: 1);
+            for (var i = 0; i < Half; i++)
+            {
+                batch.View.SetString(Encoding.ASCII.GetBytes($"{place}{i}"), "v"u8, 2 + (i * 7919 % Half / 10));
+            }
+        }
+
+        for (var clockMs = 2; clockMs < 50; clockMs += 2)
+        {
+            new TestBatch(store, ++index, clockMs: clockMs).Dispose();
+            using var earlier = store.OpenView();
+            using (var batch = new TestBatch(store, ++index, clockMs: clockMs + 1))
+            {
+                batch.View.SetString(Encoding.ASCII.GetBytes($"{clockMs}"), "v"u8);
+            }
+
+            using var later = store.OpenView();
+            var expiring = (2 * Half) - (20 * clockMs);
+            (earlier.Layers.Steps, later.Layers.Steps) = (0, 0);
+            Assert.Equal(new KeyCounts(expiring + (clockMs / 2), expiring), later.Counts);
+            Assert.Equal(new KeyCounts(expiring + 20 + (clockMs / 2) - 1, expiring + 20), earlier.Counts);
+            Assert.InRange(earlier.Layers.Steps + (clockMs == 2 ? 0 : later.Layers.Steps), 1, 100);
+        }
+    }
+
+    [Fact]
+    public void EachViewCountsWhatItsWalkFinds() => Seeds.Run(nameof(EachViewCountsWhatItsWalkFinds), random =>
+    {
+        using var store = Open();
+        var (views, flush) = (new List<StoreReadView>(), Task.CompletedTask);
+        for (var round = 0; round < 600; round++)
+        {
+            using (var batch = new TestBatch(store, store.AppliedIndex + 1))
+            {
+                batch.View.AdvanceClock(batch.View.ClockMs + random.Next(3));
+                batch.View.BeginCommand();
+                var mark = batch.View.Mark();
+                Change(batch.View);
+                CheckSometimes(batch.View);
+                if (random.Next(5) == 0)
+                {
+                    batch.View.UndoTo(mark);
+                }
+            }
+
+            flush = flush.IsCompleted && random.Next(20) == 0 ? Task.Run(store.Checkpoint) : flush;
+            views.Insert(random.Next(views.Count + 1), store.OpenView());
+            views.ForEach(CheckSometimes);
+            if (views.Count > 3)
+            {
+                views[0].Dispose();
+                views.RemoveAt(0);
+            }
+        }
+
+        views.ForEach(static view => view.Dispose());
+        flush.Wait();
+
+        void Change(WriteView view)
+        {
+            for (var write = random.Next(12); write > 0; write--)
+            {
+                view.Database = random.Next(2);
+                var key = Encoding.ASCII.GetBytes($"{random.Next(150)}");
+                if (random.Next(150) == 0)
+                {
+                    _ = view.RemoveMatching([key[0], (byte)'*'], singlesMin: 0);
+                }
+                else if (random.Next(6) != 0 || !view.Remove(key))
+                {
+                    view.SetString(key, "v"u8, random.Next(4) == 0 ? 0 : view.ClockMs + random.Next(1, 60));
+                }
+            }
+        }
+
+        void CheckSometimes(KeyspaceView view)
+        {
+            if (random.Next(3) == 0)
+            {
+                view.Database = random.Next(2);
+                var found = default(KeyCounts);
+                using var keys = view.Scan();
+                while (keys.MoveNext())
+                {
+                    found += new KeyCounts(1, keys.Info.ExpireAtMs == 0 ? 0 : 1);
+                }
+
+                Assert.Equal(found, view.Counts);
+            }
+        }
+    });
+
+    /// <summary>A script that asks in a loop looks at no key twice.</summary>
     [Fact]
     public void TheWriterRemembersItsCountBesideThatOfAReader()
     {
         const int Keys = 10_000;
-        using var store = Store.Open(_directory, new StoreOptions
-        {
-            Layouts = TestLayouts.All,
-            FlushInterval = TimeSpan.FromHours(1),
-            Fatal = static e => throw new InvalidOperationException("the store gave up", e),
-        });
+        using var store = Open();
         using (var batch = new TestBatch(store, 1, clockMs: 1))
         {
             for (var i = 0; i < Keys; i++)
@@ -90,11 +183,7 @@ public sealed class KeyCounterTests : IDisposable
     {
         var random = new Random(seed);
         var keys = new HashSet<int>();
-        using var store = Store.Open(_directory, new StoreOptions
-        {
-            Layouts = TestLayouts.All,
-            Fatal = static e => throw new InvalidOperationException("the store gave up", e),
-        });
+        using var store = Open();
         for (var i = 1UL; i <= 100; i++)
         {
             using (var batch = new TestBatch(store, i))
@@ -150,4 +239,11 @@ public sealed class KeyCounterTests : IDisposable
             }
         }
     }
+
+    private Store Open() => Store.Open(_directory, new StoreOptions
+    {
+        Layouts = TestLayouts.All,
+        FlushInterval = TimeSpan.FromHours(1),
+        Fatal = static e => throw new InvalidOperationException("the store gave up", e),
+    });
 }

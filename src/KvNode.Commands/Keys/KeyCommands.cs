@@ -170,14 +170,14 @@ internal static class KeyCommands
     private static void Flush(ref WriteContext cx)
     {
         // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size.
-        MassDeletion.Report(ref cx, $"FLUSHDB of database {cx.Db.Database} with {cx.Db.Count} keys");
+        MassDeletion.Report(ref cx, static db => $"FLUSHDB of database {db.Database} with {db.Count} keys");
         cx.Db.Clear();
         cx.Reply.Ok();
     }
 
     private static void FlushAll(ref WriteContext cx)
     {
-        MassDeletion.Report(ref cx, "FLUSHALL");
+        MassDeletion.Report(ref cx, static _ => "FLUSHALL");
         cx.Db.ClearAll();
         cx.Reply.Ok();
     }

@@ -60,9 +60,6 @@ internal sealed class Channels
     /// <summary>Keyspace notifications.</summary>
     public KeyEvents Events { get; }
 
-    /// <summary>Somebody listens to something, at any node.</summary>
-    public bool HasSubscribers => _count > 0;
-
     /// <summary>The other members of the cluster, once the node knows how to reach them.</summary>
     public IOtherNodes? Others { get; set; }
 
@@ -201,6 +198,7 @@ internal sealed class Channels
             topic ??= AddTopic(kind, name);
             var subscription = new Subscription(owner, topic, _published);
             topic.Add(subscription);
+            Events.Listeners.Count(topic, 1);
             return subscription;
         }
     }
@@ -211,6 +209,7 @@ internal sealed class Channels
         lock (_lock)
         {
             topic.Remove(subscription);
+            Events.Listeners.Count(topic, -1);
             RemoveIfUnused(topic);
         }
     }

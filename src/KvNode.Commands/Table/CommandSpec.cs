@@ -477,7 +477,7 @@ internal sealed class WriteCommand(
         }
 
         var events = cx.Channels.Events;
-        events.BeginCommand(cx.Db);
+        events.BeginCommand(cx.Db, mayEvict: IsOfNodes);
         cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
         RunMetered(ref cx);

@@ -85,6 +85,19 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
         }
     }
 
+    public void Removing(int database, ReadOnlySpan<byte> key)
+    {
+        using var paused = _view.Meter.Pause();
+        _events.Removing(database, key);
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Removing(database, key);
+            }
+        }
+    }
+
     public void Clearing(int database)
     {
         using var paused = _view.Meter.Pause();

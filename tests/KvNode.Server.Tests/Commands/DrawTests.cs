@@ -59,6 +59,43 @@ public sealed class DrawTests : IDisposable
         Chance.ExpectEven(names, drawn);
     }
 
+    /// <summary>The due fields lie together, so a draw that took the next live field would favor one.</summary>
+    [Theory]
+    [InlineData("HRANDFIELD k", 1500)]
+    [InlineData("HRANDFIELD k -3", 1500)]
+    [InlineData("HRANDFIELD k 17", 6000)]
+    public void DueFieldsAreNotDrawn(string command, int members)
+    {
+        var names = Fill(_runner, 'H', members).ToLookup(static name => name.StartsWith("user:2", StringComparison.Ordinal));
+        Expire([.. names[true]]);
+        var drawn = new List<string>();
+        while (drawn.Count < 3 * members)
+        {
+            var some = Read(command);
+            Assert.True(command.Contains('-', StringComparison.Ordinal) || some.Distinct().Count() == some.Length);
+            drawn.AddRange(some);
+        }
+
+        Chance.ExpectEven([.. names[false]], drawn);
+    }
+
+    /// <summary>A script of level 2 walks to its rank, because its result and its price depend on that.</summary>
+    [Fact]
+    public void ADueFieldMakesNoDrawWalkTheHash()
+    {
+        const int Fields = 30_000;
+        Expire(Fill(_runner, 'H', Fields)[..1]);
+        _ = Read("HRANDFIELD k -50");
+        Assert.InRange(StepsOfDraws(ClusterLevel.Third), 10, 10 * 4 * ItemRanks.StretchItems);
+        Assert.InRange(StepsOfDraws(ClusterLevel.Second), Fields, 10 * Fields);
+
+        long StepsOfDraws(int level) => Enumerable.Range(0, 10).Sum(draw =>
+        {
+            _ = Read("HRANDFIELD k", level, out var steps);
+            return steps;
+        });
+    }
+
     [Theory]
     [InlineData(3)]
     [InlineData(-30)]
@@ -202,14 +239,25 @@ public sealed class DrawTests : IDisposable
         ((WriteCommand)command!).Run(ref cx);
     }
 
-    private string[] Read(string line)
+    private void Expire(string[] fields)
+    {
+        _ = _runner.Run($"HPEXPIRE k 1 FIELDS {fields.Length} {string.Join(' ', fields)}");
+        _runner.Store.PassedMs++;
+        _runner.Store.Write(static _ => { });
+    }
+
+    private string[] Read(string line) => Read(line, ClusterLevel.OfThisProgram, out _);
+
+    private string[] Read(string line, int level, out long steps)
     {
         using var reply = new RespWriter();
         using var view = _runner.Store.Store.OpenView();
         var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
-        var cx = new ReadContext(new CommandArgs(raw, ranges), view, reply, _runner.Cursors) { State = _state, Seed = ++_seed };
+        var cx = new ReadContext(new CommandArgs(raw, ranges), view, reply, _runner.Cursors) { State = _state, Seed = ++_seed, Level = level };
         _ = CommandTable.Default.TryFindRow(cx.Args, out var command);
+        steps = -view.Layers.Steps;
         ((ReadCommand)command!).Run(ref cx);
+        steps += view.Layers.Steps;
         return Names(Wire.Text(reply.Written));
     }
 }

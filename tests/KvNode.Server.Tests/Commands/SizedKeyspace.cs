@@ -17,7 +17,8 @@ internal readonly record struct CountedCost(long Work, long Steps, long Bytes)
 }
 
 /// <summary>So many keys, and a value of each type with so many members. Keys that end in 3 have three at any size.</summary>
-/// <remarks>After churn it holds the same. A quarter as many keys and members were written to disk, around those that stay, and then deleted.</remarks>
+/// <remarks>After churn it holds the same. A quarter as many keys and members were written to disk, around those that stay, and then deleted.
+/// It is also a cache then: another database has as many keys in the write buffer, of which one expires before each run.</remarks>
 internal sealed class SizedKeyspace : IDisposable
 {
     private const int Runs = 3;
@@ -51,6 +52,14 @@ internal sealed class SizedKeyspace : IDisposable
         _store.Store.Checkpoint();
         RemoveChurn(churn, '!', firstId: 1, "LPOP");
         RemoveChurn(churn, '~', firstId: 2 * FirstId, "RPOP");
+        _store.Write(db =>
+        {
+            db.Database = StoreLimits.Databases - 1;
+            for (var i = 0; isChurned && i < size; i++)
+            {
+                db.SetString(Wire.Bytes(Name('e', i)), "v"u8, db.ClockMs + 1 + i);
+            }
+        });
     }
 
     public void Dispose()
@@ -150,8 +159,10 @@ internal sealed class SizedKeyspace : IDisposable
 
     private CountedCost Run(byte[] raw, bool isInLog)
     {
+        _store.PassedMs++;
         if (!isInLog)
         {
+            _store.Write(static _ => { });
             using var view = _store.Store.OpenView();
             return Count(CommandReader.Parse(raw), view);
         }

@@ -134,6 +134,88 @@ public sealed class SortedSetTests : IDisposable
         batch.View.IsWriting = false;
     }
 
+    /// <summary>New members of one score come in one place, and not at the end. Old views and undone writes meet the stretches that are split there.</summary>
+    [Fact]
+    public void MembersThatComeInOnePlaceAreCountedOnlyThere()
+    {
+        const int Members = 40_000;
+        const int Added = 100;
+        Fill(Key, Members);
+        using (var view = _store.OpenView())
+        using (var set = view.SortedSet(Key))
+        {
+            Assert.Equal(1, set.RankOf(1, Member(1)));
+        }
+
+        var (old, steps) = (new Queue<StoreReadView>(), 0L);
+        for (var round = 0; round < 100; round++)
+        {
+            using (var batch = new TestBatch(_store, ++_index))
+            {
+                batch.View.BeginCommand();
+                AddSome(batch.View, round * Added);
+                var mark = batch.View.Mark();
+                AddSome(batch.View, Members);
+                if (round % 2 == 1)
+                {
+                    steps += CheckAround(batch.View);
+                }
+
+                batch.View.UndoTo(mark);
+            }
+
+            old.Enqueue(_store.OpenView());
+            if (old.Count == 3)
+            {
+                using var view = old.Dequeue();
+                steps += CheckAround(view);
+            }
+        }
+
+        Array.ForEach([.. old], static view => view.Dispose());
+        Assert.InRange(steps, 100 * Added, 150 * 3 * ItemRanks.StretchItems);
+
+        static void AddSome(WriteView view, int first)
+        {
+            using var set = view.SortedSet(Key);
+            for (var i = first; i < first + Added; i++)
+            {
+                set.Add(Member(Members + i), (Members / 2) + 0.5);
+            }
+        }
+
+        static long CheckAround(KeyspaceView view)
+        {
+            var before = view.Layers.Steps;
+            using var set = view.SortedSet(Key);
+            Assert.Equal((Members / 2) + 1, set.RankOf((Members / 2) + 0.5, Member(Members)));
+            Assert.Equal(set.Count - (Members / 2) + 1, set.RankOf((Members / 2) + 1, Member((Members / 2) + 1)));
+            return view.Layers.Steps - before;
+        }
+    }
+
+    [Fact]
+    public void AQueueDoesNotKeepItsEmptyStretches()
+    {
+        const int Waiting = 1000;
+        var (ranks, counter) = (new ItemRanks(Collection.Member, since: 0), new ItemCounter());
+        counter.Add(Name(0));
+        ranks.Take(counter, 0);
+        for (var i = 1; i < 300 * ItemRanks.StretchItems; i++)
+        {
+            ranks.Note((ulong)i, Name(i), 1);
+            if (i >= Waiting)
+            {
+                ranks.Note((ulong)i, Name(i - Waiting), -1);
+            }
+        }
+
+        Assert.True(ranks.IsLost);
+        Assert.InRange(ranks.Stretches, 100, 200);
+
+        static byte[] Name(int number) => [.. new byte[sizeof(ulong)], Collection.Member, .. Member(number)];
+    }
+
     /// <summary>Without that, the thousandth member costs a thousand steps, and the others wait.</summary>
     [Fact]
     public void AQueueDoesNotWalkOverWhatWasTakenOut()

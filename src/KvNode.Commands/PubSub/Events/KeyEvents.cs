@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Storage;
@@ -23,6 +24,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     private volatile KeyEventKinds _kinds;
     private WriteView? _view;
 
+    // The name of the channel of the present event.
+    private readonly ArrayBufferWriter<byte> _channel = new();
+
     /// <summary>The classes of events that the cluster wants; none without a kind of channel.</summary>
     public KeyEventKinds Kinds
     {
@@ -36,7 +40,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>The store's writer asks this first: without events nothing here runs.</summary>
     public bool IsOn => _kinds != KeyEventKinds.None;
 
-    /// <summary>There were events and subscribers when the present command began. If not, <see cref="Changed"/> stays empty.</summary>
+    public EventListeners Listeners { get; } = new();
+
+    /// <summary>A client of this node could hear of the present command when that began. If not, <see cref="Changed"/> lacks keys.</summary>
     public bool IsHeard { get; private set; }
 
     /// <summary>There are events, or a client caches.</summary>
@@ -55,11 +61,13 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     public IReadOnlyList<ChangedKey> Changed => _changed;
 
     /// <summary>A command is about to run.</summary>
-    public void BeginCommand(WriteView view)
+    /// <param name="mayEvict">Only the nodes' own commands do.</param>
+    public void BeginCommand(WriteView view, bool mayEvict)
     {
+        var others = KeyEventKinds.Expired | KeyEventKinds.Missed | (mayEvict ? KeyEventKinds.None : KeyEventKinds.Evicted);
         _changed.Clear();
         _view = view;
-        IsHeard = IsOn && channels.HasSubscribers;
+        IsHeard = (Listeners.Hear(_kinds) & ~others) != KeyEventKinds.None;
     }
 
     /// <summary>The present command has no event of its own for what it has written until now.</summary>
@@ -106,7 +114,8 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
             tracking.Change(key);
         }
 
-        if (!IsHeard || _view is not { } view || database >= StoreLimits.Databases || Knows(database, key))
+        if (_view is not { } view || database >= StoreLimits.Databases
+            || !(IsHeard || (view.HasPendingExpiry && Listeners.Hear(_kinds) != KeyEventKinds.None)) || Knows(database, key))
         {
             return;
         }
@@ -125,23 +134,33 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         view.Database = selected;
     }
 
+    /// <summary>It needs neither a lookup nor a place in <see cref="Changed"/>.</summary>
+    public void Removing(int database, ReadOnlySpan<byte> key)
+    {
+        tracking.Change(key);
+        if (IsHeard)
+        {
+            Publish(KeyEventKinds.Generic, "del"u8, database, key);
+        }
+    }
+
     /// <summary>Publishes an event, if the cluster wants it.</summary>
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
     {
         var kinds = _kinds;
-        if ((kinds & kind) == KeyEventKinds.None || !channels.HasSubscribers || (_view is { } view && IsHidden(view, key)))
+        if ((Listeners.Hear(kinds) & kind) == KeyEventKinds.None || (_view is { } view && IsHidden(view, key)))
         {
             return;
         }
 
-        if (kinds.HasFlag(KeyEventKinds.ByKey))
+        if ((kinds & KeyEventKinds.ByKey) != KeyEventKinds.None)
         {
-            _ = channels.Publish(TopicKind.Channel, [.. KeyPrefixes[database], .. key], name);
+            Send(KeyPrefixes[database], key, name);
         }
 
-        if (kinds.HasFlag(KeyEventKinds.ByEvent))
+        if ((kinds & KeyEventKinds.ByEvent) != KeyEventKinds.None)
         {
-            _ = channels.Publish(TopicKind.Channel, [.. EventPrefixes[database], .. name], key);
+            Send(EventPrefixes[database], name, key);
         }
     }
 
@@ -157,6 +176,14 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         {
             channels.Announce([.. EventPrefixes[database], .. "keymiss"u8], key);
         }
+    }
+
+    private void Send(byte[] prefix, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
+    {
+        _channel.ResetWrittenCount();
+        _channel.Write(prefix);
+        _channel.Write(channel);
+        _ = channels.Publish(TopicKind.Channel, _channel.WrittenSpan, message);
     }
 
     private void PublishExpired(WriteView view, int database, ReadOnlySpan<byte> key)

@@ -90,14 +90,15 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         }
 
         var (hasValues, reply) = (writeValue is not null, cx.Reply);
+        var stored = cx.Level < ClusterLevel.Third ? null : order.WithDueMembers(Math.Abs(count ?? 1));
         if (count > GatheredMax)
         {
             var most = Math.Min(count.Value, order.Count);
             MemberReply.WriteHeader(reply, most, hasValues);
-            return Write(most, cx.Seed, reply, writeValue);
+            return Write(most, cx.Seed, reply, writeValue, stored);
         }
 
-        var drawn = Draw(count ?? 1, cx.Seed, reply, cx.Db.Meter);
+        var drawn = Draw(count ?? 1, cx.Seed, reply, cx.Db.Meter, stored);
         if (count is null)
         {
             WriteOne(reply, drawn);
@@ -131,8 +132,9 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
 
     /// <summary>Draws different items, as many as wanted and as the list holds. If the number is negative, items may come again.</summary>
     /// <param name="reply">For as many repeated items as it could not hold, the call fails as the reply would.</param>
+    /// <param name="stored">From <see cref="ItemOrder.WithDueMembers"/>.</param>
     /// <returns>The items in random order; in the collection's order if all were wanted.</returns>
-    public MemberList Draw(long wanted, ulong seed, RespWriter reply, WorkMeter meter)
+    public MemberList Draw(long wanted, ulong seed, RespWriter reply, WorkMeter meter, ItemOrder? stored = null)
     {
         var drawn = new MemberList(ProtocolLimits.ReplyBytesMax, meter);
         if (order.Count == 0)
@@ -149,8 +151,10 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         var draws = wanted < 0 ? -wanted : Math.Min(wanted, order.Count);
         meter.Hold(draws * sizeof(long));
         meter.Compute(MemberList.StepsToOrder((int)Math.Min(draws, int.MaxValue), draws, bytes: 0));
-        using var items = order.Visit(draws);
-        foreach (var rank in wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next()))
+        using var items = (stored ?? order).Visit(draws);
+        var ranks = stored is { } all ? LiveRanks(all, draws, areDifferent: wanted > 0, random.Next())
+            : wanted < 0 || draws == 1 ? AnyRanks(order.Count, draws, random.Next()) : DifferentRanks(order.Count, draws, random.Next());
+        foreach (var rank in ranks)
         {
             items.MoveTo(rank);
             if (wanted > 0 && !drawn.HasRoomFor(items.Name[valueBytes..]))
@@ -169,12 +173,15 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         return drawn;
     }
 
+    /// <summary>The ascending ranks of the items that <see cref="Draw"/> finds, if several different ones are wanted.</summary>
+    public IEnumerable<long> RanksOf(long wanted, ulong seed) => DifferentRanks(order.Count, wanted, new SeededRandom(seed).Next());
+
     /// <summary>Writes many different items, and passes at most one at a step.</summary>
     /// <param name="wanted">At most as many as there are.</param>
-    private IEnumerator<Pause> Write(long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue)
+    private IEnumerator<Pause> Write(long wanted, ulong seed, RespWriter reply, ValueWriter? writeValue, ItemOrder? stored)
     {
-        using var items = order.Visit(wanted);
-        foreach (var rank in DifferentRanks(order.Count, wanted, seed))
+        using var items = (stored ?? order).Visit(wanted);
+        foreach (var rank in stored is { } all ? LiveRanks(all, wanted, areDifferent: true, seed) : DifferentRanks(order.Count, wanted, seed))
         {
             while (!items.StepTo(rank))
             {
@@ -195,6 +202,24 @@ internal readonly struct RandomItems(ItemOrder order, int valueBytes = 0)
         foreach (ref var rank in ranks.AsSpan())
         {
             rank = Below(count, ref random);
+        }
+
+        Array.Sort(ranks);
+        return ranks;
+    }
+
+    /// <summary>Ascending ranks of stored members that are not due, by rejection sampling.</summary>
+    private static long[] LiveRanks(ItemOrder stored, long wanted, bool areDifferent, ulong seed)
+    {
+        var random = new SeededRandom(seed);
+        var (ranks, tried) = (new long[wanted], new HashSet<long>());
+        foreach (ref var rank in ranks.AsSpan())
+        {
+            do
+            {
+                rank = Below(stored.Count, ref random);
+            }
+            while ((areDifferent && !tried.Add(rank)) || !stored.IsLiveAt(rank));
         }
 
         Array.Sort(ranks);

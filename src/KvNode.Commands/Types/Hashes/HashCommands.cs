@@ -259,7 +259,7 @@ internal static class HashCommands
     private static long EstimateDraw(CommandArgs args, KeyspaceView db)
     {
         using var hash = db.Hash(args[1]);
-        return hash.Draws.EstimateWork(args, db) + (hash.HasDueFields ? db.CountItems(args[1]) * CommandCost.StepCost : 0);
+        return hash.Draws.EstimateWork(args, db);
     }
 
     private static IEnumerator<Pause>? Draw(ref ReadContext cx)

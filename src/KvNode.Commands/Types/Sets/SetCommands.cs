@@ -109,9 +109,11 @@ internal static class SetCommands
         var drawn = cx.Level < ClusterLevel.Second
             ? DrawsByName.Draw(cx.Db.ItemsOf(cx.Args[1]), set.Count, wanted, seed, cx.Reply)
             : set.Draws.Draw(wanted, seed, cx.Reply, cx.Db.Meter);
-        for (var i = 0; i < drawn.Count; i++)
+        var isMost = cx.Level >= ClusterLevel.Third && drawn.Count == wanted && wanted > Math.Max(set.Count / 2, CommandLimits.PoppedSinglyMax);
+        if (!isMost || !set.TryKeepRest(set.Draws.RanksOf(wanted, seed)))
         {
-            _ = set.Remove(drawn[i]);
+            // A draw of all members has their order.
+            set.Remove(drawn, areNeighbors: cx.Level >= ClusterLevel.Second && wanted >= set.Count);
         }
 
         if (cx.Args.Count == 2)

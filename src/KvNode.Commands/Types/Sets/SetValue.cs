@@ -38,10 +38,71 @@ internal ref struct SetValue : IMemberValue
     /// <returns>True when it was a member.</returns>
     public bool Remove(scoped ReadOnlySpan<byte> member) => _items.DeleteMember("SREM"u8, member);
 
+    /// <param name="areNeighbors">The members ascend, and the set has none between them.</param>
+    public void Remove(MemberList members, bool areNeighbors)
+    {
+        using var run = areNeighbors ? _items.BeginRun(Collection.Member) : default;
+        for (var i = 0; i < members.Count; i++)
+        {
+            _ = Remove(members[i]);
+        }
+    }
+
+    /// <summary>Removes the members of some ascending ranks: a new collection takes the others, and the flush thread removes the old one.</summary>
+    /// <returns>False when nothing was done, because the others need more memory than the tombstones, or than the budget has.</returns>
+    public bool TryKeepRest(IEnumerable<long> ranks)
+    {
+        var (removedBytes, keptBytes) = (0L, 0L);
+        using (var all = Scan())
+        {
+            foreach (var isRemoved in Walk(all, ranks))
+            {
+                (isRemoved ? ref removedBytes : ref keptBytes) += WorkMeter.RecordBytes + all.Name.Length;
+            }
+        }
+
+        if (keptBytes > Math.Min(removedBytes, _items.Meter.KeptBytesMax))
+        {
+            return false;
+        }
+
+        using var members = Scan();
+        var changes = _items.Changes;
+        _items.IsSilent = true;
+        _items.Clear();
+        foreach (var isRemoved in Walk(members, ranks))
+        {
+            if (isRemoved)
+            {
+                changes?.Add("SREM"u8, _items.Key, members.Name);
+            }
+            else
+            {
+                _items.Put(Collection.Member, members.Name, default, isNew: true);
+            }
+        }
+
+        _items.IsSilent = false;
+        return true;
+    }
+
     /// <summary>Walks members in ascending byte order, as they are now.</summary>
     public readonly ItemCursor Scan(KeyRange members = default) => _items.Scan(Collection.Member, members);
 
     public void Dispose() => _items.Save();
+
+    /// <summary>Moves the cursor to each member, and tells whether it has one of the ascending ranks.</summary>
+    private static IEnumerable<bool> Walk(ItemCursor members, IEnumerable<long> ranks)
+    {
+        using var next = ranks.GetEnumerator();
+        var hasNext = next.MoveNext();
+        for (var rank = 0L; members.MoveNext(); rank++)
+        {
+            var isNamed = hasNext && next.Current == rank;
+            hasNext = isNamed ? next.MoveNext() : hasNext;
+            yield return isNamed;
+        }
+    }
 }
 
 /// <summary>Opens a set. A context also answers WRONGTYPE: see <see cref="OpenedValue"/>.</summary>

@@ -181,7 +181,11 @@ internal ref partial struct StreamValue
     public void RemoveConsumer(ref StreamGroup group, ReadOnlySpan<byte> name, StreamConsumer consumer)
     {
         _items.Changes?.RemoveConsumer(_items.Key, NameOfGroup(group), name);
+        var owner = new byte[NumberBytes];
+        BinaryPrimitives.WriteUInt64BigEndian(owner, consumer.Number);
         using (var pending = ScanPending(group, consumer, default, StreamId.Last))
+        using (_items.BeginRun(GroupKind))
+        using (_items.BeginRun(PendingKind, onlyValue: owner))
         {
             while (pending.MoveNext())
             {

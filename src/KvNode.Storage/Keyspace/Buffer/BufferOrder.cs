@@ -9,12 +9,19 @@ namespace KvNode.Storage;
 /// runs to merge, the writer never pauses for long, and a key costs about 0.2 us over all.</para>
 /// <para>Readers take the published runs first and the count afterwards; whatever is behind the runs is
 /// tail, which they sort. The next reader goes on from there, and sorts only what came since.</para>
+/// <para>Walks that lose much time on deleted keys sort all keys into one run. A step or a seek in one run is several times as fast.</para>
 /// </remarks>
 internal sealed unsafe class BufferOrder(Arena arena)
 {
     public const int SmallRun = 512;
     public const int LargeRun = SmallRun * 64;
     private const int Fan = 8;
+
+    // Readers use the one run of all keys until so many have come since.
+    private const int TailMax = SmallRun * Fan;
+
+    // A walk that has lost a step for one in so many keys can bear the wait for a sort of all.
+    private const int KeysPerStepLostMax = 32;
 
     // Keys in the order they came.
     private readonly KeyLog _keys = new(arena);
@@ -25,10 +32,15 @@ internal sealed unsafe class BufferOrder(Arena arena)
     // The tail as a reader sorted it last.
     private volatile SortedTail _tail = new(0, []);
 
+    // Empty, or one run of all keys of some moment; and the steps that walks have lost without such a run.
+    private volatile Run[] _merged = [];
+    private long _stepsLost;
+
     /// <summary>A sorted stretch of pointers to keys.</summary>
-    internal readonly record struct Run(nint Keys, int Count)
+    /// <param name="Managed">Null: they are in the arena.</param>
+    internal readonly record struct Run(nint Keys, int Count, nint[]? Managed = null)
     {
-        public ReadOnlySpan<nint> Span => new((void*)Keys, Count);
+        public ReadOnlySpan<nint> Span => Managed ?? new ReadOnlySpan<nint>((void*)Keys, Count);
     }
 
     /// <summary>Keys so far.</summary>
@@ -58,7 +70,7 @@ internal sealed unsafe class BufferOrder(Arena arena)
     /// <summary>The sorted runs, and the keys behind them, sorted too. Nobody may change either. Any thread.</summary>
     public Run[] Snapshot(out nint[] tail)
     {
-        var runs = _runs;
+        var runs = FreshlyMerged() ?? _runs;
         var sorted = 0;
         foreach (var run in runs)
         {
@@ -78,13 +90,26 @@ internal sealed unsafe class BufferOrder(Arena arena)
         return runs;
     }
 
-    /// <summary>All keys in order. Writer, or when nothing is written any more.</summary>
+    /// <summary>A walk has passed so many deleted keys. Once that has cost more than a sort of all keys, it sorts them. Any thread.</summary>
+    public void NoteLostSteps(long steps)
+    {
+        if (Count >= TailMax && FreshlyMerged() is null && Interlocked.Add(ref _stepsLost, steps) >= 2L * Count
+            && steps >= Count / KeysPerStepLostMax && Interlocked.Exchange(ref _stepsLost, 0) >= Count)
+        {
+            var keys = SortAll();
+            _merged = [new Run(0, keys.Length, keys)];
+        }
+    }
+
+    /// <summary>All keys so far, in order.</summary>
     public nint[] SortAll()
     {
         var keys = CopyOfKeys(0, Count);
         KeySorter.Sort(keys, new ulong[keys.Length]);
         return keys;
     }
+
+    private Run[]? FreshlyMerged() => _merged is [var all] merged && Count - all.Count < TailMax ? merged : null;
 
     private nint[] CopyOfKeys(int from, int to)
     {

@@ -28,13 +28,22 @@ internal sealed class ItemRanks(byte kind, ulong since)
     // Fewer changes are remembered if their names are longer on average.
     private const int ChangeBytes = 512;
 
-    // One with more items makes walks long: then all are counted anew.
-    private const int StretchItemsMax = 4096;
+    // The next question counts the stretches again that have doubled. With more items in them, it is no quick one.
+    private const int OvergrownItemsMax = 4096;
+
+    // A queue leaves empty stretches behind. All items are counted anew when the stretches have doubled, and have so few on average.
+    private const int AverageItemsMin = StretchItems / 8;
 
     private readonly Lock _gate = new();
     private readonly List<Change> _changes = [];
     private List<byte[]> _starts = [];
     private List<int> _counts = [];
+
+    // A stretch with more items than this is overgrown.
+    private List<int> _limits = [];
+    private long _overgrownItems;
+    private long _items;
+    private int _countedStretches;
     private byte[] _last = [];
     private bool _isCounted;
     private int _changesMax = ChangesMax;
@@ -75,12 +84,12 @@ internal sealed class ItemRanks(byte kind, ulong since)
         }
     }
 
-    /// <summary>The counts can answer for a view of this moment.</summary>
+    /// <summary>The counts can answer for a view of this moment, after a short walk at most.</summary>
     public bool IsCountedAt(ulong sequence)
     {
         lock (_gate)
         {
-            return _isCounted && !IsLost && sequence >= _forgotten;
+            return _isCounted && !IsLost && sequence >= _forgotten && _overgrownItems <= OvergrownItemsMax;
         }
     }
 
@@ -106,12 +115,62 @@ internal sealed class ItemRanks(byte kind, ulong since)
             // Items before the first start belong to the first stretch.
             counter.Starts[0] = [];
             (_starts, _counts, _last, _isCounted) = (counter.Starts, counter.Counts, counter.Last.ToArray(), true);
-            _countedAt = sequence;
+            (_limits, _items, _countedStretches, _countedAt) = (_counts.ConvertAll(LimitOf), counter.Items, _counts.Count, sequence);
             foreach (var change in _changes)
             {
                 if (change.Sequence > sequence)
                 {
                     Apply(change.Name, change.Difference);
+                }
+            }
+        }
+    }
+
+    /// <summary>The stretches that have doubled. The caller counts their items in a view of this moment, for <see cref="Split"/>.</summary>
+    /// <returns>The start of each, and that of the next one; empty for none.</returns>
+    public IReadOnlyList<(byte[] Start, byte[] End)> TakeOvergrown(ulong sequence)
+    {
+        lock (_gate)
+        {
+            if (_overgrownItems == 0 || IsLost || sequence < _forgotten)
+            {
+                return [];
+            }
+
+            _overgrownItems = 0;
+            var overgrown = new List<(byte[], byte[])>();
+            for (var stretch = 0; stretch < _counts.Count; stretch++)
+            {
+                if (_counts[stretch] > _limits[stretch])
+                {
+                    overgrown.Add((_starts[stretch], EndOf(stretch)));
+                }
+            }
+
+            return overgrown;
+        }
+    }
+
+    /// <summary>Takes the number of a view's items in one stretch, unless that stretch has other bounds by now.</summary>
+    public void Split(byte[] start, byte[] end, ItemCounter counter, ulong sequence)
+    {
+        lock (_gate)
+        {
+            var stretch = StretchOf(start);
+            if (IsLost || counter.Counts.Count == 0 || sequence < _forgotten || !end.AsSpan().SequenceEqual(EndOf(stretch)))
+            {
+                return;
+            }
+
+            (_counts[stretch], _limits[stretch]) = (counter.Counts[0], LimitOf(counter.Counts[0]));
+            _starts.InsertRange(stretch + 1, counter.Starts[1..]);
+            _counts.InsertRange(stretch + 1, counter.Counts[1..]);
+            _limits.InsertRange(stretch + 1, counter.Counts[1..].ConvertAll(LimitOf));
+            for (var i = _changes.Count - 1; i >= 0 && _changes[i].Sequence > sequence; i--)
+            {
+                if (StretchOf(_changes[i].Name) is var changed && changed >= stretch && changed < stretch + counter.Counts.Count)
+                {
+                    Count(changed, _changes[i].Difference);
                 }
             }
         }
@@ -153,7 +212,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
             {
                 if (_isCounted)
                 {
-                    _counts[StretchOf(_changes[^1].Name)] -= _changes[^1].Difference;
+                    _items -= _changes[^1].Difference;
+                    Count(StretchOf(_changes[^1].Name), -_changes[^1].Difference);
                 }
 
                 _changeBytes -= _changes[^1].Name.Length;
@@ -224,6 +284,8 @@ internal sealed class ItemRanks(byte kind, ulong since)
         }
     }
 
+    private static int LimitOf(int items) => (int)Math.Min(2L * Math.Max(items, StretchItems), int.MaxValue);
+
     private void MakeRoom()
     {
         while (_changes.Count >= _changesMax || _changeBytes > _changesMax * ChangeBytes)
@@ -242,24 +304,37 @@ internal sealed class ItemRanks(byte kind, ulong since)
     private void Apply(byte[] name, int difference)
     {
         var stretch = StretchOf(name);
+        _items += difference;
+        IsLost |= _counts.Count > (2L * _countedStretches) + ((_items + ItemsMin) / AverageItemsMin);
         if (difference > 0 && stretch == _counts.Count - 1 && _counts[stretch] >= StretchItems
             && name.AsSpan().SequenceCompareTo(_last) > 0 && TrySeparate(_last, name, out var start))
         {
             // The new item is behind all others: a queue grows there.
             _starts.Add(start);
             _counts.Add(1);
+            _limits.Add(LimitOf(1));
             _last = name;
             return;
         }
 
-        _counts[stretch] += difference;
+        Count(stretch, difference);
         if (difference > 0 && stretch == _counts.Count - 1 && name.AsSpan().SequenceCompareTo(_last) > 0)
         {
             _last = name;
         }
-
-        IsLost |= difference > 0 && _counts[stretch] > StretchItemsMax;
     }
+
+    private void Count(int stretch, int difference)
+    {
+        var excess = (_counts[stretch] += difference) - _limits[stretch];
+        var (before, after) = (excess > difference ? _counts[stretch] - difference : 0, excess > 0 ? _counts[stretch] : 0);
+        _overgrownItems = Math.Max(_overgrownItems + after - before, after);
+
+        // So many splits would take longer than a count of all items.
+        IsLost |= _overgrownItems > OvergrownItemsMax + (_items / 4);
+    }
+
+    private byte[] EndOf(int stretch) => stretch + 1 < _starts.Count ? _starts[stretch + 1] : [];
 
     private int StretchOf(ReadOnlySpan<byte> name)
     {
@@ -293,6 +368,8 @@ internal sealed class ItemCounter
 
     public List<int> Counts { get; } = [];
 
+    public long Items { get; private set; }
+
     /// <summary>The last name, after <see cref="ItemRanks.Cut"/>.</summary>
     public ReadOnlySpan<byte> Last => _last.WrittenSpan;
 
@@ -309,6 +386,7 @@ internal sealed class ItemCounter
         }
 
         Counts[^1]++;
+        Items++;
         _bytes += length;
         _last.ResetWrittenCount();
         _last.Write(name);

@@ -42,7 +42,8 @@ internal sealed class PatternTombstone(byte table, KeyMatcher matcher, in KeyRan
 /// <remarks>A twin is an item of another kind whose value and name together are the name of an item of the run. So a sorted set loses both
 /// items of each member, although those by name lie anywhere.</remarks>
 /// <param name="range">Both bounds begin with the collection's id and the kind.</param>
-internal sealed class ItemTombstone(in KeyRange range, ItemTwins twins) : RangeTombstone(Tables.Items, range)
+/// <param name="onlyValue">Items of the range with another value stay; null: none does.</param>
+internal sealed class ItemTombstone(in KeyRange range, ItemTwins twins, byte[]? onlyValue) : RangeTombstone(Tables.Items, range)
 {
     private const int KindAt = Layout.ItemPrefixBytes - 1;
 
@@ -50,14 +51,16 @@ internal sealed class ItemTombstone(in KeyRange range, ItemTwins twins) : RangeT
 
     public ItemTwins Twins => twins;
 
-    public override bool IsSolidAt(ReadOnlySpan<byte> key) => key[KindAt] != twins.Kind;
+    public override bool IsSolidAt(ReadOnlySpan<byte> key) => key[KindAt] != twins.Kind && onlyValue is null;
 
     public override bool Matches(byte keyTable, ReadOnlySpan<byte> key) =>
         keyTable == Tables.Items && Layout.ReadId(key) == CollectionId
         && (key[KindAt] == twins.Kind || (key.SequenceCompareTo(Range.Start) >= 0 && key.SequenceCompareTo(Range.End) < 0));
 
     public override bool Deletes(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored) =>
-        key[KindAt] != twins.Kind || (CompareTwin(key, stored, Range.Start) >= 0 && CompareTwin(key, stored, Range.End) < 0);
+        key[KindAt] != twins.Kind
+            ? onlyValue is null || stored.SequenceEqual(onlyValue)
+            : CompareTwin(key, stored, Range.Start) >= 0 && CompareTwin(key, stored, Range.End) < 0;
 
     /// <summary>The name of the twin of an item in the range.</summary>
     public byte[] TwinOf(ReadOnlySpan<byte> key) => [.. key[..KindAt], twins.Kind, .. key[(Layout.ItemPrefixBytes + twins.ValueBytes)..]];

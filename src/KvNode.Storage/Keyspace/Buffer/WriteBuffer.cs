@@ -60,8 +60,10 @@ internal sealed unsafe class WriteBuffer
     // Items that a write may have added; some more than once.
     private readonly KeyLog _addedItems;
     private readonly Queue<nint> _listsToSweep = [];
-    private long _earliestExpiry = long.MaxValue;
     private long _stepsLost;
+
+    // A bit for each table of which it has user keys.
+    private ulong _keyTables;
     private RangeTombstone[] _ranges = [];
     private RangeTombstone[] _itemRanges = [];
     private BufferTable _table;
@@ -99,6 +101,7 @@ internal sealed unsafe class WriteBuffer
         _addedItems = new KeyLog(_arena);
         LiveKeys = new LiveKeys(_changes, isOfExpiring: false);
         LiveExpiringKeys = new LiveKeys(_changes, isOfExpiring: true);
+        Expiries = new ExpiryLog(_arena);
         DeadKeys = new DeadStretches(_changes);
         DeadItems = new DeadStretches(_addedItems);
         _table = new BufferTable(_memory, InitialSlots);
@@ -115,8 +118,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The last entry that the layers below hold.</summary>
     public ulong AfterIndex { get; }
 
-    /// <summary>The earliest moment at which a value in this buffer expires, or expired.</summary>
-    public long EarliestExpiry => Volatile.Read(ref _earliestExpiry);
+    public ExpiryLog Expiries { get; }
 
     /// <summary>The expiring keys of this buffer, as the disk's index of expiry names them; null: not listed. Writer only.</summary>
     public SortedSet<byte[]>? Expiring { get; set; }
@@ -154,7 +156,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The same for items.</summary>
     public RangeTombstone[] ItemRanges => Volatile.Read(ref _itemRanges);
 
-    /// <summary>Walks over deleted items have taken more time than the flush that removes these, or range tombstones slow the lookups.</summary>
+    /// <summary>Walks over deleted records have taken more time than the flush that removes these, or range tombstones slow the lookups.</summary>
     public bool IsWornOut => Ranges.Length + ItemRanges.Length >= RangesUntilFlush
         || (Volatile.Read(ref _stepsLost) is > StepsLostMin and var lost && lost > StepsLostMin + StepsLostPerByte * Bytes);
 
@@ -173,8 +175,11 @@ internal sealed unsafe class WriteBuffer
         }
     }
 
-    /// <summary>Counts deleted items that a walk has passed one by one. Any thread.</summary>
+    /// <summary>Counts deleted and expired records that a walk has passed one by one. Any thread.</summary>
     public void NoteLostSteps(long steps) => Interlocked.Add(ref _stepsLost, steps);
+
+    /// <inheritdoc cref="BufferOrder.NoteLostSteps"/>
+    public void NoteLostKeySteps(long steps) => _order.NoteLostSteps(steps);
 
     /// <summary>Stores a value given in two pieces. Writer only; sequence numbers never go back.</summary>
     /// <remarks>Does not look at the version before: that would be one more cache miss for each write.</remarks>
@@ -307,6 +312,11 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The noted keys of a table from a position on, in key order. They live as long as the reference.</summary>
     public nint[] CopyChanges(int from, byte table)
     {
+        if ((Volatile.Read(ref _keyTables) & (1UL << table)) == 0)
+        {
+            return [];
+        }
+
         var keys = new nint[_changes.Count - from];
         _changes.CopyTo(keys, from);
         var count = 0;
@@ -323,7 +333,7 @@ internal sealed unsafe class WriteBuffer
         return keys;
     }
 
-    /// <summary>The bytes of a key from <see cref="CopyChanges"/>.</summary>
+    /// <summary>The bytes of a key from <see cref="CopyChanges"/> or <see cref="Expiries"/>.</summary>
     public static ReadOnlySpan<byte> KeyAt(nint key) => BufferKey.Bytes((BufferKey*)key);
 
     /// <summary>The user key at a position below <see cref="Keys"/>; false if it is of another table. Any thread.</summary>
@@ -384,12 +394,15 @@ internal sealed unsafe class WriteBuffer
     {
         value = default;
         var found = Volatile.Read(ref _table).Find(table, key, hash, out _);
-        if (found == null)
-        {
-            return BufferLookup.Missing;
-        }
+        return found == null ? BufferLookup.Missing : TryGetAt((nint)found, sequence, out value);
+    }
 
-        var version = BufferKey.VisibleAt(found, sequence);
+    /// <summary>The same for a key as <see cref="KeyAt"/> takes it.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static BufferLookup TryGetAt(nint key, ulong sequence, out ReadOnlySpan<byte> value)
+    {
+        value = default;
+        var version = BufferKey.VisibleAt((BufferKey*)key, sequence);
         if (version == null)
         {
             return BufferLookup.Missing;
@@ -538,9 +551,9 @@ internal sealed unsafe class WriteBuffer
 
     private void NoteChange(long expireAtMs, bool hasItemTimes)
     {
-        if (expireAtMs != 0 && expireAtMs < _earliestExpiry)
+        if (expireAtMs != 0)
         {
-            Volatile.Write(ref _earliestExpiry, expireAtMs);
+            Expiries.Add(expireAtMs, _pendingKey);
         }
 
         // A range tombstone may have deleted the lasting value.
@@ -588,6 +601,7 @@ internal sealed unsafe class WriteBuffer
         Insert(_pendingSlot, _pendingHash, key);
         if (key->Table != Tables.Items)
         {
+            _keyTables |= 1UL << key->Table;
             _order.Add(key);
         }
         else

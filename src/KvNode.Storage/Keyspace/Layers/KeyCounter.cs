@@ -2,7 +2,7 @@ namespace KvNode.Storage;
 
 /// <summary>Counts the keys of tables. No write knows whether its key is new, so this finds out when somebody asks.</summary>
 /// <remarks>A count is remembered. The next one looks only at keys that have come, gone or expired since, as the write
-/// buffers have noted them. Without a count to begin with it starts from what the disk holds. Any thread.</remarks>
+/// buffers and the disk's index of expiry name them. Without a count to begin with it starts from what the disk holds. Any thread.</remarks>
 /// <param name="isOfTimed">It counts as <see cref="TimedIndex.CountOf(in KeyInfo)"/> does.</param>
 internal sealed class KeyCounter(bool isOfTimed)
 {
@@ -30,14 +30,15 @@ internal sealed class KeyCounter(bool isOfTimed)
         {
             var oldest = flushing ?? layers.Top;
             var onDisk = isOfTimed ? TimedIndex.ReadCounts(layers.Disk, table) : layers.Disk.CountKeys(table);
-            var mayBeDue = (isOfTimed ? onDisk.Keys : onDisk.Expiring) > 0;
-            known = new Known(oldest, 0, oldest.FirstSequence, clockMs, mayBeDue ? onDisk - CountDue(layers.Disk, table, clockMs) : onDisk);
+            known = new Known(oldest, 0, oldest.FirstSequence, ClockMs: 0, onDisk);
         }
 
-        var count = known.Count - CountInRanges(layers, known.Sequence, table, clockMs) + (ReferenceEquals(known.Buffer, layers.Top)
-            ? CountChanges(layers, layers.Top, known.Changes, known.Sequence, table, clockMs)
+        // The count goes to the view's time first, and then to its sequence number.
+        var count = MoveClock(known, layers, flushing, table, clockMs) - CountInRanges(layers, known.Sequence, table, clockMs);
+        count += ReferenceEquals(known.Buffer, layers.Top)
+            ? CountChanges(layers, layers.Top, known.Sequence > layers.Sequence ? layers.Changes : known.Changes, known.Sequence, table, clockMs)
             : CountChanges(layers, known.Buffer, known.Changes, known.Sequence, table, clockMs) +
-                CountChanges(layers, layers.Top, 0, known.Sequence, table, clockMs));
+                CountChanges(layers, layers.Top, 0, known.Sequence, table, clockMs);
         if (!layers.IsPublished)
         {
             _ofWriter[table] = new Known(layers.Top, layers.Top.Changes, layers.Sequence, clockMs, count);
@@ -46,7 +47,7 @@ internal sealed class KeyCounter(bool isOfTimed)
 
         lock (_gate)
         {
-            if (!ReferenceEquals(_known[table].Buffer, layers.Top) || _known[table].Sequence < layers.Sequence)
+            if (!ReferenceEquals(_known[table].Buffer, layers.Top) || (_known[table].Sequence, _known[table].ClockMs).CompareTo((layers.Sequence, clockMs)) < 0)
             {
                 _known[table] = new Known(layers.Top, layers.Changes, layers.Sequence, clockMs, count);
             }
@@ -74,24 +75,65 @@ internal sealed class KeyCounter(bool isOfTimed)
         }
     }
 
-    /// <summary>The count is of a moment in these layers, before this one, and no key has expired since.</summary>
+    /// <summary>These layers show the moment of the count. It may be later than their own, because another thread was faster.</summary>
     private static bool Fits(in Known known, LayerStack layers, WriteBuffer? flushing, long clockMs)
     {
-        if (known.Buffer is null || known.Sequence > layers.Sequence || known.ClockMs > clockMs ||
-            !(ReferenceEquals(known.Buffer, layers.Top) || ReferenceEquals(known.Buffer, flushing)))
+        var isShown = known.Sequence <= layers.Sequence
+            ? known.Buffer is not null && (ReferenceEquals(known.Buffer, layers.Top) || ReferenceEquals(known.Buffer, flushing))
+            : ReferenceEquals(known.Buffer, layers.Top) && !(layers.Top.Ranges is [.., var last] && last.Sequence > layers.Sequence);
+
+        // A flush removes the keys that are due by its clock, and then no index names them.
+        return isShown && (known.ClockMs == clockMs || layers.Disk.State.ClockMs <= Math.Min(known.ClockMs, clockMs));
+    }
+
+    private static bool HasWritten(WriteBuffer? buffer, byte table, ReadOnlySpan<byte> key, ulong sequence) =>
+        buffer is not null && sequence > buffer.FirstSequence && buffer.LastWrite(sequence, table, key, KeyHash.Of(table, key)) != 0;
+
+    /// <summary>The count of the same writes at another time.</summary>
+    private KeyCounts MoveClock(in Known known, LayerStack layers, WriteBuffer? flushing, byte table, long clockMs) =>
+        clockMs < known.ClockMs ? known.Count + CountExpired(layers, flushing, table, known.Sequence, clockMs, known.ClockMs)
+        : clockMs == known.ClockMs || (isOfTimed ? known.Count.Keys : known.Count.Expiring) == 0 ? known.Count
+        : known.Count - CountExpired(layers, flushing, table, known.Sequence, known.ClockMs, clockMs);
+
+    /// <summary>The keys of a sequence number that expire after one time and up to another. Each counts in the newest layer that has it.</summary>
+    private KeyCounts CountExpired(LayerStack layers, WriteBuffer? flushing, byte table, ulong sequence, long afterMs, long upToMs)
+    {
+        var count = CountInBuffer(layers.Top, newer: null) + CountInBuffer(flushing, newer: layers.Top);
+        var ranges = layers.RangesBetween((flushing ?? layers.Top).FirstSequence, sequence);
+        using var index = layers.Disk.OpenCursor(Tables.Expiry);
+        for (var more = index.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], afterMs + 1, 0, default));
+            more && ExpiryKey.ExpireAt(index.Key) <= upToMs;
+            more = index.MoveNext(), layers.Steps++)
         {
-            return false;
+            var key = ExpiryKey.UserKey(index.Key);
+            if (ExpiryKey.Table(index.Key) == table && !HasWritten(layers.Top, table, key, sequence) && !HasWritten(flushing, table, key, sequence))
+            {
+                // The index is exact, so most keys need no page of their table.
+                count += isOfTimed || ranges.Matches(table, key) ? CountOne(layers, table, key, sequence, afterMs, upToMs) : new KeyCounts(1, 1);
+            }
         }
 
-        if (known.ClockMs == clockMs)
-        {
-            return true;
-        }
+        return count;
 
-        using var expiring = layers.Disk.OpenCursor(Tables.Expiry);
-        return layers.Top.EarliestExpiry > clockMs && (layers.Flushing?.EarliestExpiry ?? long.MaxValue) > clockMs &&
-            (!expiring.SeekAtOrAfter(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes], known.ClockMs + 1, 0, default)) ||
-                ExpiryKey.ExpireAt(expiring.Key) > clockMs);
+        KeyCounts CountInBuffer(WriteBuffer? buffer, WriteBuffer? newer)
+        {
+            var inBuffer = default(KeyCounts);
+            if (buffer is null || sequence <= buffer.FirstSequence)
+            {
+                return inBuffer;
+            }
+
+            foreach (var found in buffer.Expiries.Find(table, afterMs, upToMs))
+            {
+                var key = WriteBuffer.KeyAt(found);
+                if (HasWritten(buffer, table, key, sequence) && !HasWritten(newer, table, key, sequence))
+                {
+                    inBuffer += CountOne(layers, table, key, sequence, afterMs, upToMs);
+                }
+            }
+
+            return inBuffer;
+        }
     }
 
     /// <summary>By how much the keys that a buffer noted from a position on have changed the count.</summary>
@@ -99,6 +141,7 @@ internal sealed class KeyCounter(bool isOfTimed)
     {
         var keys = buffer.CopyChanges(from, table);
         var ranges = layers.RangesBetween(since, layers.Sequence);
+        var hasRanges = layers.RangesBetween(0, layers.Sequence).Count > 0;
         var change = default(KeyCounts);
         for (var i = 0; i < keys.Length; i++)
         {
@@ -114,11 +157,25 @@ internal sealed class KeyCounter(bool isOfTimed)
                 continue;
             }
 
-            change += CountOne(layers, table, key, layers.Sequence, clockMs)
-                - (ranges.Matches(table, key) ? default : CountOne(layers, table, key, since, clockMs));
+            change += CountAt(keys[i], layers.Sequence) - (ranges.Matches(table, key) ? default : CountAt(keys[i], since));
         }
 
         return change;
+
+        // The buffer's own record spares a search in its hash table, which is a cache miss.
+        KeyCounts CountAt(nint record, ulong sequence)
+        {
+            var key = WriteBuffer.KeyAt(record);
+            var found = WriteBuffer.TryGetAt(record, sequence, out var stored);
+            if (hasRanges || (found == BufferLookup.Missing && buffer != (layers.Flushing ?? layers.Top)))
+            {
+                return CountOne(layers, table, key, sequence, clockMs);
+            }
+
+            layers.Steps++;
+            var isStored = found == BufferLookup.Missing ? layers.Disk.TryGetStored(table, key, KeyHash.Of(table, key), out stored) : found == BufferLookup.Value;
+            return isStored && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
+        }
     }
 
     /// <summary>The keys of an earlier moment that later range tombstones match. If one of them exists now, a buffer has noted it.</summary>
@@ -156,22 +213,13 @@ internal sealed class KeyCounter(bool isOfTimed)
 
     private KeyCounts CountOf(ReadOnlySpan<byte> stored) => isOfTimed ? TimedIndex.CountOf(stored) : KeyCounts.Of(stored);
 
-    private KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs) =>
-        layers.TryGetKey(table, key, sequence, out var stored) && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
-
-    private KeyCounts CountDue(DiskReader disk, byte table, long clockMs)
+    /// <summary>Counts a key if it exists at one time, and no longer at another.</summary>
+    /// <param name="goneByMs">Null: it may never expire.</param>
+    private KeyCounts CountOne(LayerStack layers, byte table, ReadOnlySpan<byte> key, ulong sequence, long clockMs, long? goneByMs = null)
     {
-        using var expiring = disk.OpenCursor(Tables.Expiry);
-        var due = default(KeyCounts);
-        for (var more = expiring.SeekFirst(); more && ExpiryKey.ExpireAt(expiring.Key) <= clockMs; more = expiring.MoveNext())
-        {
-            var key = ExpiryKey.UserKey(expiring.Key);
-            due += ExpiryKey.Table(expiring.Key) != table ? default
-                : !isOfTimed ? new KeyCounts(1, 1)
-                : disk.TryGetStored(table, key, KeyHash.Of(table, key), out var stored) ? CountOf(stored) : default;
-        }
-
-        return due;
+        layers.Steps++;
+        return layers.TryGetKey(table, key, sequence, out var stored) && !ValueHead.IsDue(stored, clockMs) && (goneByMs is not { } endMs || ValueHead.IsDue(stored, endMs))
+            ? CountOf(stored) : default;
     }
 
     /// <param name="Buffer">The newest buffer at that moment.</param>

@@ -8,6 +8,9 @@ namespace KvNode.Storage;
 internal sealed class MergedCursor(
     LayerStack layers, BufferCursor? top, BufferCursor? flushing, DiskCursor? disk, in KeyRange range, in DeadRun dead) : IDisposable
 {
+    // A jump over user keys seeks in each run of the buffers, and takes as long as so many steps.
+    private const int StepsOfJump = 24;
+
     // Each may be null: the layer has nothing to show.
     private readonly BufferCursor? _top = top;
     private readonly BufferCursor? _flushing = flushing;
@@ -26,6 +29,9 @@ internal sealed class MergedCursor(
     private bool _begun;
     private Layer _current;
     private DeadRun _dead = dead;
+
+    // Deleted and expired records that it has passed one by one.
+    private long _stepsLost;
 
     // The range tombstone that deletes the current record.
     private RangeTombstone? _deletedBy;
@@ -92,6 +98,7 @@ internal sealed class MergedCursor(
     {
         if (_dead.IsOpen)
         {
+            _stepsLost++;
             JumpOverDead();
         }
 
@@ -121,6 +128,17 @@ internal sealed class MergedCursor(
 
     public void Dispose()
     {
+        if (_stepsLost >= DeadRun.StepsMin)
+        {
+            layers.Top.NoteLostSteps(_stepsLost);
+            if (_top is RunCursor)
+            {
+                layers.Top.NoteLostKeySteps(_stepsLost);
+                layers.Flushing?.NoteLostKeySteps(_stepsLost);
+            }
+        }
+
+        _stepsLost = 0;
         _dead.Close();
         _disk?.Dispose();
     }
@@ -159,6 +177,7 @@ internal sealed class MergedCursor(
         _deletedBy = null;
         if (_dead.TryJump(KeyOf(_current), out var target))
         {
+            _stepsLost += _top is RunCursor ? StepsOfJump : 0;
             JumpTo(target);
         }
         else if (deletedBy is not null && deletedBy.IsSolidAt(KeyOf(_current))

@@ -108,9 +108,11 @@ internal sealed class DueKeys
         }
     }
 
+    public bool HasPending(WriteView view) => _hasBegun && view.ClockMs >= _nextMs;
+
     public bool IsPending(WriteView view, ReadOnlySpan<byte> key)
     {
-        if (!_hasBegun || view.ClockMs < _nextMs || !view.Layers.TryGetKey(view.Table, key, out var stored) || !ValueHead.IsDue(stored, view.ClockMs))
+        if (!HasPending(view) || !view.Layers.TryGetKey(view.Table, key, out var stored) || !ValueHead.IsDue(stored, view.ClockMs))
         {
             return false;
         }

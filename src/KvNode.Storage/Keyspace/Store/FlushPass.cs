@@ -314,6 +314,11 @@ internal sealed class FlushPass
             using var items = _writer.Before.OpenCursor(Tables.Items);
             for (var more = items.SeekAtOrAfter(range.Range.Start); more && items.Key.SequenceCompareTo(range.Range.End) < 0; more = items.MoveNext(), done++)
             {
+                if (!range.Deletes(items.Key, items.StoredHead))
+                {
+                    continue;
+                }
+
                 doomed.Add(Tables.Items, items.Key);
                 if (range.Twins.Kind != 0)
                 {

@@ -263,7 +263,8 @@ public ref struct Collection
 
     /// <summary>Until the result is disposed, the caller deletes neighbors of a kind, in one direction and without a gap, each before its twin.
     /// It stores no item meanwhile, and looks at none that it has deleted. Any number of them then takes the same memory.</summary>
-    public readonly ItemRun BeginRun(byte kind, ItemTwins twins = default) => Writer().Removal.BeginRun(kind, twins);
+    /// <param name="onlyValue">The run leaves out the items that have another value than this short one, and no others.</param>
+    public readonly ItemRun BeginRun(byte kind, ItemTwins twins = default, byte[]? onlyValue = null) => Writer().Removal.BeginRun(kind, twins, onlyValue);
 
     /// <summary>Makes an empty collection where there is none.</summary>
     public void Create()
@@ -322,7 +323,8 @@ public ref struct Collection
 
     /// <summary>The order of the items of a kind, to ask for ranks.</summary>
     /// <param name="count">Items of this kind.</param>
-    public readonly ItemOrder OrderOf(byte kind, long count) => new(_view, _id, LastingItems(), kind, count) { HasDueMembers = kind == Member && HasDueMembers };
+    public readonly ItemOrder OrderOf(byte kind, long count) =>
+        new(_view, _id, LastingItems(), kind, count) { DueMembers = kind == Member && HasDueMembers ? Times.Members - count : 0 };
 
     /// <summary>Writes the head if anything changed.</summary>
     public void Save()

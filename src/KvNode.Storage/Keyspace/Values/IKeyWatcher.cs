@@ -6,6 +6,9 @@ public interface IKeyWatcher
     /// <summary>The key gets another value, or goes. The view still shows it as it was.</summary>
     void Changing(int database, ReadOnlySpan<byte> key);
 
+    /// <summary>The same for one of the many keys that go by a pattern. The key exists, and the command does nothing else to it.</summary>
+    void Removing(int database, ReadOnlySpan<byte> key) => Changing(database, key);
+
     /// <summary>All keys of the database go.</summary>
     void Clearing(int database);
 

@@ -119,11 +119,6 @@ public sealed class ItemCursor : IDisposable
 
     public void Dispose()
     {
-        if (_stepsLost >= DeadRun.StepsMin)
-        {
-            _layers!.Top.NoteLostSteps(_stepsLost);
-        }
-
         _stepsLost = 0;
         _records?.Dispose();
         _due?.Times.Dispose();

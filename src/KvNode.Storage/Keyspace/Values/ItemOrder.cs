@@ -35,12 +35,29 @@ public readonly struct ItemOrder
 
     /// <summary>About how many items such a walk passes, and how many have to be counted before, as in <see cref="TakeUncounted"/>.</summary>
     public (long Passed, long Uncounted) EstimateVisit(long stops) =>
-        stops == 0 ? default : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
+        stops == 0 ? default
+        : WithDueMembers(stops) is { } stored ? stored.EstimateVisit(stops + (stops * stored.Count / _count))
+        : HasDueMembers ? (2 * (_count + DueMembers), 0)
+        : Jumps(stops) ? (stops * FewItems / 2, PayForCounting()) : (stops == 1 ? _count / 2 : _count, 0);
 
-    /// <summary>The ranks leave due members out, so the counts of stretches are of no use. Only <see cref="Visit"/> may be asked.</summary>
-    internal bool HasDueMembers { get; init; }
+    /// <summary>The order of all stored members, if this one leaves due members out and so few draws are quicker there. A draw is then repeated
+    /// until it finds a member that <see cref="IsLiveAt"/>.</summary>
+    public ItemOrder? WithDueMembers(long draws) => HasDueMembers && draws < _count / FewItems ? new(_view, _id, _inline, _kind, _count + DueMembers) : null;
+
+    /// <summary>The stored member of a rank is not due.</summary>
+    public bool IsLiveAt(long rank)
+    {
+        using var member = Visit(1);
+        member.MoveTo(rank);
+        return !Collection.TryGet(_view, _id, _inline, ItemTimes.ByMember, member.Name, out var time) || ItemTimes.ReadNumber(time) > _view.ClockMs;
+    }
+
+    /// <summary>The ranks leave so many due members out, so the counts of stretches are of no use. Only <see cref="Visit"/> may be asked.</summary>
+    internal long DueMembers { get; init; }
 
     internal WorkMeter Meter => _view.Meter;
+
+    private bool HasDueMembers => DueMembers > 0;
 
     private LayerStack Layers => _view.Layers;
 
@@ -228,17 +245,29 @@ public readonly struct ItemOrder
         var ranks = Layers.Top.Notes.Ranked.Watch(_id, _kind, Layers.IsPublished ? null : Layers.Sequence);
         if (ranks.CanCountAt(Layers.Sequence))
         {
-            var counter = new ItemCounter();
-            using var items = ScanRecords([], [], descending: false);
-            while (items.MoveNext())
-            {
-                counter.Add(items.Key);
-            }
+            ranks.Take(CountStretches([], []), Layers.Sequence);
+        }
 
-            ranks.Take(counter, Layers.Sequence);
+        var overgrown = ranks.TakeOvergrown(Layers.Sequence);
+        for (var i = 0; i < overgrown.Count; i++)
+        {
+            var (start, end) = overgrown[i];
+            ranks.Split(start, end, CountStretches(start, end), Layers.Sequence);
         }
 
         return ranks;
+    }
+
+    private ItemCounter CountStretches(byte[] start, byte[] end)
+    {
+        var counter = new ItemCounter();
+        using var items = ScanRecords(start, end, descending: false);
+        while (items.MoveNext())
+        {
+            counter.Add(items.Key);
+        }
+
+        return counter;
     }
 
     private ItemCursor Scan(byte[] start, byte[] end, bool descending) =>

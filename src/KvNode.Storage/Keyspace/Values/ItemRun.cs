@@ -5,35 +5,30 @@ namespace KvNode.Storage;
 /// <summary>See <see cref="Collection.BeginRun"/>.</summary>
 public readonly ref struct ItemRun
 {
-    private readonly ItemRemoval _removal;
+    private readonly ItemRemoval? _removal;
 
     internal ItemRun(ItemRemoval removal) => _removal = removal;
 
-    public void Dispose() => _removal.EndRun();
+    public void Dispose() => _removal?.EndRun();
 }
 
 /// <summary>Deletes items in records. The first ones of a run get a tombstone each, and one <see cref="ItemTombstone"/> stands for the rest.</summary>
 /// <remarks>Nodes may draw that line at different items. Watchers, ranks and the meter do not show it.</remarks>
 internal sealed class ItemRemoval(LayerStack layers)
 {
-    // The names of the first and the last item that have no tombstone of their own.
-    private byte[] _first = [];
-    private ArrayBufferWriter<byte>? _last;
-    private long _ranged;
-
-    // 0: there is no run.
-    private byte _kind;
-    private ItemTwins _twins;
-    private long _singlesLeft;
+    // The open runs, the innermost last. Each is of another kind.
+    private readonly Run[] _runs = [new(), new()];
+    private int _open;
 
     /// <summary>So many items of a run go one by one, and as many more for each range tombstone that the buffer has. So it is full before it has
     /// many. Only tests change it.</summary>
     public int SinglesMin { get; set; } = 16 * 1024;
 
-    public ItemRun BeginRun(byte kind, ItemTwins twins)
+    public ItemRun BeginRun(byte kind, ItemTwins twins, byte[]? onlyValue)
     {
-        Invariant.Check(_kind == 0, "one run of items is deleted at a time");
-        (_kind, _twins, _singlesLeft) = (kind, twins, (long)SinglesMin * (1 + layers.Top.ItemRanges.Length));
+        Invariant.Check(_open == 0 || (_open == 1 && _runs[0].Kind != kind), "two runs of items at most are deleted at a time, of different kinds");
+        var run = _runs[_open++];
+        (run.Kind, run.Twins, run.OnlyValue, run.SinglesLeft) = (kind, twins, onlyValue, (long)SinglesMin * (1 + layers.Top.ItemRanges.Length));
         return new ItemRun(this);
     }
 
@@ -41,33 +36,68 @@ internal sealed class ItemRemoval(LayerStack layers)
     public void Delete(ulong id, byte kind, ReadOnlySpan<byte> name)
     {
         layers.Top.Notes.NoteDeleted(++layers.Sequence, id, name);
-        if (kind == _kind && --_singlesLeft < 0)
+        foreach (var run in _runs.AsSpan(0, _open))
         {
-            _first = _ranged++ == 0 ? name.ToArray() : _first;
-            (_last ??= new()).ResetWrittenCount();
-            _last.Write(name);
+            if (run.TryTake(kind, name))
+            {
+                return;
+            }
         }
-        else if (_ranged == 0 || kind != _twins.Kind)
-        {
-            layers.Top.DeleteItem(layers.Sequence, name);
-        }
+
+        layers.Top.DeleteItem(layers.Sequence, name);
     }
 
     public void EndRun()
     {
-        _kind = 0;
-        if (_ranged == 0)
+        var run = _runs[--_open];
+        if (run.HasTaken)
         {
-            return;
+            layers.DeleteRange(run.End(++layers.Sequence));
+        }
+    }
+
+    private sealed class Run
+    {
+        // The names of the first and the last item that have no tombstone of their own.
+        private byte[] _first = [];
+        private ArrayBufferWriter<byte>? _last;
+        private long _taken;
+
+        public byte Kind { get; set; }
+
+        public ItemTwins Twins { get; set; }
+
+        public byte[]? OnlyValue { get; set; }
+
+        public long SinglesLeft { get; set; }
+
+        public bool HasTaken => _taken > 0;
+
+        /// <returns>True when the run's tombstone will delete the item.</returns>
+        public bool TryTake(byte kind, ReadOnlySpan<byte> name)
+        {
+            if (kind != Kind || --SinglesLeft >= 0)
+            {
+                return HasTaken && kind == Twins.Kind;
+            }
+
+            _first = _taken++ == 0 ? name.ToArray() : _first;
+            (_last ??= new()).ResetWrittenCount();
+            _last.Write(name);
+            return true;
         }
 
-        var last = _last!.WrittenSpan;
-        var isAscending = last.SequenceCompareTo(_first) >= 0;
+        public ItemTombstone End(ulong sequence)
+        {
+            var last = _last!.WrittenSpan;
+            var isAscending = last.SequenceCompareTo(_first) >= 0;
 
-        // A zero byte behind a name is the next name there can be.
-        byte[] end = [.. isAscending ? last : _first, 0];
-        var range = new KeyRange { Start = isAscending ? _first : last, End = end, HasEnd = true };
-        layers.DeleteRange(new ItemTombstone(range, _twins) { Sequence = ++layers.Sequence, Keys = _ranged });
-        (_first, _last, _ranged) = ([], null, 0);
+            // A zero byte behind a name is the next name there can be.
+            byte[] end = [.. isAscending ? last : _first, 0];
+            var range = new KeyRange { Start = isAscending ? _first : last, End = end, HasEnd = true };
+            var tombstone = new ItemTombstone(range, Twins, OnlyValue) { Sequence = sequence, Keys = _taken };
+            (_first, _last, _taken) = ([], null, 0);
+            return tombstone;
+        }
     }
 }

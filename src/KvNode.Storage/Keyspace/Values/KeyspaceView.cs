@@ -353,7 +353,7 @@ public abstract class KeyspaceView
     /// past, this is the next millisecond.</summary>
     private protected long FindNextExpiryMs()
     {
-        var inBuffers = Math.Min(Layers.Top.EarliestExpiry, Layers.Flushing?.EarliestExpiry ?? long.MaxValue);
+        var inBuffers = Math.Min(Layers.Top.Expiries.EarliestMs, Layers.Flushing?.Expiries.EarliestMs ?? long.MaxValue);
         if (Notes.HoldsItemTimes)
         {
             // The index too knows only the earliest time of each key.

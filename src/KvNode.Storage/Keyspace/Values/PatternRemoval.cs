@@ -60,7 +60,7 @@ public static class PatternRemoval
                     continue;
                 }
 
-                view.KeyWatcher?.Changing(database, key);
+                view.KeyWatcher?.Removing(database, key);
                 view.Watcher?.Remove(database, key);
                 view.WrittenKeys?.NoteLoss(database, key);
                 if (ranged > 0 || (singles >= singlesMax && singles * PassedPerMatchMax >= passed))

@@ -90,6 +90,9 @@ public sealed partial class WriteView : KeyspaceView
     /// <param name="most">So many at most; the next call finds the rest.</param>
     public void TakeExpired(List<ExpiredKey> expired, int most) => _notes.DueKeys.Take(this, expired, most);
 
+    /// <summary>False: no key <see cref="IsExpiryPending"/>.</summary>
+    public bool HasPendingExpiry => _notes.DueKeys.HasPending(this);
+
     /// <summary>The key has expired, and <see cref="TakeExpired"/> has not found it yet.</summary>
     public bool IsExpiryPending(ReadOnlySpan<byte> key) => _notes.DueKeys.IsPending(this, key);
 
