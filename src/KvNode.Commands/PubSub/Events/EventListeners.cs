@@ -2,7 +2,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.PubSub.Events;
 
-/// <summary>Which classes of keyspace events this node's subscribers may hear. Commands prepare no other events.</summary>
+/// <summary>The classes of keyspace events that this node's subscribers may hear. Commands prepare no other events.</summary>
 /// <remarks>It tells apart only the events that no client's command raises. The others have many names, and some names have several classes.</remarks>
 internal sealed class EventListeners
 {
@@ -14,7 +14,7 @@ internal sealed class EventListeners
     private volatile int _ofEvicted;
     private volatile int _ofOtherEvents;
 
-    /// <summary>Those of the cluster's classes that somebody may hear. Any thread.</summary>
+    /// <summary>The classes among the cluster's that somebody may hear. Any thread.</summary>
     public KeyEventKinds Hear(KeyEventKinds kinds)
     {
         var (isByKey, isByEvent) = ((kinds & KeyEventKinds.ByKey) != KeyEventKinds.None, (kinds & KeyEventKinds.ByEvent) != KeyEventKinds.None);
