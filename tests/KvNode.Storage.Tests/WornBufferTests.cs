@@ -49,6 +49,48 @@ public sealed class WornBufferTests : IDisposable
         Assert.True(SpinWait.SpinUntil(() => Steps() == (Members / Apart) + 2, TimeSpan.FromMinutes(1)), $"{Steps()} steps");
     }
 
+    /// <summary>No flush can help the walks of one script. Later keys are found beside the one run, and then in the runs again.</summary>
+    [Fact]
+    public void WalksThatLoseTimeOnDeletedKeysSortThemIntoOneRun()
+    {
+        const int Keys = 12_000;
+        using var batch = new TestBatch(_store, ++_index);
+        var (view, live) = (batch.View, new SortedSet<string>(StringComparer.Ordinal));
+        Write(0, Keys, Apart);
+        Assert.InRange(WalkKeys(), 5, 30);
+        _ = WalkKeys();
+        Assert.Equal(1, WalkKeys());
+        Write(Keys, 1000, apart: 1);
+        Assert.Equal(1, WalkKeys());
+        Write(Keys + 1000, 4000, apart: 1);
+        Assert.InRange(WalkKeys(), 5, 30);
+
+        void Write(int first, int count, int apart)
+        {
+            for (var i = first; i < first + count; i++)
+            {
+                var key = $"{i * 7919 % 20_011:d5}";
+                view.SetString(Encoding.ASCII.GetBytes(key), "v"u8);
+                Assert.True(i % apart == 0 ? live.Add(key) : view.Remove(Encoding.ASCII.GetBytes(key)));
+            }
+        }
+
+        int WalkKeys()
+        {
+            var found = new List<string>();
+            using (var keys = view.Scan())
+            {
+                while (keys.MoveNext())
+                {
+                    found.Add(Encoding.ASCII.GetString(keys.Key));
+                }
+            }
+
+            Assert.Equal(live, found);
+            return view.Layers.Top.Runs;
+        }
+    }
+
     private void Change(IEnumerable<int> added, IEnumerable<int> removed)
     {
         using var batch = new TestBatch(_store, ++_index);

@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
+using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -18,7 +19,8 @@ internal readonly record struct CountedCost(long Work, long Steps, long Bytes)
 
 /// <summary>So many keys, and a value of each type with so many members. Keys that end in 3 have three at any size.</summary>
 /// <remarks>After churn it holds the same. A quarter as many keys and members were written to disk, around those that stay, and then deleted.
-/// It is also a cache then: another database has as many keys in the write buffer, of which one expires before each run.</remarks>
+/// It is also a cache then: another database has as many keys in the write buffer, of which one expires before each run. And somebody
+/// listens to all events.</remarks>
 internal sealed class SizedKeyspace : IDisposable
 {
     private const int Runs = 3;
@@ -52,6 +54,8 @@ internal sealed class SizedKeyspace : IDisposable
         _store.Store.Checkpoint();
         RemoveChurn(churn, '!', firstId: 1, "LPOP");
         RemoveChurn(churn, '~', firstId: 2 * FirstId, "RPOP");
+        _channels.Events.Kinds = isChurned ? KeyEventText.Parse("KEAn")!.Value : KeyEventKinds.None;
+        _channels.Events.Listeners.Count(new Topic(TopicKind.Pattern, [(byte)'*']), 1);
         _store.Write(db =>
         {
             db.Database = StoreLimits.Databases - 1;
@@ -172,8 +176,9 @@ internal sealed class SizedKeyspace : IDisposable
         {
             var mark = db.Mark();
             (db.UsesSecondLevelForms, db.IsWriting) = (true, true);
+            _state.Indexes.Watch(db, _channels.Events);
             cost = Count(CommandReader.Parse(raw), db);
-            db.IsWriting = false;
+            (db.IsWriting, db.KeyWatcher) = (false, null);
             db.UndoTo(mark);
         });
         return cost;
@@ -188,7 +193,7 @@ internal sealed class SizedKeyspace : IDisposable
         {
             case WriteCommand write:
                 var writing = new WriteContext(args, (WriteView)view, _reply) { Channels = _channels, State = _state, Level = ClusterLevel.OfThisProgram };
-                write.Run(ref writing);
+                write.RunAndNotify(ref writing);
                 break;
             case ReadCommand read:
                 var reading = new ReadContext(args, view, _reply, _cursors) { State = _state, Seed = 1 };

@@ -163,7 +163,10 @@ internal sealed unsafe class WriteBuffer
     /// <summary>Different user keys of all tables, deleted ones included.</summary>
     public int Keys => _order.Count;
 
-    /// <summary>The same with the items of collections. Only when nothing is written any more.</summary>
+    /// <summary>A walk over user keys merges so many sorted runs. Only tests of cost read it.</summary>
+    public int Runs => _order.Snapshot(out _).Length;
+
+    /// <summary>The same as <see cref="Keys"/> with the items of collections. Only when nothing is written any more.</summary>
     public int Records => _table.Count;
 
     /// <summary>Adds a key to <see cref="Expiring"/>, and counts its memory. Writer only.</summary>
