@@ -31,6 +31,8 @@ public sealed class SettingsTests
 
         _ = edited.Process.LogWith("has changed these settings of the cluster: maxmemory, rename-command");
         joiner.Kill9();
+        var portless = Tool.Run(Repository.NodeBinary, ["--port", "0", "--unixsocket", Path.Combine(joiner.Data, "s"), "--data", joiner.Data]);
+        Assert.Equal(64, portless.ExitCode);
         joiner.Start();
         _ = joiner.Process.LogWith("other values than this node for: maxmemory");
         foreach (var node in cluster.Nodes)

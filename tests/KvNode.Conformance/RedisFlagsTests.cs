@@ -21,16 +21,17 @@ public sealed class RedisFlagsTests : IDisposable
         {
             Assert.Equal(("+OK", "+OK"), (client.Text("AUTH", "one"), client.Text("SET", "k", "v")));
             Assert.Equal("268435456 allkeys-lru no", Settings(client, "maxmemory", "maxmemory-policy", "protected-mode"));
-            Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-max-len", "7"));
+            Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-max-len", "7", "timeout", "900"));
             Assert.Contains("no effect here: save\n", node.ErrorText, StringComparison.Ordinal);
         }
 
         // A new container has another host name.
-        using var again = Compose($"--maxmemory 512mb --requirepass two --advertise localhost:{_port}");
+        using var again = Compose($"--maxmemory 512mb --requirepass two --timeout 800 --advertise localhost:{_port}");
         using var later = new RespClient(_port);
         Assert.StartsWith("-WRONGPASS", later.Text("AUTH", "one"), StringComparison.Ordinal);
         Assert.Equal(("+OK", "\"v\""), (later.Text("AUTH", "two"), later.Text("GET", "k")));
         Assert.Equal("536870912 noeviction 7", Settings(later, "maxmemory", "maxmemory-policy", "slowlog-max-len"));
+        Assert.Contains("--timeout has no effect", again.ErrorText, StringComparison.Ordinal);
 
         ChildProcess Compose(string flags) => Listening(Enter([.. $"redis-server {flags} --bind 127.0.0.1 --port {_port}".Split(' ')]));
     }
@@ -78,7 +79,9 @@ public sealed class RedisFlagsTests : IDisposable
             TestSkip.Because("redis-server is not installed");
         }
 
-        using var node = NodeProcess.Start(_directory.Sub("data"), flags);
+        using var node = NodeProcess.Start(_directory.Sub("data"), [.. flags, "--sentinel-addr", $"127.0.0.1:{_port}", "--rename-command", "ROLE", ""]);
+        using var sentinel = new RespClient(_port);
+        Assert.Equal("sentinel", sentinel.Call("ROLE")[0].Text);
         using var theirs = redis.Connect();
         using var ours = node.Connect();
         Assert.All(commands, command => Assert.Equal((command, Ask(theirs, command)), (command, Ask(ours, command))));

@@ -260,6 +260,11 @@ internal sealed class Node : IAsyncDisposable
         var durable = _store.DurableIndex;
         SkippedEntryNote.Check(_options, durable, _log);
         await _engine.StartAsync(_machine, CancellationToken.None);
+        if (!_options.HasTcp && _engine.Status.Members.Count > 1)
+        {
+            throw new TextFileException("port 0: this node is one of several members, and the others need its TCP port");
+        }
+
         _executor.Cursors.Node = _engine.Status.NodeId;
         _stats.Apply(ClusterSettings.Of(_store));
         _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);

@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
@@ -24,7 +25,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private readonly Store _store;
     private readonly ClusterState _state;
     private readonly ILogger _log;
-    private readonly bool _joins;
+    private readonly NodeOptions _options;
     private readonly CancellationTokenSource _stop = new();
     private Task _settling = Task.CompletedTask;
 
@@ -32,12 +33,12 @@ internal sealed class SettingsWatch : IAsyncDisposable
     /// <exception cref="IOException">The notes cannot be read or written.</exception>
     public SettingsWatch(NodeOptions options, Store store, ClusterState state, ILogger log)
     {
-        (_wanted, _store, _state, _log, _joins) = (options.Wanted, store, state, log, options.Join is not null);
+        (_wanted, _store, _state, _log, _options) = (options.Wanted, store, state, log, options);
         var isNew = ClusterRecovery.IsNew(options.DataDirectory);
         _notes = new SettingNotes(options.DataDirectory, isNew);
         if (isNew)
         {
-            Note(_ => _joins);
+            Note(_ => options.Join is not null);
         }
     }
 
@@ -45,6 +46,9 @@ internal sealed class SettingsWatch : IAsyncDisposable
     /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
     public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
     {
+        var settings = ClusterSettings.Of(_store);
+        WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
+        WarnIfOverridden("tcp-keepalive", _options.KeepAliveSeconds, CommandLimits.KeepAliveSeconds, settings.KeepAliveSeconds);
         if (ReferenceEquals(_wanted, WantedSettings.None) && _notes.Names.Count == 0)
         {
             return;
@@ -52,9 +56,9 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
         _ = CommandRenames.TryParse(_wanted.Values.GetValueOrDefault(CommandRenames.Name, ""), out var renames);
         _state.PendingRenames = renames;
-        if (!_joins && engine.Status.Members.Count <= 1)
+        if (_options.Join is null && engine.Status.Members.Count <= 1)
         {
-            var (_, failure) = await TakeAsync(proposer, engine.ClusterLevel, ClusterSettings.Of(_store));
+            var (_, failure) = await TakeAsync(proposer, engine.ClusterLevel, settings);
             if ((failure ?? await FollowAsync(proposer)) is { } problem)
             {
                 throw new IOException(problem);
@@ -73,6 +77,14 @@ internal sealed class SettingsWatch : IAsyncDisposable
         await _stop.CancelAsync();
         await _settling;
         _stop.Dispose();
+    }
+
+    private void WarnIfOverridden(string name, int ofFlag, Bounds bounds, long? ofCluster)
+    {
+        if (ofFlag != bounds.Default && ofCluster is { } value && value != ofFlag)
+        {
+            Log.SettingWarning(_log, $"--{name} has no effect: CONFIG SET has given the cluster the value {value}");
+        }
     }
 
     /// <returns>The problem, or null.</returns>

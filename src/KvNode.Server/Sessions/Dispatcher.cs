@@ -116,7 +116,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         var isCold = _services.Store.HasColdPages;
         var roomBytes = _services.Node.RoomBytes;
         var parser = _connection.Parser;
-        var renames = _services.Executor.State.ClientRenames;
+        var renames = _services.IsSentinelPort ? null : _services.Executor.State.ClientRenames;
         while (true)
         {
             if (IsOver)

@@ -337,6 +337,24 @@ public sealed class SupervisionTests : IAsyncLifetime
         Assert.True(SpinWait.SpinUntil(() => publisher.Text("PUBLISH", "news", "x") == ":0", TimeSpan.FromSeconds(60)));
     }
 
+    [Theory]
+    [InlineData("normal 1mb 0 0", 1)]
+    [InlineData("normal 0 1mb 5", 5)]
+    public void AClientThatDoesNotReadIsCutOffByTheLimitOfItsClass(string limit, int seconds)
+    {
+        using var slow = Connect();
+        using var other = Connect();
+        Assert.Equal("+OK", other.Text("CONFIG", "SET", "client-output-buffer-limit", limit));
+        slow.Send("ECHO", new string('x', 24 << 20));
+        slow.Flush();
+        Assert.True(slow.Socket.Poll(TimeSpan.FromSeconds(60), System.Net.Sockets.SelectMode.SelectRead));
+        Assert.True(SpinWait.SpinUntil(() => _node.Clients.Infos.Max(static client => client.OutputBufferBytes) > 1 << 20, TimeSpan.FromSeconds(60)));
+        Sweep(seconds - 1);
+        Assert.Equal(2, _node.Clients.Count);
+        Sweep(1);
+        Assert.True(SpinWait.SpinUntil(() => _node.Clients.Count == 1, TimeSpan.FromSeconds(60)));
+    }
+
     [Fact]
     public void DebugDescribesAValue()
     {
