@@ -15,7 +15,7 @@ public sealed class LibraryTests(Libraries libraries) : IClassFixture<Libraries>
     public Task StackExchangeWorksUnchangedThroughAFailover() => libraries.StackExchange;
 
     [Fact]
-    public Task StackExchangeFindsTheLeaderAtSentinelPorts() => libraries.StackExchangeAtSentinels;
+    public Task StackExchangeFindsTheLeaderAtSentinelPorts() => libraries.StackExchangeAtSentinels.WaitAsync(Nodes.Patience, TestContext.Current.CancellationToken);
 
     [Fact]
     public Task TheDistributedCacheWorksUnchangedThroughAFailover() => libraries.DistributedCache;
@@ -28,6 +28,7 @@ public sealed class Libraries : IAsyncLifetime
     internal static readonly string Installed = Path.Combine(Repository.Root, "artifacts/clients");
 
     private readonly Dictionary<string, ChildProcess> _running = [];
+    private readonly CancellationTokenSource _end = new();
     private Nodes? _nodes;
 
     /// <summary>Names of libraries, and how to run their programs. Those with one more word meet a cluster that looks like a Redis
@@ -77,7 +78,7 @@ public sealed class Libraries : IAsyncLifetime
         StackExchange = Task.Run(() => StackExchangeUser.RunAsync(_nodes.Single.Port, _nodes.Cluster.Ports, ready));
         DistributedCache = Task.Run(() => DistributedCacheUser.RunAsync(_nodes.Single.Port, _nodes.Cluster.Ports, cacheReady));
         var sentinelReady = new TaskCompletionSource();
-        StackExchangeAtSentinels = Task.Run(() => StackExchangeUser.FollowSentinelsAsync(_nodes.Guarded.SentinelPorts, sentinelReady));
+        StackExchangeAtSentinels = Task.Run(() => StackExchangeUser.FollowSentinelsAsync(_nodes.Guarded.SentinelPorts, sentinelReady, _end.Token));
         if (AreInstalled)
         {
             foreach (var (name, command) in Programs)
@@ -89,20 +90,21 @@ public sealed class Libraries : IAsyncLifetime
         // A program that has failed is not waited for: its test says why.
         await Task.WhenAny(ready.Task, StackExchange);
         await Task.WhenAny(cacheReady.Task, DistributedCache);
-        await Task.WhenAny(sentinelReady.Task, StackExchangeAtSentinels);
+        await Task.WhenAny(sentinelReady.Task, StackExchangeAtSentinels, Task.Delay(Nodes.Patience, _end.Token));
         await WaitUntilReadyAsync(_running.Values);
         await Task.WhenAll(Task.Run(_nodes.Cluster.KillLeader), Task.Run(_nodes.RedisCluster.KillLeader), Task.Run(_nodes.Guarded.KillLeader));
     }
 
-    public ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         foreach (var (_, program) in _running)
         {
             program.Dispose();
         }
 
+        await _end.CancelAsync();
+        _end.Dispose();
         _nodes?.Dispose();
-        return ValueTask.CompletedTask;
     }
 
     internal static Task WaitUntilReadyAsync(IEnumerable<ChildProcess> programs) => Task.WhenAll(programs.Select(static program => Task.Run(

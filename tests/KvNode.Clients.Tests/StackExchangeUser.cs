@@ -16,14 +16,12 @@ internal static class StackExchangeUser
 
     /// <summary>With <c>serviceName</c> it asks Sentinels for the master, and follows their messages.</summary>
     /// <inheritdoc cref="RunAsync"/>
-    public static async Task FollowSentinelsAsync(int[] ports, TaskCompletionSource ready)
+    public static async Task FollowSentinelsAsync(int[] ports, TaskCompletionSource ready, CancellationToken end)
     {
-        await using var connection = await ConnectionMultiplexer.ConnectAsync(
-            $"{Configuration(ports, "resp2")},serviceName={ClusterOfThree.MonitoredName},password={ClusterOfThree.Password},asyncTimeout=5000");
+        await using var connection = await ConnectBySentinelsAsync(ports, end);
         var database = connection.GetDatabase();
-        using var patience = new CancellationTokenSource(Nodes.Patience);
-        var (acknowledged, unknown) = (0, 0);
-        for (var hasFailedOver = false; !hasFailedOver; await Task.Delay(20, patience.Token))
+        var (acknowledged, unknown, count) = (0, 0, 0L);
+        for (var hasFailedOver = false; !hasFailedOver; await Task.Delay(20, end))
         {
             try
             {
@@ -47,6 +45,23 @@ internal static class StackExchangeUser
 
     private static async Task<ConnectionMultiplexer> ConnectAsync(int[] ports, string protocol) =>
         await ConnectionMultiplexer.ConnectAsync(Configuration(ports, protocol));
+
+    /// <summary>After a failover the library waits for the dead node as long as for any connection. So this one has the default timeouts, and tries again.</summary>
+    private static async Task<ConnectionMultiplexer> ConnectBySentinelsAsync(int[] ports, CancellationToken end)
+    {
+        var sentinels = string.Join(',', ports.Select(static port => $"127.0.0.1:{port}"));
+        while (true)
+        {
+            try
+            {
+                return await ConnectionMultiplexer.ConnectAsync($"{sentinels},serviceName={ClusterOfThree.MonitoredName},password={ClusterOfThree.Password}");
+            }
+            catch (Exception e) when (e is RedisConnectionException or RedisTimeoutException)
+            {
+                await Task.Delay(100, end);
+            }
+        }
+    }
 
     private static async Task UseAsync(int port, string protocol)
     {
