@@ -25,10 +25,10 @@ internal static class StackExchangeUser
         {
             try
             {
-                _ = await database.StringIncrementAsync("count:se");
-                acknowledged++;
+                var isLast = await database.KeyExistsAsync("new leader");
+                count = await database.StringIncrementAsync("count:se");
+                (acknowledged, hasFailedOver) = (acknowledged + 1, isLast);
                 _ = ready.TrySetResult();
-                hasFailedOver = await database.KeyExistsAsync("new leader");
             }
             catch (Exception e) when (e is RedisException or RedisTimeoutException or RedisCommandException)
             {
@@ -36,7 +36,7 @@ internal static class StackExchangeUser
             }
         }
 
-        Assert.InRange((int)await database.StringGetAsync("count:se"), acknowledged, acknowledged + unknown);
+        Assert.InRange(count, acknowledged, acknowledged + unknown);
     }
 
     /// <summary>Finds the leader among these nodes.</summary>

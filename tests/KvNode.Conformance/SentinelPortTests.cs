@@ -84,6 +84,28 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
     }
 
     [Fact]
+    public void ItsSubscribersStayWhileNobodyLeads()
+    {
+        using var directory = new TempDirectory("sentinel-outage");
+        var port = Ports.Free();
+        using var leader = NodeProcess.Start(directory.Sub("one"));
+        using var node = NodeProcess.Start(directory.Sub("two"), "--join", $"127.0.0.1:{leader.Port}", "--leader-wait", "500", "--sentinel-addr", $"127.0.0.1:{port}");
+        Until(() => Ask(node.Port, "SENTINEL CKQUORUM mymaster").Text.StartsWith("OK 2", StringComparison.Ordinal));
+        _ = node.LogWith("Listening for Sentinel's clients");
+        using RespClient ofSentinel = new(port, Patience), ofData = node.Connect(Patience);
+        _ = ofSentinel.Call("SUBSCRIBE", "+switch-master");
+        _ = ofData.Call("SUBSCRIBE", "news");
+        leader.Kill9();
+        _ = ofData.ReadToEnd();
+        Assert.Contains("status=odown", Ask(port, "INFO").Text, StringComparison.Ordinal);
+        ofSentinel.Send("SUBSCRIBE", "-sdown");
+        ofSentinel.Flush();
+
+        // A busy machine may have had an election before.
+        Until(() => ofSentinel.Read()[0].Text == "subscribe");
+    }
+
+    [Fact]
     public void MonitorAddsANameThatARestartKeeps()
     {
         using var directory = new TempDirectory("sentinel-names");

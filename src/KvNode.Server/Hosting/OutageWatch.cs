@@ -27,7 +27,8 @@ internal sealed class OutageWatch(ClientList clients, Channels channels, int lea
         channels.IsCutOff = _secondsBehind >= Limits.CutOffSeconds;
         if (channels.IsCutOff)
         {
-            clients.EndSubscribers(status.IsRemoved ? "the cluster has removed this node" : "the disk of this node is full, and it gets no messages");
+            clients.EndSubscribers(
+                status.IsRemoved ? "the cluster has removed this node" : "the disk of this node is full, and it gets no messages", includesSentinelPort: true);
         }
 
         // Once only: a client that comes back knows no other node.

@@ -80,11 +80,12 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
     }
 
     /// <summary>Disconnects all subscribers: they miss messages, and learn of it in no other way.</summary>
-    public void EndSubscribers(string reason)
+    /// <param name="includesSentinelPort">Its messages are in no log, so its subscribers miss none while the node is a member.</param>
+    public void EndSubscribers(string reason, bool includesSentinelPort = false)
     {
         foreach (var (_, session) in _sessions)
         {
-            if (session.Client.IsSubscriber)
+            if (session.Client.IsSubscriber && (includesSentinelPort || !session.Info.IsAtSentinelPort))
             {
                 session.Connection.CutOff(reason);
             }
