@@ -142,14 +142,15 @@ analyze() {
         step without-transfer dotnet build src/KvNode.Server "${options[@]}" -p:WithoutTransfer=true
 }
 
-# No step here has a deadline, so they take only the processor time that the other tests leave.
-run_in_idle_time() {
+lint() {
+    step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
+    with_compiler analyze || true
+}
+
+# in_idle_time command...: it has no deadline, so it takes only the processor time that the builds and the other tests leave.
+in_idle_time() {
     renice -n 19 -p "$BASHPID" >/dev/null || true
-    if has_stage lint; then
-        step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
-        with_compiler analyze || true
-    fi
-    ! is_wanted KvNode.Simulation || run_project KvNode.Simulation
+    "$@"
 }
 
 # Where no process can be confined, the tests of KvNode.Rehearsal say why. They fail in continuous integration, and are skipped elsewhere.
@@ -178,10 +179,12 @@ note 0 0 0
 need_test_tools
 debian=$(mktemp -d)
 fetch_all &
+fetching=$!
+! has_stage lint || in_idle_time lint &
 with_compiler build_all || finish
-wait
+wait "$fetching"
 
-run_in_idle_time &
+! is_wanted KvNode.Simulation || in_idle_time run_project KvNode.Simulation &
 for project in tests/*/*.csproj; do
     name=$(basename "$project" .csproj)
     grep -q '<IsTestProject>true' "$project" && is_wanted "$name" || continue
