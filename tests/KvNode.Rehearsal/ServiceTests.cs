@@ -44,6 +44,17 @@ public sealed class ServiceTests : IDisposable
     }
 
     [Fact]
+    public void ACacheOnAColdDiskEvictsAndRefusesNothing()
+    {
+        var machine = _stage.AddMachine();
+        Assert.Equal("+OK", machine.Start().Ask("CONFIG", "SET", "maxmemory", "12mb", "maxmemory-policy", "allkeys-lfu"));
+        FillAndRestartCold(machine);
+        using var client = machine.Connect();
+        Assert.All(Enumerable.Range(0, Keys), i => Assert.Equal("+OK", client.Text("SET", $"new:{i}", new string('x', 20_000))));
+        _stage.Until("the cache is at its limit", () => long.Parse(machine.Info("memory", "used_memory")) is > 11 << 20 and <= 12 << 20);
+    }
+
+    [Fact]
     public void TheLogAndTheArchiveMayLieInDirectoriesThatTheUnitNames()
     {
         var machine = _stage.AddMachine();
