@@ -17,17 +17,13 @@ public sealed class ItemRunModelTests : IDisposable
 
     private readonly DiskTestDirectory _directory = new();
     private readonly Dictionary<ulong, ImmutableDictionary<int, byte>> _published = [];
-    private readonly SemaphoreSlim _isHeld = new(0);
-    private readonly SemaphoreSlim _mayCommit = new(0);
-    private readonly SemaphoreSlim _hasCommitted = new(0);
+    private readonly HeldFlushes _flushes = new();
     private ImmutableDictionary<int, byte> _model = [];
     private int _ranges;
 
     public void Dispose()
     {
-        _isHeld.Dispose();
-        _mayCommit.Dispose();
-        _hasCommitted.Dispose();
+        _flushes.Dispose();
         _directory.Dispose();
     }
 
@@ -41,13 +37,7 @@ public sealed class ItemRunModelTests : IDisposable
         var old = new Queue<StoreReadView>();
         using (var store = Open())
         {
-            // A flush begins at once, and ends some batches later.
-            store.FlushFailpoint = () =>
-            {
-                _ = _isHeld.Release();
-                _mayCommit.Wait();
-            };
-            store.Flushed = () => _hasCommitted.Release();
+            _flushes.Hold(store);
             try
             {
                 for (var index = 1UL; index <= Batches; index++)
@@ -60,17 +50,16 @@ public sealed class ItemRunModelTests : IDisposable
                         old.Dequeue().Dispose();
                     }
 
-                    if (random.Next(8) == 0 && _isHeld.Wait(0, TestContext.Current.CancellationToken))
+                    if (random.Next(8) == 0 && _flushes.TryFind())
                     {
-                        _ = _mayCommit.Release();
-                        _hasCommitted.Wait(TestContext.Current.CancellationToken);
+                        _flushes.Commit();
                     }
                 }
             }
             finally
             {
                 old.ToList().ForEach(static view => view.Dispose());
-                _ = _mayCommit.Release(1 << 20);
+                _flushes.LetGo();
             }
         }
 

@@ -12,16 +12,12 @@ public sealed class LiveSizeTests : IDisposable
     private const int Databases = 3;
 
     private readonly DiskTestDirectory _directory = new();
-    private readonly SemaphoreSlim _isHeld = new(0);
-    private readonly SemaphoreSlim _mayCommit = new(0);
-    private readonly SemaphoreSlim _hasCommitted = new(0);
+    private readonly HeldFlushes _flushes = new();
     private bool _isFlushHeld;
 
     public void Dispose()
     {
-        _isHeld.Dispose();
-        _mayCommit.Dispose();
-        _hasCommitted.Dispose();
+        _flushes.Dispose();
         _directory.Dispose();
     }
 
@@ -32,12 +28,7 @@ public sealed class LiveSizeTests : IDisposable
         var exact = 0;
         using (var store = Open())
         {
-            store.FlushFailpoint = () =>
-            {
-                _ = _isHeld.Release();
-                _mayCommit.Wait();
-            };
-            store.Flushed = () => _hasCommitted.Release();
+            _flushes.Hold(store);
             try
             {
                 for (var index = 1UL; index <= Batches; index++)
@@ -55,7 +46,7 @@ public sealed class LiveSizeTests : IDisposable
             }
             finally
             {
-                _ = _mayCommit.Release(1 << 20);
+                _flushes.LetGo();
             }
         }
 
@@ -225,13 +216,12 @@ public sealed class LiveSizeTests : IDisposable
 
         if (_isFlushHeld)
         {
-            _ = _mayCommit.Release();
-            _hasCommitted.Wait(TestContext.Current.CancellationToken);
+            _flushes.Commit();
         }
         else
         {
             store.RequestFlush();
-            _isHeld.Wait(TestContext.Current.CancellationToken);
+            _ = _flushes.TryFind(Timeout.Infinite);
         }
 
         _isFlushHeld = !_isFlushHeld;

@@ -24,9 +24,7 @@ public sealed class RangeTombstoneModelTests : IDisposable
     private readonly DiskTestDirectory _directory = new();
     private readonly Dictionary<ulong, ImmutableDictionary<(int Database, int Name), Value>> _published = [];
     private readonly List<ExpiredKey> _expired = [];
-    private readonly SemaphoreSlim _isHeld = new(0);
-    private readonly SemaphoreSlim _mayCommit = new(0);
-    private readonly SemaphoreSlim _hasCommitted = new(0);
+    private readonly HeldFlushes _flushes = new();
     private ImmutableDictionary<(int Database, int Name), Value> _model = [];
     private int _ranges;
 
@@ -34,9 +32,7 @@ public sealed class RangeTombstoneModelTests : IDisposable
 
     public void Dispose()
     {
-        _isHeld.Dispose();
-        _mayCommit.Dispose();
-        _hasCommitted.Dispose();
+        _flushes.Dispose();
         _directory.Dispose();
     }
 
@@ -49,13 +45,7 @@ public sealed class RangeTombstoneModelTests : IDisposable
         var old = new Queue<StoreReadView>();
         using (var store = Open())
         {
-            // A flush begins at once, and ends some batches later.
-            store.FlushFailpoint = () =>
-            {
-                _ = _isHeld.Release();
-                _mayCommit.Wait();
-            };
-            store.Flushed = () => _hasCommitted.Release();
+            _flushes.Hold(store);
             store.WatchExpiry(watchesExpiry);
             try
             {
@@ -79,7 +69,7 @@ public sealed class RangeTombstoneModelTests : IDisposable
             finally
             {
                 old.ToList().ForEach(static view => view.Dispose());
-                _ = _mayCommit.Release(1 << 20);
+                _flushes.LetGo();
             }
         }
 
@@ -152,13 +142,12 @@ public sealed class RangeTombstoneModelTests : IDisposable
             store.RequestFlush();
         }
 
-        if (random.Next(10) != 0 || !_isHeld.Wait(0))
+        if (random.Next(10) != 0 || !_flushes.TryFind())
         {
             return;
         }
 
-        _ = _mayCommit.Release();
-        _hasCommitted.Wait(TestContext.Current.CancellationToken);
+        _flushes.Commit();
         if (random.Next(6) == 0)
         {
             var image = Path.Combine(_directory.Path, $"image{store.AppliedIndex}");

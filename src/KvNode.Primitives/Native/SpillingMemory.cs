@@ -83,7 +83,7 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
                 return null;
             }
 
-            using var file = new Descriptor(_file ??= CreateNameless(spill.Directory));
+            using var file = new Descriptor(_file ??= NamelessFile.Create(spill.Directory));
             int error;
             do
             {
@@ -100,13 +100,5 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
         {
             return null;
         }
-    }
-
-    private static SafeFileHandle CreateNameless(string directory)
-    {
-        var path = Path.Combine(directory, $"spill-{Guid.NewGuid():n}");
-        var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
-        File.Delete(path);
-        return file;
     }
 }

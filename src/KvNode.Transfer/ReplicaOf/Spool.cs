@@ -21,14 +21,8 @@ internal sealed class Spool(string directory) : IDisposable
     /// <summary>Bytes that wait.</summary>
     public long Waiting { get; private set; }
 
-    /// <summary>Makes a file without a name, which is gone when it is closed, and with the process.</summary>
-    public static FileStream CreateFile(string directory)
-    {
-        var path = Path.Combine(directory, $"source-{Guid.NewGuid():N}.tmp");
-        var stream = new FileStream(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
-        File.Delete(path);
-        return stream;
-    }
+    /// <inheritdoc cref="NamelessFile.Create"/>
+    public static FileStream CreateFile(string directory) => new(NamelessFile.Create(directory), FileAccess.ReadWrite, bufferSize: 0);
 
     public void Write(ReadOnlySpan<byte> bytes)
     {

@@ -17,7 +17,7 @@ public sealed class ChangeBacklogTests : IDisposable
     {
         var keys = Enumerable.Range(0, 3000).Select(static i => i % 10 == 0 ? new byte[Layout.TableKeyBytesMax] : i % 10 == 1 ? [] : Key(i)).ToArray();
         var before = GC.GetAllocatedBytesForCurrentThread();
-        using var changes = new ChangedKeys(Path.Combine(_directory.Path, "changes")) { Flush = 1 };
+        using var changes = new ChangedKeys(_directory.Path) { Flush = 1 };
         foreach (var (i, key) in keys.Index())
         {
             changes.Add((byte)i, key, valueBytes: i);
@@ -42,7 +42,7 @@ public sealed class ChangeBacklogTests : IDisposable
     [Fact]
     public void AnErrorOfTheFileReachesTheCompactionAndNotTheFlush()
     {
-        using var changes = new ChangedKeys(Path.Combine(_directory.Path, "absent", "changes")) { Flush = 1 };
+        using var changes = new ChangedKeys(Path.Combine(_directory.Path, "absent")) { Flush = 1 };
         changes.Add(0, Key(0), ValueBytes);
         changes.Add(0, Key(1), ValueBytes);
         _ = Assert.Throws<DirectoryNotFoundException>(() => changes.ReadBlocks().ToList());

@@ -176,7 +176,7 @@ public sealed class CompactionTests : IDisposable
         store.Checkpoint();
         var copy = new KeyspaceCopy(store.Disk, target.Disk, stepBytes: long.MaxValue, TestContext.Current.CancellationToken);
         copy.CopyStep();
-        using var changes = new ChangedKeys(Path.Combine(_directory.Path, "changes")) { Flush = 1 };
+        using var changes = new ChangedKeys(_directory.Path) { Flush = 1 };
         for (var number = 0; number < Keys; number += 20)
         {
             changes.Add(0, Key(number), valueBytes: 400);

@@ -47,7 +47,7 @@ internal sealed class ChangeBacklog(string folder, long fullBytes) : IDiskWatche
 
             _bytesMax = Math.Max(fullBytes, _bytes);
             _open?.Dispose();
-            _open = _disposed ? null : new ChangedKeys(Path.Combine(folder, "changes")) { Flush = ++_begun };
+            _open = _disposed ? null : new ChangedKeys(folder) { Flush = ++_begun };
         }
     }
 

@@ -12,8 +12,8 @@ internal readonly record struct ChangeBlock(ReadOnlyMemory<byte> Keys, long Byte
 /// <summary>The keys of the records that one transaction changed, in blocks. Only the last block is in memory; the others are in a
 /// file without a name.</summary>
 /// <remarks>The flush thread adds, and then the compaction's thread reads.</remarks>
-/// <param name="path">The file has this name for a moment.</param>
-internal sealed class ChangedKeys(string path) : IDisposable
+/// <param name="directory">Of its file.</param>
+internal sealed class ChangedKeys(string directory) : IDisposable
 {
     private const int HeadBytes = 1 + sizeof(int);
 
@@ -108,8 +108,7 @@ internal sealed class ChangedKeys(string path) : IDisposable
         {
             if (_file is null)
             {
-                _file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite);
-                File.Delete(path);
+                _file = NamelessFile.Create(directory);
 
                 // The flush rests between its own steps.
                 _pace = new WriteBack(_file) { Urgency = 1 };
