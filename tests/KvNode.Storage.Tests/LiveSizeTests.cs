@@ -114,7 +114,7 @@ public sealed class LiveSizeTests : IDisposable
             while (keys.MoveNext())
             {
                 var head = HeadSize.Of(keys.Key.Length, keys.Records.StoredHead);
-                walked += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : RecordSizes.WalkItems(view, head.Id).Bytes), head.ExpireAtMs);
+                walked += ByteCounts.Of(head.Bytes + (head.Id == 0 ? 0 : Collection.MeasureItems(view, head.Id).Bytes), head.ExpireAtMs);
             }
         }
 

@@ -1,3 +1,5 @@
+using KvNode.Native;
+
 namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>

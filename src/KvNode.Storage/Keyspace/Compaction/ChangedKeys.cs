@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.ExceptionServices;
+using KvNode.Native;
 using Microsoft.Win32.SafeHandles;
 
 namespace KvNode.Storage;

@@ -38,7 +38,7 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     public long EstimateBytes(ReadOnlySpan<byte> key)
     {
         var head = HeadSize.Of(key.Length, TryGetStored(key, out var stored) ? stored : default);
-        var (items, bytes) = head.Id == 0 ? default : RecordSizes.WalkItems(this, head.Id, DiskSizes.WalkedItemsMax);
+        var (items, bytes) = head.Id == 0 ? default : Collection.MeasureItems(this, head.Id, DiskSizes.WalkedItemsMax);
         return head.Bytes + (items == 0 ? 0 : (long)((double)bytes / items * ValueHead.ItemCount(stored)));
     }
 

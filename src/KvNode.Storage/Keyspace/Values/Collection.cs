@@ -177,6 +177,20 @@ public ref struct Collection
         return copy;
     }
 
+    /// <summary>Walks the items of a collection for their number and their size.</summary>
+    /// <param name="most">So many at most.</param>
+    internal static (long Items, long Bytes) MeasureItems(KeyspaceView view, ulong id, long most = long.MaxValue)
+    {
+        var (count, bytes) = (0L, 0L);
+        using var items = ScanId(view, id);
+        for (; count < most && items.MoveNext(); count++)
+        {
+            bytes += RecordSizes.OfItem(items.Key.Length, items.StoredHead.Length);
+        }
+
+        return (count, bytes);
+    }
+
     /// <summary>Counts for a copy of inline items what <see cref="CopyItems"/> counts.</summary>
     internal static void CountCopy(WriteView writer, in InlineItems inline)
     {
@@ -376,7 +390,7 @@ public ref struct Collection
         ItemWatcher?.SetHead(Watched, _info.Revision, Metadata);
     }
 
-    internal static MergedCursor ScanId(KeyspaceView view, ulong id)
+    private static MergedCursor ScanId(KeyspaceView view, ulong id)
     {
         Span<byte> bounds = stackalloc byte[2 * sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(bounds, id);

@@ -50,7 +50,7 @@ internal readonly record struct HeadSize(long Bytes, ulong Id, long ExpireAtMs)
 }
 
 /// <summary>The size of a record is its length and a fixed overhead, which stands for LMDB's headers and the free part of its pages.</summary>
-/// <remarks>PERSISTED: <see cref="DiskSizes"/> holds sums of these.</remarks>
+/// <remarks>PERSISTED: the record <c>sizes</c> holds sums of these.</remarks>
 internal static class RecordSizes
 {
     public const int KeyOverhead = 56;
@@ -59,18 +59,4 @@ internal static class RecordSizes
 
     /// <param name="nameBytes">With the collection's id and the kind of the item.</param>
     public static long OfItem(int nameBytes, int valueBytes) => (long)ItemOverhead + nameBytes + valueBytes;
-
-    /// <summary>Walks the items of a collection in all layers.</summary>
-    /// <param name="most">So many at most.</param>
-    public static (long Items, long Bytes) WalkItems(KeyspaceView view, ulong id, long most = long.MaxValue)
-    {
-        var (count, bytes) = (0L, 0L);
-        using var items = Collection.ScanId(view, id);
-        for (; count < most && items.MoveNext(); count++)
-        {
-            bytes += OfItem(items.Key.Length, items.StoredHead.Length);
-        }
-
-        return (count, bytes);
-    }
 }

@@ -15,7 +15,7 @@ internal sealed class BufferSizes
     private readonly PriorityQueue<int, long> _times = new();
     private TableBytes _tables;
 
-    /// <summary>Under the lock of <see cref="LiveSize"/>, as are the methods.</summary>
+    /// <summary>Under the lock of the store's count, as are the methods.</summary>
     public ref TableBytes Tables => ref _tables;
 
     /// <summary>The same for the items of each collection, up to the last write of its head. The writer's.</summary>

@@ -1,6 +1,6 @@
 using Microsoft.Win32.SafeHandles;
 
-namespace KvNode;
+namespace KvNode.Native;
 
 public static class NamelessFile
 {

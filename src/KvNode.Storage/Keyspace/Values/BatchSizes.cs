@@ -123,7 +123,7 @@ internal sealed class BatchSizes(WriteView view)
 
         var flushing = Layers.IsFlushed ? null : Layers.Flushing;
         return flushing is { Sizes: null }
-            ? RecordSizes.WalkItems(view, id).Bytes - _pending.GetValueOrDefault(id)
+            ? Collection.MeasureItems(view, id).Bytes - _pending.GetValueOrDefault(id)
             : bytes + (flushing?.Sizes!.Items.GetValueOrDefault(id) ?? 0) + DiskSizes.OfItems(Layers.Disk, id);
     }
 }
