@@ -77,7 +77,10 @@ internal sealed class TargetWatch(KeyedStore store, IArchiveSource source, strin
     private string? FollowerProblem(ulong archived)
     {
         var history = Histories.NewestOf(store, source.Cluster);
-        if (LogEnd.TryRead(store, history) is not { } end || end.Last.Index < archived)
+
+        // The leader notes the end only after a run of segments, which is long on a slow line.
+        if (LogEnd.TryRead(store, history) is not { } end
+            || (end.Last.Index < archived && !History.ListSegments(store, history, end.Last.Index + 1).Any(segment => segment.Last >= archived)))
         {
             return $"{store.Location} does not have what the leader has archived. All nodes need the same --backup-to, and a directory must be one that they share";
         }

@@ -160,6 +160,17 @@ public sealed class ArchiveChecksTests : IDisposable
     }
 
     [Fact]
+    public void AFollowerTakesSegmentsWhoseEndIsNotNotedYet()
+    {
+        var leader = Member();
+        _ = Fill(leader);
+        var (name, earlier) = _store.Objects.Single(static pair => pair.Key.EndsWith("/end", StringComparison.Ordinal));
+        _ = Fill(leader);
+        _store.Objects[name] = earlier;
+        Assert.Null(Follow(Member()));
+    }
+
+    [Fact]
     public void ATargetThatWasEmptiedWhileAllNodesWereDownIsALoss()
     {
         _ = Fill(Member());
