@@ -50,6 +50,7 @@ plan() { # command...
 
 state= run= output= first_steps= edits=()
 while [[ ${1:-} == --* ]]; do
+    [ "$1" != --help ] || { sed -n '2,/^[^#]/s/^# //p' "${BASH_SOURCE[0]}" && exit; }
     [ $# -ge 2 ] || die 64 "$1 needs a value"
     case $1 in
         --state) state=$(realpath "$2") ;;

@@ -34,12 +34,13 @@ public sealed class AddressTests(NodeFixture fixture) : IClassFixture<NodeFixtur
 
         _ = Program(0, "sync", $"redis://:pw@{Address(redis)}/0", $"redis://{Node}/0", "--once");
         Assert.Equal("\"1\"", client.Text("GET", "a"));
-        foreach (var url in (string[])[$"redis://:a%2Fb%40c+%C3%A4%25@{Address(redis)}/0", $"valkey://default:pw@{Address(redis)}/?db=0"])
+        foreach (var url in (string[])[$"redis://:a%2Fb%40c+%C3%A4%25@{Address(redis)}/0", $"valkey://default:pw@{Address(redis)}/?db=0", $"redis://{Address(redis)}?password=pw"])
         {
             Assert.StartsWith("1 keys compared", Program(0, "compare", url, Node), StringComparison.Ordinal);
         }
 
         _ = Tool.RunOk("env", ["KVNODE_SOURCE_PASSWORD=a/b@c+\u00e4%", Repository.NodeBinary, "sync", Address(redis), Node, "--scan"]);
+        Assert.Contains("are the same server", Program(ExitCodes.Usage, "sync", Node, $"redis://{Node}/0", "--flush"), StringComparison.Ordinal);
         _ = Program(0, "backup", $"redis://{Node}/0", _directory.Sub("state.bin"));
         Assert.Equal("+OK", client.Text("CONFIG", "SET", "sync-pairs", $"redis://:pw@{Address(redis)}/0 {Node} --rename a=b"));
         Until(() => client.Text("GET", "b") == "\"1\"");

@@ -9,6 +9,10 @@ namespace KvNode.Protocol.Client;
 internal sealed record ServerAddress(string Host, int Port, string User = "", string Password = "")
 {
     private const int DefaultPort = 6379;
+
+    // redis-py takes the password there too.
+    private const string PasswordOption = "password=";
+
     private const string Forms = "write HOST:PORT or redis://USER:PASSWORD@HOST:PORT";
 
     /// <summary>The connection is encrypted, and the server needs a certificate that is trusted.</summary>
@@ -32,7 +36,7 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
         return new ServerAddress(uri.IdnHost, uri.Port < 0 ? DefaultPort : uri.Port)
         {
             User = login.Length == 2 ? Unescape(login[0]) : "",
-            Password = Unescape(login[^1]),
+            Password = Unescape(login[^1].Length > 0 ? login[^1] : Array.Find(uri.Query.TrimStart('?').Split('&'), IsPassword)?[PasswordOption.Length..] ?? ""),
             HasTls = uri.Scheme is "rediss" or "valkeys",
             Tls = tls,
         };
@@ -57,6 +61,8 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
 
     /// <summary>Without the login: it is shown to people.</summary>
     public override string ToString() => $"{Host}:{Port}";
+
+    private static bool IsPassword(string option) => option.StartsWith(PasswordOption, StringComparison.Ordinal);
 
     private static Uri? UriOf(string text) =>
         Uri.TryCreate(text.Contains("://", StringComparison.Ordinal) ? text : "redis://" + text, UriKind.Absolute, out var uri) && uri.Host.Length > 0 ? uri : null;

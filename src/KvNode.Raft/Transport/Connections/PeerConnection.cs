@@ -347,7 +347,7 @@ internal sealed class PeerConnection(PeerChannel channel, PeerIdentity peer, boo
             }
         }
 
-        Close(failure.Message);
+        Close(failure.GetBaseException().Message);
     }
 
     // Under the lock, closed. The socket may still read from a buffer that is under way.

@@ -104,7 +104,9 @@ internal static class CheckTool
         }
         catch (DirectoryNotFoundException e)
         {
-            throw new DirectoryNotFoundException($"there is no directory '{directory}'", e);
+            throw new DirectoryNotFoundException(File.Exists(directory)
+                ? $"'{directory}' is a file. kvnode check takes a data directory or an archive; kvnode --parse-snapshot FILE >/dev/null verifies a backup"
+                : $"there is no directory '{directory}'", e);
         }
     }
 

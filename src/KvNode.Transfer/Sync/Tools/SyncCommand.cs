@@ -26,6 +26,11 @@ internal sealed class SyncCommand(Func<string, string?> environment)
             return pair.Scans ? (null, $"--scan needs a server as the source, and '{pair.Source}' is a file") : (SyncOptions.Of(pair, source: null, target), "");
         }
 
+        if (!FileSet.IsPath(pair.Source) && pair.Rules.Length == 0 && ServerAddress.Parse(pair.Source)?.ToString() == target.ToString())
+        {
+            return (null, $"the source and the target are the same server, {target}");
+        }
+
         return FileSet.IsPath(pair.Source) ? (null, $"there is no such file: '{Passwords.Hide(pair.Source)}'; a server needs its port, as in HOST:PORT")
             : ServerAddress.ProblemOf(pair.Source) is not { } wrongSource ? (SyncOptions.Of(pair, Login(pair.Source, "SOURCE"), target), "")
             : (null, pair.Source.Contains("://", StringComparison.Ordinal) ? wrongSource : $"{wrongSource}; and there is no such file");

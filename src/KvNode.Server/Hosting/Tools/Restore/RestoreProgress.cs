@@ -7,6 +7,9 @@ namespace KvNode.Server.Hosting;
 /// <param name="total">In the unit.</param>
 internal sealed class RestoreProgress(TextWriter output, string step, long total, string unit)
 {
+    // The first requests are much slower than the rest.
+    private const int EstimatedPercentMin = 5;
+
     private readonly long _began = Stopwatch.GetTimestamp();
     private long _nextMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
 
@@ -15,7 +18,8 @@ internal sealed class RestoreProgress(TextWriter output, string step, long total
         if (Environment.TickCount64 >= _nextMs && ByteProgress.After(Stopwatch.GetElapsedTime(_began), done, Math.Max(done, total)) is { TimeLeft: { } left } progress)
         {
             _nextMs = Environment.TickCount64 + Limits.RestoreProgressMilliseconds;
-            output.WriteLine($"{step}: {done} of {progress.TotalBytes} {unit}, {progress.Percent} %, about {(long)left.TotalSeconds} s left");
+            var estimate = progress.Percent < EstimatedPercentMin ? "" : $", about {(long)left.TotalSeconds} s left";
+            output.WriteLine($"{step}: {done} of {progress.TotalBytes} {unit}, {progress.Percent} %{estimate}");
         }
     }
 }
