@@ -61,7 +61,7 @@ public sealed class SmallMemoryTests : IDisposable
             Assert.Contains(Refusal, client.Text("BITOP", "NOT", "b", "a"), StringComparison.Ordinal);
 
             // Its reply has 512 MiB.
-            _ = Assert.ThrowsAny<IOException>(() => client.Text("GETEX", "a"));
+            Assert.Contains("nothing was changed", client.Text("GETDEL", "a"), StringComparison.Ordinal);
         }
 
         Assert.False(node.Process.HasExited);
@@ -69,6 +69,25 @@ public sealed class SmallMemoryTests : IDisposable
         using var again = node.Restart();
         using var reader = again.Connect(Patience);
         Assert.Equal(":1", reader.Text("DBSIZE"));
+    }
+
+    [Fact]
+    public void AFollowerOutlastsTheLongestValuesOfSeveralClients()
+    {
+        const int Clients = 4;
+        using var leader = StartSmall("leader");
+        using var follower = StartSmall("follower", "--join", $"127.0.0.1:{leader.Port}");
+        _ = follower.LogWith("is a voter");
+        _ = Tool.RunOk("redis-cli", ["-p", $"{follower.Port}", "--rdb", _directory.Sub("dump.rdb")]);
+        var value = System.Security.Cryptography.RandomNumberGenerator.GetBytes(16_000_000);
+        _ = Parallel.For(0, Clients, _ =>
+        {
+            using var client = follower.Connect(Patience);
+            Assert.All(Enumerable.Range(0, 3), _ => Assert.Equal("+OK", client.Text("SET", "k", value)));
+        });
+        using var last = follower.Connect(Patience);
+        Assert.Contains("longer than the 16777216 bytes", last.Text("SET", "k", new byte[30_000_000]), StringComparison.Ordinal);
+        Assert.Contains("repl_backlog_size:8388608", last.Text("INFO", "replication"), StringComparison.Ordinal);
     }
 
     /// <summary>The entry is from before it came, and twice as large as its limit.</summary>

@@ -92,7 +92,7 @@ internal sealed record ClusterSettings
             "tracking-table-max-keys", 0, long.MaxValue, "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
             static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Memory(
-            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some. A replica that lacks more gets a new copy.",
+            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. The default is less with little memory. A replica that lacks more gets a new copy.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",

@@ -11,8 +11,8 @@ internal readonly record struct MemoryBound(uint MiB)
 
     public long Bytes => MiB == 0 ? long.MaxValue : (long)MiB << 20;
 
-    /// <summary>A command is in memory several times before it is applied.</summary>
-    public long CommandBytes => Bytes / 2;
+    /// <summary>A command is in memory six times before it is applied, beside the 128 MiB that the node itself takes.</summary>
+    public long CommandBytes => Math.Max(Bytes / 4, (Bytes / 2) - (16 << 20));
 
     /// <summary>The values of a script take about twice the memory that the interpreter counts. PERSISTED: it decides what entries do.</summary>
     public ScriptSettings Limit(in ScriptSettings settings) =>

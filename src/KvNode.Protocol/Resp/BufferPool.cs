@@ -27,7 +27,7 @@ internal static class BufferPool
     /// <returns>An array of <paramref name="length"/> or more; its content is anything.</returns>
     public static T[] Rent<T>(int length)
         where T : unmanaged =>
-        !IsPooled<T>(length) ? GC.AllocateUninitializedArray<T>(length)
+        !IsPooled<T>(length) ? LargeArrays.Make<T>(length, (long)length * Unsafe.SizeOf<T>())
         : typeof(T) == typeof(byte) && length > SharedBytesMax ? Unsafe.As<T[]>(Take(BitOperations.Log2((uint)length - 1) + 1))
         : ArrayPool<T>.Shared.Rent(length);
 

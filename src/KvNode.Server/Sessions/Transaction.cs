@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
@@ -61,7 +62,7 @@ internal sealed class Transaction(
 
     public void Enqueue(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (gate.AdmitsAfterMulti(spec, args, reply)
+        if (gate.AdmitsAfterMulti(spec, args, reply) && FitsInMemory(spec, args, reply)
             && (_queued.IsRefused || _queued.TryAdd(spec, args, client.LogFormOf(spec, args), services.Node.IsClusterMode, ArgumentsMax)
                 || reply.Refuse("ERR the transaction is longer than the allowed maximum"u8)))
         {
@@ -177,6 +178,19 @@ internal sealed class Transaction(
         {
             client.DiscardTransaction();
         }
+    }
+
+    /// <summary>The log would refuse a longer one at EXEC. Until then it would take memory that the node does not have.</summary>
+    private bool FitsInMemory(CommandSpec spec, CommandArgs args, RespWriter reply)
+    {
+        var bytes = _queued.Length + (long)args.Raw.Length;
+        if (bytes < CommandLimits.LargeCommandBytes || !(_queued.HasWrites || spec is WriteCommand))
+        {
+            return true;
+        }
+
+        var bytesMax = new MemoryBound(services.Engine.WriteMemory.MiB).CommandBytes;
+        return bytes <= bytesMax || reply.Refuse(Encoding.ASCII.GetBytes($"ERR the transaction is longer than {MemoryBound.Describe(bytesMax)}; {MemoryBound.Remedy}"));
     }
 
     private bool TryAnswerExecute(TransactionCommand command, RespWriter reply)

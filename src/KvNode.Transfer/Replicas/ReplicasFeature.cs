@@ -1,5 +1,7 @@
+using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Protocol;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -48,7 +50,12 @@ internal sealed class ReplicasFeature : IFeature
 
     public void Close(string dataDirectory) => ReplicaTail.Save(dataDirectory, Stream);
 
-    private void TakeSettings(IFeatureHost host) => Stream.BacklogBytesMax = ClusterSettings.Of(host.Store).ReplicaBacklogBytes;
+    /// <summary>The default shrinks with the node's memory, as its other buffers do.</summary>
+    private void TakeSettings(IFeatureHost host)
+    {
+        var bytes = ClusterSettings.Of(host.Store).ReplicaBacklogBytes;
+        Stream.BacklogBytesMax = bytes == CommandLimits.ReplicaBacklogBytes ? bytes >> ProtocolLimits.Halvings : bytes;
+    }
 }
 
 internal static class ReplicasFeatureAccess

@@ -62,12 +62,35 @@ public sealed class WriteMemoryTests : IDisposable
     [Fact]
     public void ALongCommandDoesNotEnterTheLog()
     {
-        _node.WriteMiB = 4;
+        _node.WriteMiB = 8;
         Assert.Equal("+OK\r\n", _client.Ask("SET", "k", new string('x', 2_000_000)));
         var index = _node.Store.AppliedIndex;
         Assert.StartsWith("-ERR a write of 2200032 bytes is longer than the 2097152 bytes", _client.Ask("SET", "k", new string('x', 2_200_000)), StringComparison.Ordinal);
         Assert.Equal(index, _node.Store.AppliedIndex);
         Assert.Equal(":2000000\r\n", Ask("STRLEN k"));
+    }
+
+    [Fact]
+    public void ALongTransactionIsRefusedWhileItIsQueued()
+    {
+        _node.WriteMiB = 8;
+        var set = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes("k"), new byte[1_500_000]).Raw;
+        Assert.Matches(
+            @"^\+OK\s+\+QUEUED\s+-ERR the transaction is longer than the 2097152 bytes.*\s+-EXECABORT",
+            _client.Ask(Wire.Encode(Wire.Bytes("MULTI")).Raw, set, set, Wire.Encode(Wire.Bytes("EXEC")).Raw));
+    }
+
+    [Theory]
+    [InlineData("GETDEL k")]
+    [InlineData("GETEX k EX 1000")]
+    [InlineData("GETSET k v")]
+    [InlineData("SET k v GET")]
+    public void AWriteWhoseOldValueHasNoRoomChangesNothing(string write)
+    {
+        _node.WriteMiB = 4;
+        Assert.Equal(":6000001\r\n", Ask("SETRANGE k 6000000 x"));
+        Assert.StartsWith($"-ERR the old value is longer than {Bound}", Ask(write), StringComparison.Ordinal);
+        Assert.Equal(":6000001\r\n:-1\r\n", Ask("STRLEN k") + Ask("TTL k"));
     }
 
     [Fact]

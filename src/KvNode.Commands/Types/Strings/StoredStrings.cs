@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -38,6 +39,20 @@ internal static class StoredStrings
     {
         db.Meter.Read(text.Length);
         reply.BulkOrNull(exists, text);
+    }
+
+    /// <summary>The same for a write, whose reply is in memory as a whole.</summary>
+    /// <returns>False after it has answered that there is no room for that.</returns>
+    public static bool TryAnswer(ref WriteContext cx, bool exists, StringValue text)
+    {
+        if (cx.State.EntryMemory.Bytes is var bytesMax && text.Length > bytesMax)
+        {
+            return cx.Reply.Refuse(Encoding.ASCII.GetBytes(
+                $"ERR the old value is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; read it with GET, or give that member more memory"));
+        }
+
+        Answer(cx.Db, cx.Reply, exists, text);
+        return true;
     }
 
     /// <summary>The bytes of a string; empty if it is longer than the caller can use.</summary>

@@ -120,7 +120,7 @@ internal static class StringSetCommands
 
         if (options.AnswersOld && exists)
         {
-            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
+            isWanted &= StoredStrings.TryAnswer(ref cx, exists, old);
         }
         else if (options.AnswersOld || !isWanted)
         {
@@ -167,18 +167,16 @@ internal static class StringSetCommands
 
     private static void GetAndSet(ref WriteContext cx)
     {
-        if (StoredStrings.TryGet(ref cx, out var exists, out var old))
+        if (StoredStrings.TryGet(ref cx, out var exists, out var old) && StoredStrings.TryAnswer(ref cx, exists, old))
         {
-            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
             cx.Db.SetString(cx.Args[1], cx.Args[2]);
         }
     }
 
     private static void GetAndDelete(ref WriteContext cx)
     {
-        if (StoredStrings.TryGet(ref cx, out var exists, out var old))
+        if (StoredStrings.TryGet(ref cx, out var exists, out var old) && StoredStrings.TryAnswer(ref cx, exists, old))
         {
-            StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
             _ = exists && cx.Db.Remove(cx.Args[1]);
         }
     }
@@ -199,8 +197,7 @@ internal static class StringSetCommands
             return;
         }
 
-        StoredStrings.Answer(cx.Db, cx.Reply, exists, old);
-        if (exists && options.Expiry != ExpiryUnit.None)
+        if (StoredStrings.TryAnswer(ref cx, exists, old) && exists && options.Expiry != ExpiryUnit.None)
         {
             _ = expireAtMs == 0 || expireAtMs > cx.NowMs ? cx.Db.SetExpiry(cx.Args[1], expireAtMs) : cx.Db.Remove(cx.Args[1]);
         }

@@ -23,7 +23,7 @@ internal sealed class EntryArena
         if (bytes > PieceBytes / 4)
         {
             // Large ones stand alone: the collector takes them when the log has let go.
-            return GC.AllocateUninitializedArray<byte>(bytes);
+            return LargeArrays.Make(bytes);
         }
 
         if (_open.Length - _offset < bytes)

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace KvNode.Raft.Transport;
 
 /// <summary>Bytes that wait to be sent, in one piece of pooled memory that grows. One thread at a time.</summary>
@@ -72,7 +70,7 @@ internal sealed class SendBuffer
         else
         {
             var doubled = (int)Math.Min((long)_array.Length * 2, Array.MaxLength);
-            var array = ArrayPool<byte>.Shared.Rent(Math.Max(Math.Max(BytesMin, doubled), length));
+            var array = LargeArrays.Rent(Math.Max(Math.Max(BytesMin, doubled), length));
             Span.CopyTo(array);
             Return();
             _array = array;
@@ -85,7 +83,7 @@ internal sealed class SendBuffer
     {
         if (_array.Length > 0)
         {
-            ArrayPool<byte>.Shared.Return(_array);
+            LargeArrays.Return(_array);
             _array = [];
         }
     }

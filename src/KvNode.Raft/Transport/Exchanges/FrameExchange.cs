@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace KvNode.Raft.Transport;
 
 /// <summary>Frames one after the other on a connection that carries no messages: requests and snapshots.</summary>
@@ -35,7 +33,7 @@ internal sealed class FrameExchange(
         FrameType type, byte flags, FrameSlots slots, ReadOnlyMemory<byte> payload, CancellationToken cancellation)
     {
         var bytes = PeerFrameHeader.Bytes + payload.Length;
-        var frame = ArrayPool<byte>.Shared.Rent(bytes);
+        var frame = LargeArrays.Rent(bytes);
         try
         {
             payload.Span.CopyTo(frame.AsSpan(PeerFrameHeader.Bytes));
@@ -43,7 +41,7 @@ internal sealed class FrameExchange(
         }
         finally
         {
-            ArrayPool<byte>.Shared.Return(frame);
+            LargeArrays.Return(frame);
         }
     }
 

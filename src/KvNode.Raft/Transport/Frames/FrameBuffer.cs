@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 
 namespace KvNode.Raft.Transport;
@@ -52,7 +51,7 @@ internal sealed class PooledFrameMemory : IFrameMemory
 
         public void Take(int bytes)
         {
-            _array = ArrayPool<byte>.Shared.Rent(bytes);
+            _array = LargeArrays.Rent(bytes);
             _length = bytes;
         }
 
@@ -60,7 +59,7 @@ internal sealed class PooledFrameMemory : IFrameMemory
         {
             var array = Interlocked.Exchange(ref _array, null);
             Invariant.Check(array is not null);
-            ArrayPool<byte>.Shared.Return(array);
+            LargeArrays.Return(array);
             if (owner._free.Count < KeptMax)
             {
                 owner._free.Enqueue(this);

@@ -21,7 +21,7 @@ internal sealed class LargePayload(int bodyBytes) : MemoryManager<byte>
     /// <summary>Room in front for what an entry begins with: its stamp and the header of its proposal.</summary>
     public const int HeadBytes = EntryStamp.Bytes + 28;
 
-    private readonly byte[] _bytes = GC.AllocateUninitializedArray<byte>(HeadBytes + bodyBytes);
+    private readonly byte[] _bytes = LargeArrays.Make(HeadBytes + bodyBytes);
 
     private readonly Lock _lock = new();
     private bool _hasHead;

@@ -126,7 +126,7 @@ internal sealed class SegmentReader(IDiskFile file, in SegmentHeader header, byt
 
         if (needed > _window.Length)
         {
-            _window = GC.AllocateUninitializedArray<byte>(needed);
+            _window = LargeArrays.Make(needed);
         }
 
         _windowStart = Offset;

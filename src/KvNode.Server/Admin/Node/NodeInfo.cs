@@ -146,13 +146,15 @@ internal static class NodeInfo
         to.Add("used_memory_scripts_eval", scriptBytes);
         to.AddBytes("used_memory_scripts", scriptBytes + sourceBytes);
         to.Add("mem_clients_normal", node.Clients.Where(static client => client.Replica is null).Sum(static client => client.HeldBytes));
-        to.Add("mem_total_replication_buffers", node.State.Sink?.Status is { } stream ? stream.End - stream.First : 0);
+        var backlogBytes = node.State.Sink?.Status is { } stream ? stream.End - stream.First : 0;
+        to.Add("mem_replication_backlog", backlogBytes);
+        to.Add("mem_total_replication_buffers", backlogBytes);
 
         // No interpreter outlives its script.
         to.AddBytes("used_memory_lua", 0);
         to.AddBytes("used_memory_vm_total", 0);
         to.AddConstants(
-            "used_memory_vm_eval:0 used_memory_vm_functions:0 mem_not_counted_for_evict:0 mem_replication_backlog:0 mem_clients_slaves:0"
+            "used_memory_vm_eval:0 used_memory_vm_functions:0 mem_not_counted_for_evict:0 mem_clients_slaves:0"
             + " mem_cluster_links:0 mem_aof_buffer:0 active_defrag_running:0 lazyfree_pending_objects:0 lazyfreed_objects:0 mem_overhead_db_hashtable_rehashing:0");
     }
 

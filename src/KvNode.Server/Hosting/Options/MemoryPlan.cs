@@ -57,6 +57,9 @@ internal sealed record MemoryPlan(MemoryLimit Limit)
     /// <summary>An LRU or LFU policy may take so much for the uses of keys.</summary>
     public long KeyUsesBytes => Math.Min(Limit.Bytes / 8, 1024 * MiB);
 
+    /// <inheritdoc cref="LargeArrays.GarbageBytesMax"/>
+    public long GarbageBytesMax => Halvings == 0 ? 0 : 2 * QueueBytes;
+
     /// <summary>Long replies that are streamed at one time.</summary>
     public int StreamsMax => (int)Math.Clamp(ClientBytes / Limits.StreamClientBytes, 1, Limits.StreamsMax);
 

@@ -44,7 +44,7 @@ public readonly unsafe struct StringValue
 
     public byte[] ToArray()
     {
-        var bytes = GC.AllocateUninitializedArray<byte>(Length);
+        var bytes = LargeArrays.Make(Length);
         CopyTo(0, bytes);
         return bytes;
     }
