@@ -25,7 +25,7 @@ public sealed record DueItems(List<ExpiredKey> Keys, byte[]? Next, long NextMs)
                 return new DueItems(keys, index.Key.ToArray(), timeMs);
             }
 
-            if (SoonExpiring.DatabaseOf(view, ExpiryKey.Table(entry)) is { } database
+            if (view.DatabaseOf(ExpiryKey.Table(entry)) is { } database
                 && view.Layers.TryGetKey(ExpiryKey.Table(entry), ExpiryKey.UserKey(entry), out var stored)
                 && !ValueHead.IsDue(stored, timeMs) && TimedIndex.TimeOf(stored) == ExpiryKey.ExpireAt(entry))
             {

@@ -101,7 +101,7 @@ internal sealed class DueKeys
             _ = top.Remove(next!);
             _ = flushing?.Remove(next!);
             isOnDisk = isOnDisk && (!disk.Key.SequenceEqual(next) || disk.MoveNext());
-            if (SoonExpiring.DatabaseOf(view, ExpiryKey.Table(next)) is { } database && IsTimeOf(view, next))
+            if (view.DatabaseOf(ExpiryKey.Table(next)) is { } database && IsTimeOf(view, next))
             {
                 expired.Add(new ExpiredKey(database, ExpiryKey.UserKey(next).ToArray()));
             }

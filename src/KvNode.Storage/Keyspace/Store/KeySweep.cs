@@ -138,7 +138,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
         for (var i = 0; i < draws; i++)
         {
             if (TryRead(view, stage, list, random.Next(list.Count), out var table, out var key, out var info)
-                && SoonExpiring.DatabaseOf(view, table) is { } database)
+                && view.DatabaseOf(table) is { } database)
             {
                 sampler(database, key, info, new SweepPlace(stage, []), (double)list.Count / draws);
             }
@@ -198,7 +198,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
             }
 
             _position++;
-            var verdict = SoonExpiring.DatabaseOf(view, table) is { } database ? visitor(database, key, info) : SweepVerdict.Passed;
+            var verdict = view.DatabaseOf(table) is { } database ? visitor(database, key, info) : SweepVerdict.Passed;
             _passed = verdict == SweepVerdict.Passed ? _passed + 1 : 0;
             if (verdict == SweepVerdict.Enough)
             {
@@ -225,7 +225,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     {
         var table = _usesIndex ? ExpiryKey.Table(records.Key) : records.Table;
         key = _usesIndex ? ExpiryKey.UserKey(records.Key) : records.Key;
-        database = _usesIndex ? SoonExpiring.DatabaseOf(view, table) ?? -1 : stage;
+        database = _usesIndex ? view.DatabaseOf(table) ?? -1 : stage;
         info = default;
         scoped var stored = ReadOnlySpan<byte>.Empty;
         if (database < 0 || view.Layers.NewestBuffer(table, key) is not null

@@ -372,6 +372,20 @@ public abstract class KeyspaceView
             : inBuffers;
     }
 
+    /// <summary>Null for a table that waits for a database: nobody sees its keys.</summary>
+    internal int? DatabaseOf(byte table)
+    {
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            if (DatabaseTables[database] == table)
+            {
+                return database;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>Gives the databases their tables, and selects one.</summary>
     private protected void SetTables(in DatabaseTables tables, int database)
     {
