@@ -20,6 +20,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     private const int VictimShare = 4;
     private const int Draws = 256;
 
+    /// <summary>For a store in which most records are deleted, hidden, or without a TTL.</summary>
+    private const int DrawsMax = 8 * Draws;
+
     /// <summary>With fewer keys in the sample or in the store, all keys are compared.</summary>
     private const int SampledKeysMin = 32;
     private const int StoredKeysMin = CommandLimits.EvictionCandidatesMax / 2;
@@ -107,15 +110,14 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
     private bool TryFindThreshold(StoreReadView view)
     {
         _salt = random.NextInt64();
-        var sample = new List<(KeyWorth Worth, SweepPlace Place, double Weight)>(Draws);
-        _sweep.Sample(view, Draws, random, (database, key, in info, place, weight) =>
-        {
-            if (!view.Hides(key))
-            {
-                sample.Add((WorthOf(view, database, key, info), place, weight));
-            }
-        });
+        var sample = Sample(view, Draws);
         var keys = sample.Sum(static drawn => drawn.Weight);
+        if (sample.Count < Draws / VictimShare && (sample.Count == 0 || keys >= StoredKeysMin))
+        {
+            sample = Sample(view, DrawsMax);
+            keys = sample.Sum(static drawn => drawn.Weight);
+        }
+
         if (sample.Count < SampledKeysMin || keys < StoredKeysMin)
         {
             return false;
@@ -138,6 +140,19 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         }
 
         return true;
+    }
+
+    private List<(KeyWorth Worth, SweepPlace Place, double Weight)> Sample(StoreReadView view, int draws)
+    {
+        var sample = new List<(KeyWorth, SweepPlace, double)>(Draws);
+        _sweep.Sample(view, draws, random, (database, key, in info, place, weight) =>
+        {
+            if (!view.Hides(key))
+            {
+                sample.Add((WorthOf(view, database, key, info), place, weight));
+            }
+        });
+        return sample;
     }
 
     private void CompareAll(StoreReadView view)

@@ -99,6 +99,14 @@ public sealed class EvictionTests : IDisposable
     }
 
     [Fact]
+    public void TheOldestKeysAreFoundAmongManyDeletedOnes()
+    {
+        Put([.. Names("z:old", 2000), .. Names("a:new", 4500), .. Names("gone", 100_000)], expireAtMs: 0);
+        Assert.Equal(":100000\r\n", _runner.Run("PDEL gone*"));
+        Assert.All(Evict(ChoiceOf("allkeys-lru"), 100), static key => Assert.StartsWith("z:old", key, StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void TombstonesInTheBufferCostNoSteps()
     {
         var cache = Hashed(63_000);
