@@ -50,7 +50,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     public delegate void Sampler(int database, ReadOnlySpan<byte> key, in KeyInfo info, SweepPlace place, double weight);
 
     /// <summary>Places of keys that the visitor will take. The hand leaves out long stretches without such keys. Null: it leaves out nothing.</summary>
-    public IReadOnlyList<SweepPlace>? Targets { get; set; }
+    public List<SweepPlace>? Targets { get; set; }
 
     /// <summary>Records that all walks have met, deleted ones included.</summary>
     public long Steps { get; private set; }
@@ -62,15 +62,15 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     public void Sample(StoreReadView view, int count, Random random, Sampler sampler)
     {
         ChooseIndex(view);
-        var sizes = new long[Stages];
+        var (sizes, total) = (new long[Stages], 0L);
         for (var stage = 0; stage < Stages; stage++)
         {
-            sizes[stage] = stage >= FlushingStage ? ListOf(view, stage)?.Count ?? 0
+            total += sizes[stage] = stage >= FlushingStage ? ListOf(view, stage)?.Count ?? 0
                 : !_usesIndex ? view.Layers.Disk.CountKeys(view.DatabaseTables[stage]).Keys
                 : stage == 0 ? (long)view.Layers.Disk.StatisticsOf(Tables.Expiry).Entries : 0;
         }
 
-        var share = Math.Min(1, (double)count / Math.Max(1, sizes.Sum()));
+        var share = Math.Min(1, (double)count / Math.Max(1, total));
         for (var stage = 0; stage < Stages; stage++)
         {
             var draws = (int)Math.Ceiling(share * sizes[stage]);
@@ -169,7 +169,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     }
 
     /// <returns>False when the stage has no further target.</returns>
-    private bool JumpToTarget(DiskCursor records, IReadOnlyList<SweepPlace> targets)
+    private bool JumpToTarget(DiskCursor records, List<SweepPlace> targets)
     {
         _passed = 0;
         byte[]? next = null;
@@ -187,7 +187,7 @@ public sealed class KeySweep(bool onlyExpiring, bool isByExpiry)
     private bool WalkBuffer(StoreReadView view, Visitor visitor)
     {
         var list = ListOf(view, _stage);
-        var hasTargets = Targets?.Any(static target => target.Stage >= FlushingStage) ?? true;
+        var hasTargets = Targets?.Exists(static target => target.Stage >= FlushingStage) ?? true;
         while (_position < list?.Count && (hasTargets || _passed < PassedMax))
         {
             Steps++;
