@@ -1,5 +1,4 @@
 using System.IO.Hashing;
-using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -194,7 +193,7 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
 
             return _candidates.Count < count && bytes < CommandLimits.EvictionCandidateBytesMax ? SweepVerdict.Taken : SweepVerdict.Enough;
         });
-        CollectionsMarshal.AsSpan(_candidates).Sort();
+        _candidates.Sort(static (left, right) => left.Worth.CompareTo(right.Worth));
         return isEnough;
     }
 
@@ -205,8 +204,5 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         _ => uses?.WorthOf(view, database, key, info.Revision) ?? new KeyWorth(info.Revision, 0),
     };
 
-    private readonly record struct Candidate(KeyWorth Worth, ExpiringKey Key) : IComparable<Candidate>
-    {
-        public int CompareTo(Candidate other) => Worth.CompareTo(other.Worth);
-    }
+    private readonly record struct Candidate(KeyWorth Worth, ExpiringKey Key);
 }
