@@ -18,7 +18,7 @@ public sealed partial class NativeConstantTests
 
     private static readonly string[] Headers =
     [
-        "errno.h", "fcntl.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
+        "errno.h", "fcntl.h", "malloc.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
         "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h", LmdbHeader,
     ];
 

@@ -65,6 +65,9 @@ public static class Linux
     public const int MADV_DONTNEED = 4;
     public const int MADV_HUGEPAGE = 14;
 
+    public const int M_TRIM_THRESHOLD = -1;
+    public const int M_MMAP_THRESHOLD = -3;
+
     public const int POSIX_FADV_RANDOM = 1;
     public const int POSIX_FADV_WILLNEED = 3;
     public const int POSIX_FADV_DONTNEED = 4;

@@ -8,6 +8,20 @@ public static unsafe class Malloc
     private static readonly delegate* unmanaged<nuint, int> TrimPointer =
         NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var address) ? (delegate* unmanaged<nuint, int>)address : null;
 
+    private static readonly delegate* unmanaged<int, int, int> OptionPointer =
+        NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "mallopt", out var address) ? (delegate* unmanaged<int, int, int>)address : null;
+
+    /// <summary>A freed block of this size or more goes back to the kernel at once.</summary>
+    /// <remarks>By itself glibc raises that size up to 32 MiB. Each of its arenas then keeps such a block, which <see cref="Trim"/> does not free.</remarks>
+    public static void KeepLessThan(int bytes)
+    {
+        if (OptionPointer is not null)
+        {
+            _ = OptionPointer(Linux.M_MMAP_THRESHOLD, bytes);
+            _ = OptionPointer(Linux.M_TRIM_THRESHOLD, bytes);
+        }
+    }
+
     /// <summary>Gives the free pages of all arenas back to the kernel. Only glibc keeps them, and has this call. Any thread.</summary>
     public static void Trim()
     {

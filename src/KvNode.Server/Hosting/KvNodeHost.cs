@@ -13,6 +13,7 @@ internal static class KvNodeHost
     public static async Task<int> RunAsync(NodeOptions options, string[] unknownVariables)
     {
         ProtocolLimits.Halvings = options.Memory.Halvings;
+        Malloc.KeepLessThan(ProtocolLimits.PooledBufferBytesMax);
         LargeArrays.GarbageBytesMax = options.Memory.GarbageBytesMax;
         ProtocolLimits.TextSpill = new MemorySpill(options.DataDirectory, options.Memory.SpillFromBytes);
         var (sink, logging) = LogSink.Open(options);
