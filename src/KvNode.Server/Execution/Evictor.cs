@@ -47,9 +47,9 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         {
             rests = !await EvictAsync(stats.Settings);
         }
-        catch (Exception e) when (e is IOException or ObjectDisposedException)
+        catch (ObjectDisposedException)
         {
-            // The node stops, or the disk is full. The node says so itself, and refuses all writes.
+            // The node stops.
         }
         finally
         {
@@ -72,14 +72,6 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
 
         excess += Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax);
         var keys = ChoiceOf(settings).Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
-        if (keys.Count == 0)
-        {
-            // The index of expiry knows only what is flushed.
-            var isFlushed = store.DurableIndex == store.AppliedIndex;
-            store.Checkpoint();
-            keys = isFlushed ? keys : ChoiceOf(settings).Choose(count: 1);
-        }
-
         return keys.Count > 0 && await Propose(keys, excess);
     }
 

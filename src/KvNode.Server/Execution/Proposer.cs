@@ -68,10 +68,12 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             return;
         }
 
+        // The copy takes milliseconds, in which no other connection may find room.
+        Interlocked.Add(ref _largeBytesInFlight, raw.Length);
         var batch = new CommandBatch(this);
         batch.AddLargeWrite(sink, raw, cost);
         NoteCost(batch, raw, cost);
-        Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes);
+        Interlocked.Add(ref _largeBytesInFlight, batch.HeldBytes - raw.Length);
         engine.Propose(batch);
     }
 
