@@ -44,7 +44,7 @@ internal sealed record ClusterSettings
             "script-memory", CommandLimits.ScriptMemoryBytes, "Bytes that one script may have in use.",
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Memory(
-            "maxmemory", 0, long.MaxValue, "Bytes that the keys and values may take on the disk of each node; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
+            "maxmemory", 0, long.MaxValue, "Bytes that the live keys and values may take; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
             static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
         ClusterSetting.Word(
             "maxmemory-policy",
