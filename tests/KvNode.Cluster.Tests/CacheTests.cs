@@ -1,5 +1,4 @@
 using KvNode.Cluster.Tests.Harness;
-using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
 
 namespace KvNode.Cluster.Tests;

@@ -51,7 +51,7 @@ public sealed class ServiceTests : IDisposable
         FillAndRestartCold(machine);
         using var client = machine.Connect();
         Assert.All(Enumerable.Range(0, Keys), i => Assert.Equal("+OK", client.Text("SET", $"new:{i}", new string('x', 20_000))));
-        _stage.Until("the cache is at its limit", () => long.Parse(machine.Info("memory", "used_memory")) is > 11 << 20 and <= 12 << 20);
+        _stage.Until("the cache is at its limit", () => long.Parse(machine.Info("memory", "used_memory") ?? "0") is > 11 << 20 and <= 12 << 20);
     }
 
     [Fact]

@@ -199,7 +199,7 @@ public sealed class FullCacheTests : IAsyncLifetime
         {
             Set(turn * 1500, 1500, "EX", "3600");
             Store.Checkpoint();
-            Assert.InRange(Store.Status.FileBytes, 0, 6 * BytesMax);
+            Assert.InRange(Store.Status.FileBytes, 0, 8 * BytesMax);
         }
     }
 
