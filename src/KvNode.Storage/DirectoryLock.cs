@@ -57,7 +57,14 @@ public sealed class DirectoryLock : IDisposable
     }
 
     /// <summary>Gives the directory free.</summary>
-    public void Dispose() => _file.Dispose();
+    public void Dispose()
+    {
+        if (!_file.IsClosed)
+        {
+            Libc.Unlock(_file);
+            _file.Dispose();
+        }
+    }
 
     private static void WriteProcessId(SafeFileHandle file, string directory)
     {

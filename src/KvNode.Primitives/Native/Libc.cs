@@ -132,6 +132,9 @@ public static unsafe class Libc
         return true;
     }
 
+    /// <summary>Ends an flock(2). Closing is not enough while a child that has not reached its exec(2) shares the open file.</summary>
+    public static void Unlock(SafeFileHandle file) => _ = FlockPointer((int)file.DangerousGetHandle(), LOCK_UN);
+
     /// <summary>Fresh zeroed memory straight from the kernel, so that giving it back really shrinks the process. Large memory is in huge
     /// pages where the system has them: random access to it is faster, and it costs fewer page faults.</summary>
     /// <exception cref="InsufficientMemoryException">The kernel refused.</exception>

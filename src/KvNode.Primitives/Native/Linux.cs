@@ -35,6 +35,7 @@ public static class Linux
     public const int SIGURG = 23;
     public const int LOCK_EX = 2;
     public const int LOCK_NB = 4;
+    public const int LOCK_UN = 8;
 
     public const uint S_IRUSR = 0x100;
     public const uint S_IWUSR = 0x80;
