@@ -107,6 +107,9 @@ internal static class CommandLimits
     /// cluster.</summary>
     public const long ReplicaBacklogBytes = 64L * MiB;
 
+    /// <summary>The backlog of this node under a setting. The default shrinks with the node's memory, as its other buffers do.</summary>
+    public static long OwnBacklogBytes(long setting) => setting == ReplicaBacklogBytes ? setting >> ProtocolLimits.Halvings : setting;
+
     /// <summary>The rules of one user.</summary>
     public const int UserBytesMax = 64 * KiB;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Storage;
@@ -120,7 +121,7 @@ internal sealed class ReplicaOfFeature : IFeature
         to.Add("master_replid", source.Id);
         to.Add("master_repl_offset", source.Offset);
         to.Add("master_replid2", new string('0', 40));
-        to.Add("repl_backlog_size", host.Stats.Settings.ReplicaBacklogBytes);
+        to.Add("repl_backlog_size", CommandLimits.OwnBacklogBytes(host.Stats.Settings.ReplicaBacklogBytes));
         to.AddConstants("second_repl_offset:-1 repl_backlog_active:0 repl_backlog_first_byte_offset:0 repl_backlog_histlen:0");
     }
 }

@@ -1,7 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
-using KvNode.Protocol;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
@@ -50,12 +49,7 @@ internal sealed class ReplicasFeature : IFeature
 
     public void Close(string dataDirectory) => ReplicaTail.Save(dataDirectory, Stream);
 
-    /// <summary>The default shrinks with the node's memory, as its other buffers do.</summary>
-    private void TakeSettings(IFeatureHost host)
-    {
-        var bytes = ClusterSettings.Of(host.Store).ReplicaBacklogBytes;
-        Stream.BacklogBytesMax = bytes == CommandLimits.ReplicaBacklogBytes ? bytes >> ProtocolLimits.Halvings : bytes;
-    }
+    private void TakeSettings(IFeatureHost host) => Stream.BacklogBytesMax = CommandLimits.OwnBacklogBytes(ClusterSettings.Of(host.Store).ReplicaBacklogBytes);
 }
 
 internal static class ReplicasFeatureAccess

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Raft;
@@ -58,7 +59,7 @@ internal static class ReplicationInfo
         to.Add("master_repl_offset", status.CommitIndex);
         to.Add("second_repl_offset", -1);
         to.Add("repl_backlog_active", 1);
-        to.Add("repl_backlog_size", node.Stats.Settings.ReplicaBacklogBytes);
+        to.Add("repl_backlog_size", CommandLimits.OwnBacklogBytes(node.Stats.Settings.ReplicaBacklogBytes));
         to.Add("repl_backlog_first_byte_offset", status.FirstLogIndex);
         to.Add("repl_backlog_histlen", status.LastLog.Index + 1 - Math.Min(status.FirstLogIndex, status.LastLog.Index + 1));
     }

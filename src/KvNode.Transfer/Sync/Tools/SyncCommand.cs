@@ -26,7 +26,8 @@ internal sealed class SyncCommand(Func<string, string?> environment)
             return pair.Scans ? (null, $"--scan needs a server as the source, and '{pair.Source}' is a file") : (SyncOptions.Of(pair, source: null, target), "");
         }
 
-        if (!FileSet.IsPath(pair.Source) && pair.Rules.Length == 0 && ServerAddress.Parse(pair.Source)?.ToString() == target.ToString())
+        if (!FileSet.IsPath(pair.Source) && pair.Rules.Length == 0 && ServerAddress.ProblemOf(pair.Source) is null
+            && ServerAddress.Parse(pair.Source)?.ToString() == target.ToString())
         {
             return (null, $"the source and the target are the same server, {target}");
         }
