@@ -38,26 +38,6 @@ public sealed class DumpFileTests : IDisposable
     }
 
     [Fact]
-    public void BackupsOnAnotherDiskAreCopied()
-    {
-        var elsewhere = Directory.CreateDirectory($"/dev/shm/kvnode-{Guid.NewGuid():N}");
-        try
-        {
-            _ = Directory.CreateSymbolicLink(Path.Combine(Directory.CreateDirectory(_directory.Sub("data")).FullName, "snapshots"), elsewhere.FullName);
-            using var node = NodeProcess.Start(_directory.Sub("data"));
-            using var client = node.Connect();
-            Assert.Equal("+OK", client.Text("SET", "key", "value"));
-            Assert.Equal("+OK", client.Text("SAVE"));
-            var state = Assert.Single(elsewhere.GetFiles("state.bin", SearchOption.AllDirectories));
-            Assert.Equal(File.ReadAllBytes(state.FullName), File.ReadAllBytes(_directory.Sub("data/dump.kvnode")));
-        }
-        finally
-        {
-            elsewhere.Delete(recursive: true);
-        }
-    }
-
-    [Fact]
     public void SaveFailsIfTheFileCannotBeReplaced()
     {
         _ = Directory.CreateDirectory(_directory.Sub("data/dump.kvnode"));

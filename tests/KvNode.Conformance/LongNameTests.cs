@@ -56,7 +56,7 @@ public sealed class LongNameTests : IDisposable
     {
         const int Length = 16 << 20;
         using var redis = _servers.Start().Connect();
-        using var first = Start("data");
+        using var first = NodeProcess.Start(new NodeOptions { DataDirectory = _directory.Sub("data"), Arguments = ["--write-buffer", "1mb"] }.WithMemory(1024));
         using (var client = first.Connect(RedisServers.Patience))
         {
             Compare(client, redis, Length, ["ZADD z 1 A 1 a 1 z"]);

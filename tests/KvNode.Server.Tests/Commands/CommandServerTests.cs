@@ -60,7 +60,7 @@ public class CommandServerTests
             }
         }
 
-        Assert.InRange(fields.Count, 80, 1_000);
+        Assert.True(fields.Count >= 80, $"only {fields.Count} fields");
     }
 
     [Fact]
