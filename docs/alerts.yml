@@ -30,6 +30,21 @@ groups:
         annotations:
           summary: "{{ $labels.member }} does not answer {{ $labels.instance }}."
 
+      # A single node never has a voter to spare.
+      - alert: KvNodeCannotLoseAVoter
+        expr: kvnode_raft_failure_tolerance < 1 and kvnode_raft_voters > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has no voter to spare. Do not restart a member."
+
+      - alert: KvNodeReachesNoMajority
+        expr: kvnode_raft_failure_tolerance < 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority of the voters, or is in no cluster."
+
       - alert: KvNodeMemberIsBehind
         expr: kvnode_raft_member_lag_entries > 10000
         for: 10m

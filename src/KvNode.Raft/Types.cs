@@ -135,6 +135,9 @@ public sealed record NodeStatus
     public required EntryId LastSnapshot { get; init; }
     public required IReadOnlyList<RaftMember> Members { get; init; }
 
+    /// <summary>The ids of the voters that need a majority: one set, two in a joint configuration, none outside a cluster.</summary>
+    public IReadOnlyList<IReadOnlyList<ulong>> VoterSets { get; init; } = [];
+
     /// <summary>Snapshots on their way from or to this node.</summary>
     public IReadOnlyList<TransferProgress> Transfers { get; init; } = [];
 

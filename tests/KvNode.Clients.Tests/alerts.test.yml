@@ -84,6 +84,24 @@ tests:
           - exp_labels: { instance: ill, kind: write, severity: warning }
             exp_annotations: { summary: The p99 of writes at ill is above 250 ms. LATENCY DOCTOR names the cause. }
 
+  # A restart is no news, and neither is a single node.
+  - interval: 1m
+    input_series:
+      - { series: 'kvnode_raft_failure_tolerance{instance="well"}', values: 1x6 0 0 0 -1 }
+      - { series: 'kvnode_raft_voters{instance="well"}', values: 3x10 }
+      - { series: 'kvnode_raft_failure_tolerance{instance="single"}', values: 0x10 }
+      - { series: 'kvnode_raft_voters{instance="single"}', values: 1x10 }
+      - { series: 'kvnode_raft_failure_tolerance{instance="ill"}', values: 0x10 }
+      - { series: 'kvnode_raft_voters{instance="ill"}', values: 5x10 }
+      - { series: 'kvnode_raft_failure_tolerance{instance="outside"}', values: -1x10 }
+      - { series: 'kvnode_raft_voters{instance="outside"}', values: 0x10 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="KvNodeCannotLoseAVoter", instance="ill"}', value: 1 }
+          - { labels: '{alertname="KvNodeReachesNoMajority", instance="outside"}', value: 1 }
+
   # A loss is news for an hour, also if the node has found it before its first scrape.
   - interval: 1m
     input_series:

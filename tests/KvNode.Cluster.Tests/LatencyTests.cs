@@ -54,8 +54,16 @@ public sealed partial class LatencyTests
         frozen.Pause();
         WaitForProbe("answers=0,");
         Assert.Equal(0, Metric(others[0], $"kvnode_raft_member_answers{{member=\"{frozen.Advertised}\"}}"));
+        Assert.Equal(3, Metric(others[0], "kvnode_raft_voters"));
+        WaitForTolerance(0);
         frozen.Resume();
         WaitForProbe("answers=1,");
+        WaitForTolerance(1);
+
+        void WaitForTolerance(int voters) => cluster.WaitUntil(
+            () => Array.TrueForAll(others, node => Metric(node, "kvnode_raft_failure_tolerance") == voters
+                && Harness.Cluster.Ask(node, "INFO", "raft").Text.Contains($"raft_failure_tolerance:{voters}\r", StringComparison.Ordinal)),
+            $"the failure tolerance is not {voters}");
 
         void WaitForProbe(string fields) => cluster.WaitUntil(
             () => Array.TrueForAll(others, node => Regex.IsMatch(Harness.Cluster.Ask(node, "INFO", "raft").Text, $@"raft_probe\d:id={id},{fields}", default, TimeSpan.FromMinutes(1))),

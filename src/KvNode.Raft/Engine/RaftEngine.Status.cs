@@ -58,6 +58,7 @@ public sealed partial class RaftEngine
                 FirstLogIndex = _log?.FirstIndex ?? 1,
                 LastSnapshot = _snapshots.Latest,
                 Members = Members(view, role),
+                VoterSets = _driver?.Membership is { Voters.Count: > 0 } known ? known.IsJoint ? [known.Voters, known.Outgoing] : [known.Voters] : [],
                 Transfers = _transfers?.Progress ?? [],
                 LogBytes = _log?.Bytes ?? 0,
                 WriteRefusal = _persist?.Refusal ?? _machine?.WriteRefusal,

@@ -41,6 +41,7 @@ internal static class Metrics
         WriteMembers(text, node.Status);
         if (node.Part<MemberProbes>() is { } probes)
         {
+            text.Gauge("kvnode_raft_failure_tolerance", "Voters that may still fail before the majority is lost. Below 0 it is lost.", probes.FailureTolerance(node.Status));
             LatencyMetrics.WriteProbes(text, node.Status, probes);
             WriteDisk(text, probes.OwnDisk);
         }
@@ -95,6 +96,7 @@ internal static class Metrics
 
     private static void WriteMembers(MetricsText text, NodeStatus status)
     {
+        text.Gauge("kvnode_raft_voters", "Members that have a vote.", status.Members.Count(static member => member.Voter));
         text.Begin("kvnode_raft_member_up", "gauge", "1 while this node reaches the member.");
         foreach (var member in status.Members)
         {

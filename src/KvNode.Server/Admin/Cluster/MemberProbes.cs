@@ -19,6 +19,17 @@ internal sealed class MemberProbes(IConsensusEngine engine, string[] directories
     /// <summary>Null for this node, and for a member whose first question is still open.</summary>
     public Probe? Of(ulong member) => _probes.TryGetValue(member, out var probe) && probe.HasResult ? probe : null;
 
+    /// <summary>How many more voters may fail, whichever they are, before the majority is lost. Below 0: this node reaches no majority, or is in no cluster.</summary>
+    /// <param name="isSilent">The member has not answered its last question.</param>
+    public static int FailureTolerance(NodeStatus status, Func<ulong, bool> isSilent)
+    {
+        var up = status.Members.Where(member => member.Role is not (null or RaftRole.Shutdown) && !isSilent(member.Id)).Select(static member => member.Id).ToHashSet();
+        return status.VoterSets.Select(voters => voters.Count(up.Contains) - ((voters.Count / 2) + 1)).DefaultIfEmpty(-1).Min();
+    }
+
+    /// <inheritdoc cref="FailureTolerance(NodeStatus, Func{ulong, bool})"/>
+    public int FailureTolerance(NodeStatus status) => FailureTolerance(status, member => Of(member) is { RoundTrip: null });
+
     /// <summary>Once a second; it does not wait for the answers.</summary>
     public void Poll(NodeStatus status, long storeBytes)
     {

@@ -49,6 +49,7 @@ internal static class RaftInfo
 
         if (node.Part<MemberProbes>() is { } probes)
         {
+            to.Add("raft_failure_tolerance", probes.FailureTolerance(status));
             Probes(to, status, probes);
         }
 
