@@ -12,6 +12,9 @@ internal static class ExitCodes
     /// <summary>Two servers that were compared hold different keys, as <c>diff</c> says it.</summary>
     public const int Differs = 1;
 
+    /// <summary>The server has answered <c>kvnode cli</c> with an error, as <c>redis-cli -e</c> says it.</summary>
+    public const int ErrorReply = Differs;
+
     /// <summary>EX_USAGE: a flag, a value or the content of a settings file is wrong; nothing was touched.</summary>
     public const int Usage = 64;
 
@@ -61,7 +64,7 @@ internal static class ExitCodes
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
         (Ok, "done, or stopped cleanly (SHUTDOWN, SIGTERM, SIGINT)"),
-        (Differs, "the servers that were compared differ"),
+        (Differs, "the servers that were compared differ, or the reply to kvnode cli is an error"),
         (Usage, "wrong flag, value or settings file; nothing was touched"),
         (BadData, "log, store or snapshot damaged, truncated or not ours"),
         (NoInput, "the file or directory to read is missing"),

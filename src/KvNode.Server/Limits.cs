@@ -254,6 +254,9 @@ internal static class Limits
 
     public static Bounds LogKeepBytes { get; } = new(4 * MiB, 1024 * MiB, 1024L * 1024 * MiB);
 
+    /// <summary>The time of <c>kvnode cli</c>. By default it is longer than a command waits for a leader.</summary>
+    public static Bounds CliWaitSeconds { get; } = new(0, 20, 86_400);
+
     public static Bounds LeaderWaitMilliseconds { get; } = new(0, 5_000, 600_000);
 
     public static Bounds ElectionMilliseconds { get; } = new(50, 1_000, 60_000);

@@ -26,6 +26,10 @@ public sealed class ServiceTests : IDisposable
         Assert.Contains("77", machine.Ask("CONFIG", "GET", "slowlog-max-len"), StringComparison.Ordinal);
         Assert.Equal($"{Keys}\n", Tool.RunOk("redis-cli", ["-s", machine.PathOf("run/kvnode.sock"), "-a", Stage.Password, "DBSIZE"]).Text);
 
+        _stage.Variables["REDISCLI_AUTH"] = Stage.Password;
+        Assert.Equal($"{Keys}", machine.Run("kvnode", "cli", "/run/kvnode/kvnode.sock", "DBSIZE").Trim());
+        Assert.Equal($"{Keys}", machine.Run("kvnode", "cli", machine.Url, "DBSIZE").Trim());
+
         _stage.Variables["MAINPID"] = $"{machine.Process.Pid}";
         _ = machine.Run("--run", "ExecReload");
         _ = machine.Process.LogWith("SIGHUP");

@@ -13,6 +13,11 @@ internal static class AclFile
     public static IReadOnlyList<ListedUser> Read(string path, bool grantsAllChannels = false) =>
         Parse(TextFile.Read(path, CommandLimits.UserFileBytesMax), grantsAllChannels);
 
+    /// <summary>The lines of users as they are written, with the passwords that are no hashes. It checks no rule.</summary>
+    /// <inheritdoc cref="TextFile.Read" path="/exception"/>
+    public static IEnumerable<UserLine> ReadLines(string path) =>
+        TextFile.Read(path, CommandLimits.UserFileBytesMax).Lines.Select(UserOf).OfType<UserLine>();
+
     /// <summary>Replaces the file in one step.</summary>
     /// <exception cref="TextFileException">The file would not give the same users back. It is unchanged.</exception>
     public static void Write(string path, IReadOnlyList<ListedUser> users)
@@ -45,19 +50,21 @@ internal static class AclFile
         var users = new UserList(grantsAllChannels);
         foreach (var line in file.Lines.Where(static line => !line.IsBlankOrComment))
         {
-            var words = WordsOf(line.Bytes.Span);
-            if (words.Count < 2 || !Ascii.EqualsIgnoreCase(words[0], "user"u8))
+            if (UserOf(line) is not { } user)
             {
                 users.AddProblem($"{line.Source} should start with user keyword followed by the username");
             }
             else
             {
-                users.Add(new UserLine(line.Source, words[1..CommentAt(words)]));
+                users.Add(user);
             }
         }
 
         return users.Finish();
     }
+
+    private static UserLine? UserOf(TextLine line) =>
+        WordsOf(line.Bytes.Span) is [var first, _, ..] words && Ascii.EqualsIgnoreCase(first, "user"u8) ? new UserLine(line.Source, words[1..CommentAt(words)]) : null;
 
     private static List<byte[]> WordsOf(ReadOnlySpan<byte> line)
     {

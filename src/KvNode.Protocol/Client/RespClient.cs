@@ -116,13 +116,22 @@ internal sealed class RespClient : IDisposable
 
     /// <summary>Sends AUTH if the address has a password, and then PING.</summary>
     /// <returns>The server's error; null: it accepts commands.</returns>
-    public string? LogIn(ServerAddress address)
+    public string? LogIn(ServerAddress address) => LogInAndAsk(address, [[.. "PING"u8]]) is { IsError: true } error ? error.ToString() : null;
+
+    /// <summary>Sends AUTH if the address has a password, and then the connection's first command.</summary>
+    /// <returns>The error of AUTH, without the password, or else the reply to the command.</returns>
+    public ServerReply LogInAndAsk(ServerAddress address, byte[][] command)
     {
         try
         {
             var login = address.Password.Length == 0 ? null : address.User.Length > 0 ? Ask("AUTH", address.User, address.Password) : Ask("AUTH", address.Password);
-            var reply = login is { IsError: true } ? login : Ask("PING");
-            return reply.IsError ? Passwords.HideIn(reply.ToString(), address.Password) : null;
+            if (login is { IsError: true })
+            {
+                return login with { Text = Encoding.Latin1.GetBytes(Passwords.HideIn(login.ToString(), address.Password)) };
+            }
+
+            Send(command);
+            return Read();
         }
         catch (IOException e) when (e is not ReplyFormatException && !IsTimeout(e))
         {
@@ -229,7 +238,7 @@ internal sealed class RespClient : IDisposable
         using var time = new CancellationTokenSource(ConnectMilliseconds);
         try
         {
-            return Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
+            return address.IsUnixSocket ? DialUnixSocket(address.Host) : Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
         }
         catch (OperationCanceledException e)
         {
@@ -238,6 +247,23 @@ internal sealed class RespClient : IDisposable
         catch (Exception e) when (e is SocketException or ArgumentException)
         {
             throw new IOException(e.Message, e);
+        }
+    }
+
+    private static Socket DialUnixSocket(string path)
+    {
+        // .NET reports a missing file as an address that cannot be assigned.
+        var target = Path.Exists(path) ? new UnixDomainSocketEndPoint(path) : throw new IOException("there is no such socket");
+        var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            socket.Connect(target);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
         }
     }
 

@@ -20,6 +20,11 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
 
     public TlsOptions Tls { get; init; } = TlsOptions.None;
 
+    /// <summary><see cref="Host"/> is the path of a Unix socket.</summary>
+    public bool IsUnixSocket { get; private init; }
+
+    public static ServerAddress OfUnixSocket(string path) => new(path, Port: 0) { IsUnixSocket = true };
+
     /// <summary>Reads an address that <see cref="ProblemOf"/> has checked, or that a release has stored.</summary>
     /// <param name="text"><c>host:port</c>, or <c>redis://user:password@host:port/0</c>; <c>rediss</c> is TLS, and its query has the <see cref="TlsOptions"/>.</param>
     /// <returns>Null: it is no address.</returns>
@@ -60,7 +65,7 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
         this with { User = user is null ? User : BytesOf(user), Password = password is null ? Password : BytesOf(password) };
 
     /// <summary>Without the login: it is shown to people.</summary>
-    public override string ToString() => $"{Host}:{Port}";
+    public override string ToString() => IsUnixSocket ? Host : $"{Host}:{Port}";
 
     private static bool IsPassword(string option) => option.StartsWith(PasswordOption, StringComparison.Ordinal);
 

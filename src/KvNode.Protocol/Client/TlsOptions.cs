@@ -22,6 +22,9 @@ internal sealed record TlsOptions
     /// <summary>The name that the server's certificate must have; empty: the host.</summary>
     public string ServerName { get; init; } = "";
 
+    /// <summary>The file that the server itself uses, if it is this machine's node. That certificate is trusted, and any name in another one of the authorities.</summary>
+    public string OwnCertificateFile { get; init; } = "";
+
     /// <param name="text">As the query of a URL, without its question mark.</param>
     /// <param name="options">All that the text names, also if a part is unknown.</param>
     /// <returns>False: a part is unknown.</returns>
@@ -53,13 +56,19 @@ internal sealed record TlsOptions
         var name = ServerName.Length > 0 ? ServerName : host;
         try
         {
+            var own = OwnCertificateFile.Length > 0 ? new PemFile(OwnCertificateFile).Certificates()[0].RawData : null;
             return new SslClientAuthenticationOptions
             {
                 TargetHost = name,
                 CertificateChainPolicy = AuthorityFile.Length > 0 ? Policy() : null,
                 ClientCertificateContext = CertificateFile.Length > 0 ? Context() : KeyFile.Length > 0 ? throw new IOException("key needs cert") : null,
-                RemoteCertificateValidationCallback = (_, _, chain, errors) =>
+                RemoteCertificateValidationCallback = (_, shown, chain, errors) =>
                 {
+                    if (own is not null && (errors == SslPolicyErrors.RemoteCertificateNameMismatch || own.AsSpan().SequenceEqual(shown?.GetRawCertData())))
+                    {
+                        return true;
+                    }
+
                     if (errors != SslPolicyErrors.None)
                     {
                         refused(ProblemOf(name, chain, errors));

@@ -53,6 +53,8 @@ internal static class Application
 
             case Invocation.Backup backup:
                 return BackupTool.Run(backup.Server, backup.File, Console.Out);
+            case Invocation.Cli cli:
+                return await CliTool.RunAsync(cli, Console.OpenStandardOutput(), Console.OpenStandardError());
             case Invocation.Tool other:
                 return other.Run();
             case Invocation.MoveSlots move:

@@ -42,6 +42,9 @@ internal abstract record Invocation
 
     public sealed record Backup(ServerAddress Server, string File) : Invocation;
 
+    /// <param name="Wait">For the connection and the reply together; zero is for ever.</param>
+    public sealed record Cli(ServerAddress Server, string[] Command, TimeSpan Wait) : Invocation;
+
     /// <param name="Password">Of the source; empty for none.</param>
     public sealed record MoveSlots(ListenAddress Source, ListenAddress Target, string Password) : Invocation;
 
@@ -67,7 +70,7 @@ internal abstract record Invocation
 internal sealed class CommandLine
 {
     // Parts of the names of variables that are no settings of a node. Kubernetes sets the last two for services such as kvnode-clients.
-    private static readonly string[] OtherVariables = ["_SOURCE_", "_TARGET_", "_POLLER", "_SERVICE_", "_PORT"];
+    private static readonly string[] OtherVariables = ["_CLI_", "_SOURCE_", "_TARGET_", "_POLLER", "_SERVICE_", "_PORT"];
 
     private readonly Setting<string> _config;
     private readonly Setting<ListenAddress[]> _address;
@@ -172,7 +175,12 @@ internal sealed class CommandLine
     /// <summary>The program's name and version, as <c>--version</c> prints it.</summary>
     public static string VersionText { get; } = "kvnode " + ProductVersion.KvNode;
 
-    public Invocation Parse(string[] arguments)
+    public Invocation Parse(string[] arguments) => arguments is not [CliArguments.Name, .. var words] ? Parse(arguments, cli: null)
+        : CliArguments.TryParse(words, out var cli) is { } problem ? new Invocation.Refuse(problem)
+        : Parse(cli.NodeFlags, cli);
+
+    /// <param name="cli">Null: the arguments are the whole line.</param>
+    private Invocation Parse(string[] arguments, CliArguments? cli)
     {
         try
         {
@@ -180,7 +188,7 @@ internal sealed class CommandLine
             var ofRedis = RedisArguments.Split(arguments, flags, word => _root.Subcommands.Any(command => command.Name == word));
             var own = TrueOrFalse(TwoDashes(ofRedis.Rest));
             _file = ConfigFile.Read(ConfigFile.Find(own, _config.Flag, _environment(_config.Variable)), ofRedis, _environment, flags, out var problem);
-            return Read(own, problem);
+            return Read(own, problem, cli);
         }
         catch (TextFileException wrong)
         {
@@ -189,7 +197,7 @@ internal sealed class CommandLine
     }
 
     /// <param name="problem">Of the settings that are no flags of KvNode; null if they are sound.</param>
-    private Invocation Read(string[] arguments, string? problem)
+    private Invocation Read(string[] arguments, string? problem, CliArguments? cli)
     {
         var configuration = new ParserConfiguration { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
         var result = CommandLineParser.Parse(_root, arguments, configuration);
@@ -223,8 +231,8 @@ internal sealed class CommandLine
             return read(result);
         }
 
-        return result.GetValue(_parseSnapshot) is { Length: > 0 } file
-            ? new Invocation.ParseSnapshot(file, result.GetValue(_snapshotFormat), result.GetValue(_slots))
+        return cli is not null ? cli.For(OptionsOf(result), _environment)
+            : result.GetValue(_parseSnapshot) is { Length: > 0 } file ? new Invocation.ParseSnapshot(file, result.GetValue(_snapshotFormat), result.GetValue(_slots))
             : result.GetValue(_slots) is not null ? new Invocation.Refuse("--slots belongs to --parse-snapshot; CLUSTER MIGRATESLOTS gives slots to a shard")
             : Run(result);
     }
@@ -444,6 +452,13 @@ internal sealed class CommandLine
 
     private Invocation Run(ParseResult result)
     {
+        var options = OptionsOf(result);
+        return options.Problem() is { } problem ? new Invocation.Refuse(problem)
+            : new Invocation.RunNode(options.RedisFiles.Check(ClientBuffers.Fit(options, flag => IsSet(result, flag), _file?.OutputLimits)));
+    }
+
+    private NodeOptions OptionsOf(ParseResult result)
+    {
         var data = result.GetRequiredValue(_data);
         var listen = Addresses(result);
         var http = result.GetValue(_httpSettings) ?? HttpSettings.Default;
@@ -473,11 +488,7 @@ internal sealed class CommandLine
 
         // All machines may have the same line. It has no effect on a node that has started before.
         options = options.JoinsItself && !ClusterRecovery.IsNew(data) ? options with { Join = null } : options;
-        options = _file?.Complete(options, IsFlagSet) ?? options;
-        return options.Problem() is { } problem ? new Invocation.Refuse(problem)
-            : new Invocation.RunNode(options.RedisFiles.Check(ClientBuffers.Fit(options, IsFlagSet, _file?.OutputLimits)));
-
-        bool IsFlagSet(string flag) => IsSet(result, _settings.Single(setting => setting.Flag == flag));
+        return _file?.Complete(options, flag => IsSet(result, flag)) ?? options;
     }
 
     /// <returns>Empty for <c>port 0</c>.</returns>
@@ -502,6 +513,8 @@ internal sealed class CommandLine
         var bytes = result.GetValue(buffer);
         return IsSet(result, buffer) ? bytes : Math.Max(bytes, ProtocolLimits.CommandBytesAroundValue + result.GetValue(_maxValue));
     }
+
+    private bool IsSet(ParseResult result, string flag) => IsSet(result, _settings.Single(setting => setting.Flag == flag));
 
     private bool IsSet(ParseResult result, ISetting setting) =>
         result.GetResult((Option)setting) is { Implicit: false } || ValueElsewhere(setting) is not null;
@@ -552,7 +565,7 @@ internal sealed class CommandLine
         return name is "--help" or "--version" || _settings.Exists(setting => setting.Flag == name);
     }
 
-    /// <param name="take">Puts the value into the options; null: <see cref="Run"/> does, because it needs other settings too.</param>
+    /// <param name="take">Puts the value into the options; null: <see cref="OptionsOf"/> does, because it needs other settings too.</param>
     private Setting<T> Add<T>(
         string flag, string value, string defaultText, string meaning, ValueParser<T> parse, Func<NodeOptions, T, NodeOptions>? take = null,
         string? alone = null, bool repeats = false)

@@ -21,6 +21,9 @@ internal static class HelpText
               kvnode [redis-server] [FILE] [--DIRECTIVE VALUE ...] [flags]
                                                 the same with a redis.conf and its directives, such as --maxmemory 1gb;
                                                 with the word redis-server it listens on port 6379 by default
+              kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]
+                                                send one command; the node's own variables give the address, the
+                                                password and the certificates; see docs/operation.md
               kvnode --parse-snapshot FILE      write a snapshot as commands, for redis-cli --pipe
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
               kvnode check ARCHIVE [--history NAME] [--backup-key-file FILE [--allow-unencrypted]]
