@@ -123,6 +123,9 @@ public sealed record NodeStatus
     /// <summary>The cluster has removed this node: it serves nothing but what it knows.</summary>
     public bool IsRemoved { get; init; }
 
+    /// <summary>Why a node that wants to be a voter is none yet, for people; null for all other nodes.</summary>
+    public string? Waiting { get; init; }
+
     public required ulong CommitIndex { get; init; }
     public required ulong AppliedIndex { get; init; }
 

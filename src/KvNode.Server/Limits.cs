@@ -144,6 +144,9 @@ internal static class Limits
     /// <summary>A node that has more committed entries to apply is not ready.</summary>
     public const int ReadyLagEntriesMax = 10_000;
 
+    /// <summary>Addresses in <c>--join</c>. Their text goes from node to node in a field of 64 KiB.</summary>
+    public const int JoinListMax = 128;
+
     /// <summary>Bytes received from one connection before its code asks for them. Then the socket's own buffer fills.</summary>
     public const int SocketInputBytesMax = 1 * MiB;
 

@@ -143,6 +143,15 @@ internal static partial class Log
     [LoggerMessage(2503, LogLevel.Information, "Leaving cluster {Cluster}, where nothing was ever written, to join another one")]
     public static partial void UnusedClusterLeft(ILogger logger, string cluster);
 
+    [LoggerMessage(2504, LogLevel.Warning, "Deleting the state of this removed member, to join as a new one (--rejoin)")]
+    public static partial void Rejoining(ILogger logger);
+
+    [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]
+    public static partial void OwnEntry(ILogger logger, string address, string reason);
+
+    [LoggerMessage(2506, LogLevel.Warning, "Waiting up to {Seconds} s for the names {Names} of --join to resolve: one may be this node's own. With --advertise it does not wait")]
+    public static partial void WaitingForNames(ILogger logger, string names, int seconds);
+
     [LoggerMessage(2502, LogLevel.Information, "Leader of term {Term}: {Leader}")]
     public static partial void Leader(ILogger logger, ulong term, string leader);
 

@@ -395,15 +395,26 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task AWipedNodeIsAnotherNodeAndItsAddressHasToBeFreed()
+    public async Task AWipedNodeIsAnotherNodeAndTakesThePlaceAtItsAddress()
     {
         var (a, _, c) = await _rig.StartThreeAsync();
         var old = c.Status.NodeId;
         await c.DisposeAsync();
         var wiped = await _rig.StartAsync("wiped", join: a.Address, c.Port);
-        var reason = await wiped.Fatal.WaitAsync(RigNode.Patience);
-        Assert.Contains($"remove that one first (RAFT SERVER REMOVE {old:x16})", Assert.IsType<JoinRefusedException>(reason).Message, StringComparison.Ordinal);
-        Assert.Equal(3, a.Status.Members.Count);
+        await wiped.UntilAsync(() => wiped.Status.Waiting is null, () => wiped.Status.Waiting ?? "");
+        Assert.Contains(wiped.Status.Members, member => member.Id == wiped.Status.NodeId && member.Voter);
+        Assert.DoesNotContain(wiped.Status.Members, member => member.Id == old);
+        await a.SeesAsync(voters: 3);
+    }
+
+    [Fact]
+    public async Task AMemberThatAnswersIsNotReplaced()
+    {
+        var (a, _, c) = await _rig.StartThreeAsync();
+        var other = await _rig.StartAsync("other", join: a.Address, advertise: c.Address);
+        var reason = await other.Fatal.WaitAsync(RigNode.Patience);
+        Assert.Contains($"the member {c.Status.NodeId:x16}, which still answers", Assert.IsType<JoinRefusedException>(reason).Message, StringComparison.Ordinal);
+        Assert.Contains(a.Status.Members, member => member.Id == c.Status.NodeId && member.Voter);
     }
 
     [Fact]

@@ -144,6 +144,20 @@ internal enum Bug
     /// <summary>A copy of the state counts its revisions from 0.</summary>
     ForgetsRevisions,
 
+    // These concern a list of empty nodes: a <see cref="KvNode.Simulation.Founding.FoundingWorld"/> finds them.
+
+    /// <summary>The first node of a list does not wait for those that it cannot reach.</summary>
+    FoundsWithMajority,
+
+    /// <summary>Nodes with different lists begin a cluster.</summary>
+    IgnoresOtherLists,
+
+    /// <summary>A first voter campaigns as soon as it has stored the charter.</summary>
+    BeginsBeforeAllHaveStored,
+
+    /// <summary>A node stays with a charter that can never begin.</summary>
+    KeepsDeadCharter,
+
     // These need several threads: <see cref="KvNode.Simulation.Interleavings"/> finds them.
 
     /// <summary>A thread that ends its work looks for more before others can begin.</summary>

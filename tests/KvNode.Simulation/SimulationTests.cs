@@ -51,7 +51,7 @@ public sealed class SimulationTests
         var blind = new List<Bug>();
         foreach (var bug in Enum.GetValues<Bug>())
         {
-            if (bug == Bug.None || WorkerTests.Bugs.Contains(bug) || DrillTests.Bugs.ContainsKey(bug))
+            if (bug == Bug.None || WorkerTests.Bugs.Contains(bug) || DrillTests.Bugs.ContainsKey(bug) || Founding.FoundingTests.Bugs.ContainsKey(bug))
             {
                 continue;
             }

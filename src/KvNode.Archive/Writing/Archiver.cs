@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Text;
 using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
 using KvNode.Native;
 using KvNode.Raft;
@@ -110,6 +111,19 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         _checking = RunOnThread("archive-check", () => Check(parts));
 
         bool Leads() => !_isStopping && LeadingTerm(engine) != 0;
+    }
+
+    /// <summary>Empty nodes beside an archive may be a cluster that has lost all its disks. They must not serve an empty database in its place.</summary>
+    /// <returns>Null: the location has no history.</returns>
+    public async Task<string?> ObjectToNewClusterAsync()
+    {
+        List<HistoryId> found = [];
+        string? failure = null;
+        await RunOnThread("archive-look", () => failure = Attempt(() => found = Histories.In(_target)));
+        return failure is not null ? $"it cannot tell whether {_target.Location} has a history: {failure}"
+            : found is [var history, ..]
+                ? $"{_target.Location} has the history {history}. Restore it into one node's directory with 'kvnode restore', or give a new cluster another --backup-to"
+            : null;
     }
 
     /// <summary>For the start of a node without <c>--backup-to</c>. The flag may have got lost.</summary>

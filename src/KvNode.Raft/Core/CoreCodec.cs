@@ -48,6 +48,12 @@ internal sealed class CoreWriter
         _bytes.AddRange(utf8);
     }
 
+    public void Block(ReadOnlySpan<byte> bytes)
+    {
+        Count(bytes.Length);
+        _bytes.AddRange(bytes);
+    }
+
     public byte[] ToArray() => [.. _bytes];
 }
 
@@ -105,6 +111,8 @@ internal ref struct CoreReader(ReadOnlySpan<byte> bytes)
             throw new FormatException("an address that is not UTF-8", notText);
         }
     }
+
+    public ReadOnlySpan<byte> Block() => Take(Count(bytesEach: 1));
 
     public readonly void End() => Expect(_rest.IsEmpty, "bytes after the end");
 

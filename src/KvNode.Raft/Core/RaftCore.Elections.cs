@@ -103,7 +103,7 @@ internal sealed partial class RaftCore
     }
 
     private bool MayCampaign() =>
-        Role != CoreRole.Leader && IsPromotable && _abstention == 0 && !HasUnappliedChange();
+        Role != CoreRole.Leader && IsPromotable && _abstention == 0 && !HasUnappliedChange() && !(_waitsForFirstVoters && Term == 1);
 
     /// <summary>A committed change that is not applied yet decides who votes: campaigning by the old one could give two
     /// leaders.</summary>

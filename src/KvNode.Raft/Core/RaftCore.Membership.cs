@@ -7,6 +7,8 @@ namespace KvNode.Raft.Core;
 /// </summary>
 internal sealed partial class RaftCore
 {
+    private bool _waitsForFirstVoters;
+
     /// <summary>Appends a configuration change on the leader; refused (with a reason for people) while another is pending,
     /// not applied, or where it makes no sense. One already in force is refused too, as such.</summary>
     public ProposeResult ProposeChange(ConfigurationChange change, out EntryId id, out string? refusal)
@@ -47,6 +49,35 @@ internal sealed partial class RaftCore
 
         id = AppendChange(change);
         return ProposeResult.Accepted;
+    }
+
+    /// <summary>Makes the first voters of a new cluster the first entry of an empty log, as committed. Every log of that cluster begins with the same
+    /// entry, and nobody leads in its term. The node does not campaign in that term before <see cref="Begin"/>.</summary>
+    public void Found(ConfigurationChange firstVoters)
+    {
+        if (Log.Last.Index > 0 || IsRestoring)
+        {
+            return;
+        }
+
+        if (Term == 0)
+        {
+            BecomeFollower(term: 1, leader: 0);
+        }
+
+        Log.Append(new LogEntry(new EntryId(1, 1), EntryKind.Configuration, firstVoters.Encode()));
+        CommitTo(1);
+        _waitsForFirstVoters = true;
+    }
+
+    /// <summary>All first voters have stored the first entry.</summary>
+    public void Begin(bool campaigns)
+    {
+        _waitsForFirstVoters = false;
+        if (campaigns && Term == 1)
+        {
+            Campaign();
+        }
     }
 
     /// <summary>A change of this leader's, or one that it may have found in its log, is not over.</summary>

@@ -51,6 +51,7 @@ public sealed partial class RaftEngine
                     : role == RaftRole.Leader ? TimeSpan.Zero
                     : TimeSpan.FromMicroseconds(Math.Max(0, Now() - view.LastContact) / 1000),
                 IsRemoved = IsRemoved,
+                Waiting = _entrance?.Waiting,
                 CommitIndex = view.Commit,
                 AppliedIndex = _apply?.AppliedIndex ?? 0,
                 DurableIndex = _log?.DurableIndex ?? 0,
@@ -95,7 +96,8 @@ public sealed partial class RaftEngine
     {
         if (level == ReadLevel.Local)
         {
-            return true;
+            // A stale answer is allowed. That of a node which has not got its cluster's data yet is not.
+            return !_isNewcomer || _driver is { CatchUp.IsDone: true };
         }
 
         if (_driver is not { View: var view })

@@ -30,7 +30,7 @@ public sealed partial class RaftEngine
             _ = _started.TrySetResult();
         }
 
-        _keeping = KeepMembershipAsync();
+        _keeping = _entrance!.RunAsync();
         _ = _turns.End();
         while (!_stopping)
         {

@@ -42,6 +42,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private CoreMailbox? _core;
     private IPeerTransport? _links;
     private SnapshotTransfers? _transfers;
+    private Entrance? _entrance;
+    private bool _isNewcomer;
     private volatile bool _stopping;
     private int _failed;
     private int _disposed;
@@ -277,12 +279,13 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             EngineStart.Replay(log, EngineStart.At(log, apply.AppliedIndex), ulong.MaxValue, apply, cancellationToken);
         }
 
-        if (_options.Join is not null && !machine.HasData
+        if ((_options.Join is not null || _options.JoinList.Count > 1) && !machine.HasData
             && state.Membership.Addresses.Count == 1 && state.Membership.Contains(start.NodeId))
         {
             throw new UnusedClusterException(identity.ClusterId);
         }
 
+        _isNewcomer = !state.Membership.Contains(start.NodeId);
         Build(machine, log, apply, start, state);
     }
 
@@ -303,7 +306,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         IReplicatedStateMachine machine, WriteAheadLog log, ApplyStage apply, NodeStart start, EngineState state)
     {
         var tick = TimeSpan.FromMilliseconds(Math.Clamp(_options.ElectionTimeout.TotalMilliseconds / 50, 5, 50));
-        var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership));
+        var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsFounding = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
         _persist = new PersistStage(
             log,
@@ -320,7 +323,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, _options.Level));
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
-            (isWarning, text) => Noted?.Invoke(isWarning, text), Fail, TimeProvider.System)
+            Note, Fail, TimeProvider.System)
         {
             FirstLogIndex = () => _log!.FirstIndex,
         };
@@ -348,6 +351,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             },
             Now());
         _transfers.Attach(driver);
+        _entrance = new Entrance(_options, identity, driver, _core, _links, new EntranceHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke()), _end);
         if (driver.IsAlone)
         {
             core.Campaign();
@@ -396,6 +400,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             Seed = NodeIdentity.RandomId(),
         };
     }
+
+    private void Note(bool isWarning, string text) => Noted?.Invoke(isWarning, text);
 
     private void OnTimeJumped(long ms) =>
         Noted?.Invoke(true, $"the cluster's time jumped {ms} ms ahead, to where the clocks of most members are");

@@ -25,6 +25,13 @@ public sealed record RaftOptions
     /// a new cluster. Without effect on a node that is in a cluster.</summary>
     public string? Join { get; init; }
 
+    /// <summary>In the place of <see cref="Join"/>: the same addresses on every node. An empty node joins the cluster that one of them has. If all
+    /// are empty, they begin one together.</summary>
+    public IReadOnlyList<string> JoinList { get; init; } = [];
+
+    /// <summary>Tells why this empty node must not help to begin a cluster; null: it may. Asked again while it objects.</summary>
+    public Func<Task<string?>>? FoundingObjection { get; init; }
+
     /// <summary>In the place of a member to join: an empty node waits until a leader takes it in.</summary>
     public const string WaitToBeAdded = "wait";
 

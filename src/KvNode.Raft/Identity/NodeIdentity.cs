@@ -47,6 +47,9 @@ internal sealed class NodeIdentity
     /// <summary>The node was in the cluster's configuration, as it has seen itself or as a leader has told it.</summary>
     public bool IsMember => _record.IsMember;
 
+    /// <summary>The node is a first voter of a cluster that a list has begun, and its host has not made the first writes yet.</summary>
+    public bool IsFounding => _record.IsFounding;
+
     /// <summary>As it was left by the last start; changes nothing. Null: there is none.</summary>
     /// <exception cref="InvalidDataException">The file is not one that this program wrote.</exception>
     public static NodeIdentity? TryRead(string directory) => TryRead(FileDisk.OpenExisting(directory));
@@ -94,6 +97,23 @@ internal sealed class NodeIdentity
         }
     }
 
+    /// <summary>The node is one of the first voters of this cluster.</summary>
+    /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
+    public void BeginFounding(ulong cluster)
+    {
+        Invariant.Check(cluster != 0 && ClusterId == 0);
+        Save(_record with { ClusterId = cluster, IsMember = true, IsFounding = true });
+    }
+
+    /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
+    public void EndFounding()
+    {
+        if (IsFounding)
+        {
+            Save(_record with { IsFounding = false });
+        }
+    }
+
     /// <summary>Notes where the node is on its way into the cluster.</summary>
     /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
     public void Note(bool isJoining, bool isMember)
@@ -109,7 +129,7 @@ internal sealed class NodeIdentity
     public void BeginAnew(ulong cluster)
     {
         Invariant.Check(cluster != 0);
-        Save(_record with { ClusterId = cluster, IsRemoved = false, IsJoining = false, IsMember = true });
+        Save(_record with { ClusterId = cluster, IsRemoved = false, IsJoining = false, IsMember = true, IsFounding = false });
     }
 
     /// <summary>Notes for good that the cluster has removed this node.</summary>

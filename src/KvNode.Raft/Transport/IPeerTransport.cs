@@ -75,6 +75,9 @@ internal interface IPeerTransport : IDisposable
     /// <summary>False: peers are connected, and only by connections that this node has made.</summary>
     bool IsCalled => true;
 
+    /// <summary>The address of the last node that has called this one as a member while it was in no cluster. That node has proven nothing.</summary>
+    string? LastCaller => null;
+
     /// <summary>One request to whoever listens at an address, and its reply: joining, and administration passed to the leader.</summary>
     /// <param name="expected">The node that the request is for: another one there does not hear it. 0: whoever is there.</param>
     /// <exception cref="TransportException">No connection, no proof, or no reply; <see cref="TransportException.MayHaveArrived"/>

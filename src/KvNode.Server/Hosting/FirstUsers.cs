@@ -30,6 +30,11 @@ internal sealed class FirstUsers
 
     public bool IsEmpty => _listed.Count == 0 && _password is null;
 
+    /// <summary>Why no cluster may begin with these users; null if one may.</summary>
+    public string? Objection => IsEmpty && File.Length > 0
+        ? $"--acl-file: {File}: the file names no user, so nobody would need a password. If that is right, write the line 'user default on nopass ~* &* +@all'."
+        : null;
+
     public bool HasDefault => _default is not null;
 
     /// <exception cref="TextFileException">A line is wrong.</exception>

@@ -40,9 +40,19 @@ internal static class KvNodeHost
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
         Node? node = null;
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
-        await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN")))
+        while (true)
         {
-            Log.Stopping(log, await stop.Task);
+            await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN")))
+            {
+                Log.Stopping(log, await Task.WhenAny(stop.Task, node.Stranded) == stop.Task ? await stop.Task : "to start again as a new node");
+            }
+
+            if (stop.Task.IsCompleted)
+            {
+                break;
+            }
+
+            Interlocked.Exchange(ref node, null)!.ForgetIfUnused();
         }
 
         Log.Stopped(log);

@@ -51,6 +51,8 @@ internal sealed class Node : IAsyncDisposable
     private readonly TroubleWatch _troubles;
     private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
+    private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Task _founding = Task.CompletedTask;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
@@ -98,11 +100,12 @@ internal sealed class Node : IAsyncDisposable
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
-        _engine = new RaftEngine(RaftOptionsOf(options, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
+        _engine = new RaftEngine(RaftOptionsOf(options, users, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
         (_engine.IsShard, _engine.ShardRefusal) = (() => SlotTable.Of(_store) is not null, NodeSettings.ShardRefusal(options));
         var others = new OtherNodes(_executor.Channels, _engine);
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
+        _engine.Stranded += OnStranded;
         _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
         _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
         (_sentinel.Addresses.Found, _machine.Sentinel) = (_sentinel.OnSentinel, _sentinel.Addresses.Answer);
@@ -115,6 +118,9 @@ internal sealed class Node : IAsyncDisposable
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
+
+    /// <summary>Completes when the node can be of use only as a new one. Its owner disposes it, calls <see cref="ForgetIfUnused"/> and starts another.</summary>
+    public Task Stranded => _stranded.Task;
 
     /// <param name="requestStop">Asks the owner to dispose the node; for SHUTDOWN.</param>
     public static async Task<Node> StartAsync(NodeOptions options, ILogger log, Action requestStop)
@@ -139,6 +145,7 @@ internal sealed class Node : IAsyncDisposable
             }
         }
 
+        options = await OwnEntry.ApplyAsync(options, log);
         NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
         RestoreTarget.RefuseUnfinished(options.DataDirectory);
         ConvertEarlierFiles(options, log);
@@ -155,9 +162,14 @@ internal sealed class Node : IAsyncDisposable
         {
             // Usual after an installation: the service ran before anybody could tell it which cluster to join.
             Log.UnusedClusterLeft(log, $"{unused.ClusterId:x16}");
-            options.DeleteState();
-            return await StartAsync(options, options.Security.Load(), users, log, requestStop);
         }
+        catch (NodeRemovedException) when (options.ForgetsRemoval)
+        {
+            Log.Rejoining(log);
+        }
+
+        options.DeleteState();
+        return await StartAsync(options, options.Security.Load(), users, log, requestStop);
     }
 
     private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Action requestStop)
@@ -176,7 +188,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static RaftOptions RaftOptionsOf(NodeOptions options, Archiver? archiver) => new()
+    private static RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users, Archiver? archiver) => new()
     {
         LogDirectory = options.LogDirectory,
         DataDirectory = options.DataDirectory,
@@ -184,6 +196,8 @@ internal sealed class Node : IAsyncDisposable
         Level = ClusterLevel.OfThisProgram,
         Memory = new WriteMemory(options.Memory.WriteMiB),
         Join = options.Join,
+        JoinList = options.JoinList,
+        FoundingObjection = async () => users.Objection ?? (archiver is null ? null : await archiver.ObjectToNewClusterAsync()),
         Durability = options.Durability,
         Follower = options.Follower switch
         {
@@ -231,6 +245,15 @@ internal sealed class Node : IAsyncDisposable
         BackupKeyFile.Renew(_options.Archive.KeyFile, _options.Archive.Keys, _log);
     }
 
+    /// <summary>After the node has stopped, because a leader may have sent it a write until then. The next start deletes a removed member.</summary>
+    public void ForgetIfUnused()
+    {
+        if (_engine.IsUnused)
+        {
+            _options.DeleteState();
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         var clock = Stopwatch.StartNew();
@@ -238,6 +261,7 @@ internal sealed class Node : IAsyncDisposable
         _memory.Dispose();
         await _users.DisposeAsync();
         await _settings.DisposeAsync();
+        await _founding;
         _alarm?.Dispose();
         EachFeature(static feature => feature.Stop());
         await _engine.HandOverAsync();
@@ -335,11 +359,35 @@ internal sealed class Node : IAsyncDisposable
             _answers);
         await _users.BeginAsync(_engine, proposer);
         await _settings.BeginAsync(_engine, proposer);
+        _founding = EndFoundingAsync();
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _archiver?.Start(_engine, _machine, _options.DataDirectory);
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+    }
+
+    private async Task EndFoundingAsync()
+    {
+        try
+        {
+            if (await _users.Settled && await _settings.Settled)
+            {
+                _engine.EndFounding();
+            }
+        }
+        catch (IOException e)
+        {
+            _engine.Fail(e);
+        }
+    }
+
+    private void OnStranded()
+    {
+        if (!_engine.Status.IsRemoved || _options.ForgetsRemoval)
+        {
+            _ = _stranded.TrySetResult();
+        }
     }
 
     private void EachFeature(Action<IFeature> action) => _executor.State.Features.ToList().ForEach(action);

@@ -12,7 +12,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Gives the cluster each of the <see cref="WantedSettings"/> that is new, changed or gone since the node's last start, and logs those that differ.</summary>
 /// <remarks>A restart with the same settings must not undo a CONFIG SET, a REPLICAOF NO ONE or another member's change. A node that joins
-/// changes nothing.</remarks>
+/// changes nothing. A founder gives the cluster those that still have their defaults.</remarks>
 internal sealed class SettingsWatch : IAsyncDisposable
 {
     private const string Source = "replicaof";
@@ -27,7 +27,6 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private readonly ILogger _log;
     private readonly NodeOptions _options;
     private readonly CancellationTokenSource _stop = new();
-    private Task _settling = Task.CompletedTask;
 
     /// <summary>Call it before the engine starts.</summary>
     /// <exception cref="IOException">The notes cannot be read or written.</exception>
@@ -38,13 +37,16 @@ internal sealed class SettingsWatch : IAsyncDisposable
         _notes = new SettingNotes(options.DataDirectory, isNew);
         if (isNew)
         {
-            Note(_ => options.Join is not null);
+            Note(_ => options.HasJoin);
         }
     }
 
+    /// <summary>Completes when no change waits any more. False: the node stops first.</summary>
+    public Task<bool> Settled { get; private set; } = Task.FromResult(true);
+
     /// <summary>Call it before the node listens. A node that is alone makes its changes at once. A member makes them when it has caught up.</summary>
     /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
-    public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
+    public async Task BeginAsync(RaftEngine engine, Proposer proposer)
     {
         var settings = ClusterSettings.Of(_store);
         WarnIfOverridden("timeout", _options.IdleSeconds, CommandLimits.IdleSeconds, settings.IdleSeconds);
@@ -56,7 +58,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
         _ = CommandRenames.TryParse(_wanted.Values.GetValueOrDefault(CommandRenames.Name, ""), out var renames);
         _state.PendingRenames = renames;
-        if (_options.Join is null && engine.Status.Members.Count <= 1)
+        if (_options.HasJoin ? _options.JoinList.Length == 1 && engine.CanReadLocally(ReadLevel.Linearizable) && !engine.IsFounding : engine.Status.Members.Count <= 1)
         {
             var (_, failure) = await TakeAsync(proposer, engine.ClusterLevel, settings);
             if ((failure ?? await FollowAsync(proposer)) is { } problem)
@@ -69,13 +71,13 @@ internal sealed class SettingsWatch : IAsyncDisposable
             Note(name => IsOfFile(name) || _notes.Has(name));
         }
 
-        _settling = SettleAsync(engine, proposer);
+        Settled = SettleAsync(engine, proposer);
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _settling;
+        _ = await Settled;
         _stop.Dispose();
     }
 
@@ -95,7 +97,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     }
 
     /// <summary>A change waits for its cluster level, for a leader, and on a follower that forwards no writes until the node leads.</summary>
-    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer)
+    private async Task<bool> SettleAsync(RaftEngine engine, Proposer proposer)
     {
         try
         {
@@ -108,12 +110,19 @@ internal sealed class SettingsWatch : IAsyncDisposable
                 }
 
                 var isFirst = first is null;
-                var (waiting, failure) = await TakeAsync(proposer, engine.ClusterLevel, first ??= ClusterSettings.Of(_store));
+                first ??= engine.IsFounding ? ForgetNotes() : ClusterSettings.Of(_store);
+                var (waiting, failure) = await TakeAsync(proposer, engine.ClusterLevel, first);
+                if (engine.IsFounding && await FollowAsync(proposer, isDone: _state.Primary is not null) is { } problem)
+                {
+                    waiting.Add(Source);
+                    failure ??= problem;
+                }
+
                 _state.PendingRenames = waiting.Contains(CommandRenames.Name) ? _state.PendingRenames : null;
                 if (waiting.Count == 0)
                 {
                     Compare();
-                    return;
+                    return true;
                 }
 
                 if (isFirst)
@@ -124,13 +133,25 @@ internal sealed class SettingsWatch : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            return false;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             _state.PendingRenames = null;
             Log.SettingWarning(_log, $"The node cannot note its settings of the cluster, so its next start will set them again: {e.Message}");
+            return true;
         }
+    }
+
+    /// <summary>An empty node has noted its settings as one that joins, before it knew that it is a founder.</summary>
+    private ClusterSettings ForgetNotes()
+    {
+        foreach (var name in _notes.Names)
+        {
+            _notes.Remove(name);
+        }
+
+        return ClusterSettings.Default;
     }
 
     /// <param name="first">The settings when the node had caught up. A later change of the cluster wins over one that still waits here.</param>
@@ -167,11 +188,14 @@ internal sealed class SettingsWatch : IAsyncDisposable
             : row.TextOf(ClusterSettings.Default);
     }
 
+    /// <param name="isDone">Another founder has done it.</param>
     /// <returns>The problem, or null.</returns>
-    private async Task<string?> FollowAsync(Proposer proposer)
+    private async Task<string?> FollowAsync(Proposer proposer, bool isDone = false)
     {
         var failure = _wanted.Source switch
         {
+            _ when isDone => null,
+
             // The entry would stop this node at each start.
             not null when !_state.Table.TryFindFull("RAFT|FOLLOW"u8, out _) => "this program has no feature for the setting replicaof",
 

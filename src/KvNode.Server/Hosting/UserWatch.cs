@@ -5,6 +5,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
@@ -13,7 +14,7 @@ namespace KvNode.Server.Hosting;
 
 /// <summary>Gives a cluster its first users, tells connections of changes, and the log of failed logins.</summary>
 /// <remarks>A node whose flags restrict the user <c>default</c> serves no client until it knows the cluster's users. Only a node that is
-/// alone stores its own: the flag of one member must not lock out the clients of all others.</remarks>
+/// alone, or founds the cluster, stores its own: the flag of one member must not lock out the clients of all others.</remarks>
 internal sealed class UserWatch : IAsyncDisposable
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
@@ -27,7 +28,6 @@ internal sealed class UserWatch : IAsyncDisposable
     private readonly LogRateLimiter _failures = new(TimeSpan.FromSeconds(10), TimeProvider.System);
     private readonly LogRateLimiter _notStored = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private readonly CancellationTokenSource _stop = new();
-    private Task _settling = Task.CompletedTask;
 
     // Clients log in without a password, but this node may not have applied the entry that sets one.
     private volatile bool _mayBeStale;
@@ -51,16 +51,18 @@ internal sealed class UserWatch : IAsyncDisposable
         };
     }
 
+    /// <summary>Completes when the node knows the cluster's users. False: it stops first.</summary>
+    public Task<bool> Settled { get; private set; } = Task.FromResult(true);
+
     /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes catch up first.</summary>
     /// <exception cref="TextFileException">The ACL file of a new cluster is empty.</exception>
-    public async Task BeginAsync(IConsensusEngine engine, Proposer proposer)
+    public async Task BeginAsync(RaftEngine engine, Proposer proposer)
     {
         var status = engine.Status;
         var isAlone = status.Members is [var only] && only.Id == status.NodeId;
-        if (isAlone && _first is { IsEmpty: true, File.Length: > 0 } && IsUnused())
+        if (isAlone && _first.Objection is { } objection && IsUnused())
         {
-            throw new TextFileException($"--acl-file: {_first.File}: the file names no user, so nobody would need a password. "
-                + "If that is right, write the line 'user default on nopass ~* &* +@all'.");
+            throw new TextFileException(objection);
         }
 
         if (!_users.Default.Rights.IsOpen || (isAlone && await TryStoreAsync(proposer)))
@@ -75,13 +77,13 @@ internal sealed class UserWatch : IAsyncDisposable
             Log.WaitingForUsers(_log);
         }
 
-        _settling = SettleAsync(engine, proposer, isAlone);
+        Settled = SettleAsync(engine, proposer, isAlone);
     }
 
     /// <summary>Says once that the cluster has other users than the flags, or that they leave it open. Every second.</summary>
     public void Compare(NodeStatus status)
     {
-        if (_isCompared || !_settling.IsCompleted || !HasCaughtUp(status))
+        if (_isCompared || !Settled.IsCompleted || !HasCaughtUp(status))
         {
             return;
         }
@@ -106,7 +108,7 @@ internal sealed class UserWatch : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _settling;
+        _ = await Settled;
         _stop.Dispose();
     }
 
@@ -119,7 +121,7 @@ internal sealed class UserWatch : IAsyncDisposable
         && (barrier.Ok || (barrier.Outcome.Status == ProposalStatus.NotLeader && engine.Status is var status
             && HasCaughtUp(status) && status.Members.Any(member => member.Id == status.NodeId)));
 
-    private async Task SettleAsync(IConsensusEngine engine, Proposer proposer, bool isAlone)
+    private async Task<bool> SettleAsync(RaftEngine engine, Proposer proposer, bool isAlone)
     {
         try
         {
@@ -129,10 +131,10 @@ internal sealed class UserWatch : IAsyncDisposable
                 if (isCurrent)
                 {
                     _mayBeStale = false;
-                    if (!isAlone || await TryStoreAsync(proposer).WaitAsync(_stop.Token))
+                    if (!(isAlone || (engine.IsFounding && RevisionOfDefault() == 0)) || await TryStoreAsync(proposer).WaitAsync(_stop.Token))
                     {
                         _users.IsPending = false;
-                        return;
+                        return true;
                     }
                 }
 
@@ -141,7 +143,7 @@ internal sealed class UserWatch : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The node stops.
+            return false;
         }
     }
 

@@ -9,7 +9,8 @@ internal static class Health
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
     public static string? Problem(NodeStatus status) =>
         status.IsRemoved ? "the cluster has removed this node"
-        : status.ClusterId == 0 ? "the node is in no cluster yet"
+        : status.ClusterId == 0 ? "the node is in no cluster yet" + (status.Waiting is { } why ? $": {why}" : "")
+        : status.Waiting is { } reason ? $"the node is on its way into its cluster: {reason}"
         : status.LeaderAddress is null ? "no leader is known"
         : status.IsLoading ? "the node is catching up with its cluster"
         : status.CommitIndex - Math.Min(status.CommitIndex, status.AppliedIndex) is > Limits.ReadyLagEntriesMax and var behind

@@ -75,6 +75,9 @@ internal sealed class Cluster : IDisposable
 
     public int[] Indices => [.. _nodes.Select(static node => node.Index)];
 
+    /// <summary>All nodes, for <c>--join</c>.</summary>
+    public string List => string.Join(',', _nodes.Select(static node => node.Advertised));
+
     /// <summary>Starts a cluster of so many voters.</summary>
     /// <param name="beside">Another cluster. <see cref="Links"/> then also has the ways between the nodes of both.</param>
     public static Cluster Start(int nodes, ClusterOptions? options = null, Cluster? beside = null)
@@ -97,6 +100,18 @@ internal sealed class Cluster : IDisposable
             cluster.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Places for so many nodes, none of which is started.</summary>
+    public static Cluster Plan(int nodes, ClusterOptions? options = null)
+    {
+        var cluster = new Cluster(options ?? new ClusterOptions(), beside: null);
+        while (cluster._nodes.Length < nodes)
+        {
+            _ = cluster.Add();
+        }
+
+        return cluster;
     }
 
     public int[] Others(params int[] indices) => [.. Indices.Except(indices)];

@@ -109,7 +109,7 @@ public sealed class NodeIdentityTests
 
     [Theory]
     [InlineData(8, 2, "version 2")]
-    [InlineData(12, 8, "never writes")]
+    [InlineData(12, 16, "never writes")]
     [InlineData(16, 0, "never writes")]
     [InlineData(32, 0, "never writes")]
     [InlineData(44, 1, "never writes")]

@@ -98,20 +98,26 @@ public sealed class CommandLineTests
         Assert.Contains(reason, Refusal(arguments), StringComparison.Ordinal);
 
     [Theory]
-    [InlineData("--addr 127.0.0.1:7 --join 127.0.0.1:7")]
-    [InlineData("--addr :7 --advertise Kv.test:7 --join kv.test:7")]
-    [InlineData("--addr 127.0.0.1:7 --advertise kv.test:7 --join 127.0.0.1:7")]
-    public void ANodeDoesNotJoinItself(string arguments) =>
-        Assert.Contains("is this node's own address", Refusal(arguments), StringComparison.Ordinal);
-
-    /// <summary>All machines may have the same line, and a member must start with it.</summary>
-    [Fact]
-    public void AMemberMayHaveItsOwnAddressToJoin()
+    [InlineData("--addr 127.0.0.1:7 --join 127.0.0.1:7", "127.0.0.1:7")]
+    [InlineData("--addr :7 --advertise Kv.test:7 --join kv.test:7", "Kv.test:7")]
+    [InlineData("--addr 127.0.0.1:7 --advertise kv.test:7 --join 127.0.0.1:7", "kv.test:7")]
+    [InlineData("--addr :7 --join 127.0.0.2:7", "127.0.0.2:7")]
+    [InlineData("--addr :7 --join 127.0.0.1:8,localhost:7,127.0.0.1:9", "localhost:7")]
+    [InlineData("--addr :7 --advertise kv.test:7 --join 127.0.0.1:8,localhost:7", "kv.test:7")]
+    public async Task ANodeFindsItselfInItsList(string arguments, string advertised)
     {
-        using var directory = new KvNode.Testing.TempDirectory("join");
-        File.WriteAllBytes(Path.Combine(directory.Path, "identity"), []);
-        Assert.Null(Options($"--data {directory.Path} --addr 127.0.0.1:7 --join 127.0.0.1:7").Join);
+        var options = await OwnEntry.ApplyAsync(Options(arguments), Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
+        Assert.Equal((null, arguments.Split(' ')[^1], advertised), (options.Join, string.Join(',', options.JoinList), options.Advertise));
     }
+
+    [Theory]
+    [InlineData("--join a:1,,b:1", "an empty entry")]
+    [InlineData("--join a:1,b", "'b' has no port")]
+    [InlineData("--join a:1,wait", "'wait' has no port")]
+    [InlineData("--join a:1,:2", "has no host")]
+    [InlineData("--join a:1,b:1,A:1", "on the list twice")]
+    [InlineData("--rejoin", "--rejoin needs --join")]
+    public void AWrongListIsRefused(string arguments, string reason) => Assert.Contains(reason, Refusal(arguments), StringComparison.Ordinal);
 
     [Fact]
     public void AnotherPortOfTheSameHostMayBeJoined() =>
@@ -200,7 +206,7 @@ public sealed class CommandLineTests
 
         // One value per setting that is not its default; a setting without a row here fails.
         var others =
-            "--addr :1 --data other --log-dir other --join a:1 --consistency low --durability low --max-value 1mb " +
+            "--addr :1 --data other --log-dir other --join a:1 --rejoin true --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
             "--sentinel-addr :3 --sentinel-advertise a:3 --sentinel-name n " +

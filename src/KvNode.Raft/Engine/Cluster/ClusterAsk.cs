@@ -22,6 +22,9 @@ internal enum AskKind : byte
     /// <summary>By a leader, of a node that is in no cluster, or of a learner that is to become a voter. Option: the <see cref="AskOptions"/>; Node: the cluster; First: the
     /// leader's address. Be a member of it.</summary>
     Invite = 5,
+
+    /// <summary>By a node with a list, of each node on it. The answer's body is a <see cref="Standing"/>.</summary>
+    Survey = 6,
 }
 
 [Flags]
@@ -58,6 +61,21 @@ internal enum AskReply : byte
     Removed = 5,
 }
 
+/// <summary>An answer, and what there is to say about it.</summary>
+internal readonly record struct AskAnswer(AskReply Reply, string Text)
+{
+    public static AskAnswer Done(string text) => new(AskReply.Done, text);
+
+    public static AskAnswer Refused(string reason) => new(AskReply.Refused, reason);
+
+    public AdminOutcome ToOutcome() => Reply switch
+    {
+        AskReply.Done => new AdminOutcome(true, Text),
+        AskReply.AskLeader => new AdminOutcome(false, "leader not known"),
+        _ => new AdminOutcome(false, Text),
+    };
+}
+
 /// <summary>The body of such a request: u8 option, u64 node, two texts of u16 length and UTF-8. Little-endian.</summary>
 internal readonly record struct ClusterAsk(AskKind Kind, byte Option, ulong Node, string First, string Second = "")
 {
@@ -87,7 +105,7 @@ internal readonly record struct ClusterAsk(AskKind Kind, byte Option, ulong Node
     {
         ask = default;
         var body = request.Body.Span;
-        if (body.Length < FixedBytes || request.Kind is < (byte)AskKind.Join or > (byte)AskKind.Invite)
+        if (body.Length < FixedBytes || request.Kind is < (byte)AskKind.Join or > (byte)AskKind.Survey)
         {
             return false;
         }

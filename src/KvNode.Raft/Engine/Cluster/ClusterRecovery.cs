@@ -27,7 +27,11 @@ public static class ClusterRecovery
     /// <exception cref="IOException">Something could not be deleted.</exception>
     public static void Forget(string dataDirectory, string logDirectory)
     {
-        Directory.Delete(WalFormat.Folder(logDirectory), recursive: true);
+        if (Directory.Exists(WalFormat.Folder(logDirectory)))
+        {
+            Directory.Delete(WalFormat.Folder(logDirectory), recursive: true);
+        }
+
         Libc.SyncDirectory(logDirectory);
         NodeIdentity.Delete(FileDisk.OpenExisting(dataDirectory));
     }

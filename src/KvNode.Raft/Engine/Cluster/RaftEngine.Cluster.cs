@@ -17,21 +17,6 @@ public sealed partial class RaftEngine
     private static readonly TimeSpan AnswerTimeoutMin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>An answer, and what there is to say about it.</summary>
-    internal readonly record struct Answer(AskReply Reply, string Text)
-    {
-        public static Answer Done(string text) => new(AskReply.Done, text);
-
-        public static Answer Refused(string reason) => new(AskReply.Refused, reason);
-
-        public AdminOutcome ToOutcome() => Reply switch
-        {
-            AskReply.Done => new AdminOutcome(true, Text),
-            AskReply.AskLeader => new AdminOutcome(false, "leader not known"),
-            _ => new AdminOutcome(false, Text),
-        };
-    }
-
     /// <inheritdoc/>
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change) =>
         AskLeaderAsync(new ClusterAsk(AskKind.Change, (byte)change.Kind, change.NodeId, change.Address));
@@ -57,7 +42,7 @@ public sealed partial class RaftEngine
 
         if (IsRemoved)
         {
-            return new AdminOutcome(false, RemovedReason);
+            return new AdminOutcome(false, Entrance.RemovedReason);
         }
 
         // As long as a write would wait for one.
@@ -76,7 +61,7 @@ public sealed partial class RaftEngine
     }
 
     /// <summary>Not final: certainly nothing was done, because whoever led does not, or cannot be reached.</summary>
-    private async Task<(Answer Answer, bool IsFinal)> AskOnceAsync(ClusterAsk ask)
+    private async Task<(AskAnswer Answer, bool IsFinal)> AskOnceAsync(ClusterAsk ask)
     {
         var answer = await AnswerAsync(ask);
         if (answer is not { Reply: AskReply.AskLeader, Text: { Length: > 0 } leader })
@@ -88,25 +73,25 @@ public sealed partial class RaftEngine
         {
             using var timeout = new CancellationTokenSource(AskTimeout);
             var reply = await _links!.AskAsync(leader, ask.ToRequest(_identity!.NodeId, isMember: true), timeout.Token);
-            answer = new Answer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
+            answer = new AskAnswer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
             return (answer, answer.Reply != AskReply.AskLeader);
         }
         catch (TransportException e) when (!e.MayHaveArrived)
         {
-            return (Answer.Refused($"the leader at {leader} cannot be reached: {e.Message}"), false);
+            return (AskAnswer.Refused($"the leader at {leader} cannot be reached: {e.Message}"), false);
         }
         catch (Exception e) when (e is TransportException or OperationCanceledException)
         {
-            return (Answer.Refused($"the leader at {leader} did not answer, the change may have been made: {e.Message}"), true);
+            return (AskAnswer.Refused($"the leader at {leader} did not answer, the change may have been made: {e.Message}"), true);
         }
     }
 
     /// <summary>As the leader, or with its address. Any thread.</summary>
-    private async Task<Answer> AnswerAsync(ClusterAsk ask)
+    private async Task<AskAnswer> AnswerAsync(ClusterAsk ask)
     {
         if (await OnRaftAsync(core => core.Role == CoreRole.Leader ? null : AddressOf(core.Leader) ?? "") is { } elsewhere)
         {
-            return new Answer(AskReply.AskLeader, elsewhere);
+            return new AskAnswer(AskReply.AskLeader, elsewhere);
         }
 
         return ask.Kind switch
@@ -115,7 +100,7 @@ public sealed partial class RaftEngine
             AskKind.Change => await ChangeAsync((MembershipChangeKind)ask.Option, ask.Node, ask.First),
             AskKind.Replace => await ReplaceAsync(ask.First, ask.Second),
             AskKind.Transfer => await TransferAsync(ask.First),
-            _ => Answer.Refused("this program does not know what was asked"),
+            _ => AskAnswer.Refused("this program does not know what was asked"),
         };
     }
 
@@ -143,7 +128,7 @@ public sealed partial class RaftEngine
         }
     }
 
-    private async Task<Answer> ChangeAsync(MembershipChangeKind kind, ulong node, string address)
+    private async Task<AskAnswer> ChangeAsync(MembershipChangeKind kind, ulong node, string address)
     {
         if (kind is MembershipChangeKind.AddLearner or MembershipChangeKind.AddVoter && node == 0)
         {
@@ -153,7 +138,7 @@ public sealed partial class RaftEngine
         var member = node != 0 ? node : Find(address);
         if (!_driver!.Membership.Contains(member))
         {
-            return Answer.Refused(UnknownMember);
+            return AskAnswer.Refused(UnknownMember);
         }
 
         return kind switch
@@ -161,7 +146,7 @@ public sealed partial class RaftEngine
             MembershipChangeKind.Promote => await PromoteAsync(member),
             MembershipChangeKind.Demote or MembershipChangeKind.Remove =>
                 await ProposeAsync(new NodeChange(kind, member, "")),
-            _ => Answer.Refused("a member cannot be added"),
+            _ => AskAnswer.Refused("a member cannot be added"),
         };
     }
 
@@ -180,11 +165,11 @@ public sealed partial class RaftEngine
             && _driver.Membership.Contains(named) ? named : 0;
     }
 
-    private async Task<Answer> AddAsync(string address, bool toVote)
+    private async Task<AskAnswer> AddAsync(string address, bool toVote)
     {
         if (Find(address) != 0)
         {
-            return Answer.Refused("peer already known");
+            return AskAnswer.Refused("peer already known");
         }
 
         var (answer, node, level) = await InviteAsync(address, toVote);
@@ -195,7 +180,7 @@ public sealed partial class RaftEngine
 
         if (_driver!.Membership.Contains(node))
         {
-            return Answer.Refused($"the node at {address} is a member already, {node:x16}");
+            return AskAnswer.Refused($"the node at {address} is a member already, {node:x16}");
         }
 
         answer = await ProposeAsync(new NodeChange(MembershipChangeKind.AddLearner, node, address, level));
@@ -210,13 +195,13 @@ public sealed partial class RaftEngine
             _ = await OnRaftAsync(_ => PromoteWhenReady(node));
         }
 
-        return Answer.Done($"{node:x16}");
+        return AskAnswer.Done($"{node:x16}");
     }
 
     /// <summary>Asks an empty node to belong to this cluster, and who it is. One that cannot be reached is never added, so
     /// it can cost no majority.</summary>
     /// <param name="expected">Only this node is asked; 0: whoever is there.</param>
-    private async Task<(Answer Answer, ulong Node, int Level)> InviteAsync(string address, bool toVote, ulong expected = 0)
+    private async Task<(AskAnswer Answer, ulong Node, int Level)> InviteAsync(string address, bool toVote, ulong expected = 0)
     {
         var option = (toVote ? AskOptions.ToVote : AskOptions.None) | (IsShard?.Invoke() == true ? AskOptions.OfShard : AskOptions.None);
         var invitation = new ClusterAsk(AskKind.Invite, (byte)option, _identity!.ClusterId, _options.Address);
@@ -226,7 +211,7 @@ public sealed partial class RaftEngine
         {
             var reply = await _links!.AskAsync(
                 address, invitation.ToRequest(_identity.NodeId, isMember: true), timeout.Token, expected);
-            var answer = new Answer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
+            var answer = new AskAnswer((AskReply)reply.Status, Encoding.UTF8.GetString(reply.Body.Span));
             if (answer.Reply != AskReply.Removed)
             {
                 return (answer, reply.From, reply.Level);
@@ -235,24 +220,24 @@ public sealed partial class RaftEngine
             // It has been a member, and cannot know whether it still is one. This leader may not have applied yet that it is.
             return (await IsMemberAsync(reply.From) switch
             {
-                true => Answer.Done(""),
-                false => Answer.Refused(answer.Text),
-                null => Answer.Refused("this leader does not know whether the node is a member"),
+                true => AskAnswer.Done(""),
+                false => AskAnswer.Refused(answer.Text),
+                null => AskAnswer.Refused("this leader does not know whether the node is a member"),
             }, reply.From, reply.Level);
         }
         catch (TransportException e) when (e.InnerException is PeerRefusedException { Refusal: PeerRefusal.Cluster })
         {
-            return (Answer.Refused(
+            return (AskAnswer.Refused(
                 $"the node at {address} is in a cluster of its own; start it on a new directory with --join wait"), 0, 0);
         }
         catch (TransportException e)
         {
-            return (Answer.Refused($"no node can be added from {address}: {e.Message}"), 0, 0);
+            return (AskAnswer.Refused($"no node can be added from {address}: {e.Message}"), 0, 0);
         }
         catch (OperationCanceledException)
         {
             _end.ThrowIfCancellationRequested();
-            return (Answer.Refused(
+            return (AskAnswer.Refused(
                 $"no node can be added from {address}: nothing answered within {InviteTimeout.TotalSeconds:0} seconds; is it a kvnode?"), 0, 0);
         }
     }
@@ -263,11 +248,11 @@ public sealed partial class RaftEngine
         return true;
     }
 
-    private async Task<Answer> PromoteAsync(ulong node)
+    private async Task<AskAnswer> PromoteAsync(ulong node)
     {
         if (_driver!.Membership.IsVoter(node))
         {
-            return Answer.Done("it is a voter");
+            return AskAnswer.Done("it is a voter");
         }
 
         if (await WhyNotRestOnAsync(node, "be made a voter") is { } silent)
@@ -280,20 +265,20 @@ public sealed partial class RaftEngine
         var promoted = await WhenAsync(
             core => core.Membership.IsVoter(node) || !PromoteWhenReady(node) ? "" : null, CatchUpTimeout);
         return promoted is not null
-            ? Answer.Done("it is a voter")
-            : Answer.Refused("the node is still catching up; it becomes a voter when it has caught up");
+            ? AskAnswer.Done("it is a voter")
+            : AskAnswer.Refused("the node is still catching up; it becomes a voter when it has caught up");
     }
 
     /// <summary>Null: the member answers when it is asked now, and this node leads. An answer of a moment ago proves
     /// nothing: the member may have died since.</summary>
-    private async Task<Answer?> WhyNotRestOnAsync(ulong node, string role)
+    private async Task<AskAnswer?> WhyNotRestOnAsync(ulong node, string role)
     {
         var question = await OnRaftAsync(core => core.AskPeers());
         var answered = await WhenAsync(
             core => core.Role != CoreRole.Leader || HasAnswered(core, node, question) ? "" : null, AnswerTimeout);
         // Not leading any more: nothing was done, and another leader is asked.
-        return answered is null ? Answer.Refused($"the node does not answer: it cannot {role}")
-            : await OnRaftAsync(static core => core.Role) != CoreRole.Leader ? new Answer(AskReply.AskLeader, "")
+        return answered is null ? AskAnswer.Refused($"the node does not answer: it cannot {role}")
+            : await OnRaftAsync(static core => core.Role) != CoreRole.Leader ? new AskAnswer(AskReply.AskLeader, "")
             : null;
     }
 
@@ -303,18 +288,18 @@ public sealed partial class RaftEngine
     private static bool HasAnswered(RaftCore core, ulong node, ulong question) =>
         node == core.NodeId || core.Peers.Any(peer => peer.Id == node && peer.EchoedRound >= question);
 
-    private async Task<Answer> ReplaceAsync(string member, string address)
+    private async Task<AskAnswer> ReplaceAsync(string member, string address)
     {
         var leaving = Find(member);
         if (leaving == 0)
         {
-            return Answer.Refused(UnknownMember);
+            return AskAnswer.Refused(UnknownMember);
         }
 
         var coming = Find(address);
         if (coming == leaving)
         {
-            return Answer.Refused("a member cannot take its own place");
+            return AskAnswer.Refused("a member cannot take its own place");
         }
 
         if (coming == 0)
@@ -334,7 +319,7 @@ public sealed partial class RaftEngine
 
         if (_driver!.Membership.IsVoter(coming))
         {
-            return Answer.Refused($"the node at {address} is a voter already; to remove {member}, use RAFT SERVER REMOVE");
+            return AskAnswer.Refused($"the node at {address} is a voter already; to remove {member}, use RAFT SERVER REMOVE");
         }
 
         // Until then the old member keeps its place, and with it the cluster its strength.
@@ -343,22 +328,22 @@ public sealed partial class RaftEngine
                 || core.NodeId == coming || core.Role != CoreRole.Leader ? "" : null,
             CatchUpTimeout);
         return caughtUp is null
-            ? Answer.Refused($"the node at {address} learns and has not caught up yet; ask again to go on")
+            ? AskAnswer.Refused($"the node at {address} learns and has not caught up yet; ask again to go on")
             : await ProposeAsync(
                 new NodeChange(MembershipChangeKind.Promote, coming, ""), new NodeChange(MembershipChangeKind.Remove, leaving, ""));
     }
 
-    private async Task<Answer> TransferAsync(string target)
+    private async Task<AskAnswer> TransferAsync(string target)
     {
         var node = target.Length == 0 ? 0 : Find(target);
         if (target.Length > 0 && !_driver!.Membership.IsVoter(node))
         {
-            return Answer.Refused(node == 0 ? UnknownMember : "the node has no vote: it cannot lead");
+            return AskAnswer.Refused(node == 0 ? UnknownMember : "the node has no vote: it cannot lead");
         }
 
         if (node == _identity!.NodeId)
         {
-            return Answer.Done("it leads already");
+            return AskAnswer.Done("it leads already");
         }
 
         if (node != 0 && await WhyNotRestOnAsync(node, "lead") is { } silent)
@@ -368,30 +353,30 @@ public sealed partial class RaftEngine
 
         if (!await OnRaftAsync(_ => _driver!.TransferTo(node == 0 ? null : node)))
         {
-            return Answer.Refused("there is no other voter that could lead");
+            return AskAnswer.Refused("there is no other voter that could lead");
         }
 
         var over = await WhenAsync(
             core => core.Role != CoreRole.Leader ? "" : core.TransferTarget == 0 ? "the node did not take over in time" : null,
             _options.ElectionTimeout * 3);
-        return over is "" ? Answer.Done("handed over") : Answer.Refused(over ?? "the node did not take over in time");
+        return over is "" ? AskAnswer.Done("handed over") : AskAnswer.Refused(over ?? "the node did not take over in time");
     }
 
     /// <summary>Carries a change through, unless the voters there would be then cannot be trusted to go on.</summary>
-    private async Task<Answer> ProposeAsync(params NodeChange[] parts)
+    private async Task<AskAnswer> ProposeAsync(params NodeChange[] parts)
     {
         var change = new ConfigurationChange(ChangeTransition.Auto, parts);
         // Another change, or a promotion, may be under way: that is over soon.
         _ = await WhenAsync(core => core.MayChange || core.Role != CoreRole.Leader ? "" : null, InviteTimeout);
         if (parts[0].Kind != MembershipChangeKind.AddLearner && await DangerAsync(change) is { } danger)
         {
-            return Answer.Refused(danger);
+            return AskAnswer.Refused(danger);
         }
 
         var done = new TaskCompletionSource<AdminOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
         _mailbox.Post(() => _driver!.Change(change, done));
         var outcome = await done.Task.WaitAsync(_end);
-        return new Answer(outcome.Ok ? AskReply.Done : AskReply.Refused, outcome.Detail);
+        return new AskAnswer(outcome.Ok ? AskReply.Done : AskReply.Refused, outcome.Detail);
     }
 
     private async Task<string?> DangerAsync(ConfigurationChange change)

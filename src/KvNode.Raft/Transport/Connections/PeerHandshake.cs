@@ -148,13 +148,13 @@ internal static class PeerHandshake
         PeerChannel channel,
         PeerIdentity self,
         TransportSecurity security,
-        Action onHello,
+        Action<PeerHello> onHello,
         Func<PeerHello, PeerRefusal> admit,
         CancellationToken cancellation)
     {
         RequireReach(channel, security);
         var (hello, helloBytes) = await ReceiveHelloAsync(channel, self, cancellation);
-        onHello();
+        onHello(hello);
         var refusal = Judge(hello, self, channel, security);
         refusal = refusal == PeerRefusal.None && !await IsOfOwnUserAsync(channel, security) ? PeerRefusal.User : refusal;
         var challenge = EncodeChallenge(self, refusal, security);

@@ -40,6 +40,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
 
     public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeShard { get; set; }
 
+    public string? LastCaller { get; private set; }
+
     private PeerIdentity Self => Volatile.Read(ref _self);
 
     public void Start(IPeerSink sink)
@@ -320,13 +322,22 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
         using var either = CancellationTokenSource.CreateLinkedTokenSource(place.End, _stopping.Token);
         try
         {
-            return await PeerHandshake.AnswerAsync(channel, Self, _options.Security, place.OnHello, Admit, either.Token);
+            return await PeerHandshake.AnswerAsync(channel, Self, _options.Security, OnHello, Admit, either.Token);
         }
         catch (OperationCanceledException) when (!_stopping.IsCancellationRequested)
         {
             throw new PeerProtocolException(place.IsDisplaced
                 ? "too many connections that have not proven anything yet"
                 : "it did not complete the handshake in time");
+        }
+
+        void OnHello(PeerHello hello)
+        {
+            place.OnHello();
+            if (Self.ClusterId == 0 && hello.Purpose == PeerPurpose.Messages && (_options.Security.Tls is null || channel.IsCertified))
+            {
+                LastCaller = hello.Caller.Address;
+            }
         }
     }
 

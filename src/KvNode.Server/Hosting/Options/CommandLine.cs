@@ -120,11 +120,9 @@ internal sealed class CommandLine
             "Directory of the store and its backups; made if missing.", ValueParsers.Path);
         _logDirectory = Add<string>("--log-dir", "DIR", "",
             "Directory of the log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
-        _ = Add<string>("--join", "HOST:PORT", "",
-            "Any member of the cluster to join, or `wait` to be added by one; without it, an empty directory begins a new cluster.",
-            JoinTarget, static (options, value) => options with { Join = string.IsNullOrEmpty(value) ? null : value });
+        AddJoin();
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
-            "The address at which clients and other nodes reach this one; without it, `--addr`.", ValueParsers.OptionalAddress);
+            "The address at which clients and other nodes reach this one; without it, `--addr`, or for all addresses this machine's entry in `--join`.", ValueParsers.OptionalAddress);
         AddPromises();
         AddSentinel();
         _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
@@ -358,11 +356,13 @@ internal sealed class CommandLine
 
     private static string OrElse(string? text, string otherwise) => string.IsNullOrEmpty(text) ? otherwise : text;
 
-    /// <summary>Empty, <c>wait</c>, or an address with a host.</summary>
-    private static string? JoinTarget(string text, out string value)
+    private void AddJoin()
     {
-        value = text;
-        return text == RaftOptions.WaitToBeAdded ? null : ValueParsers.OptionalAddress(text, out value);
+        _ = Add<string[]>("--join", "HOST:PORT,...", "",
+            "The same list on all nodes, which form one cluster. Or any one member, or `wait` to be added by one. Without it, an empty directory begins a new cluster.",
+            ValueParsers.JoinTargets, static (options, value) => options with { Join = value is [var one] ? one : null, JoinList = value is [_, _, ..] ? value : [] });
+        AddSwitch("--rejoin", "false", "A node that starts as a removed member deletes its data, and joins as a new member.",
+            static (options, value) => options with { Rejoins = value });
     }
 
     /// <summary>Subcommands share some of the flags.</summary>
@@ -485,9 +485,6 @@ internal sealed class CommandLine
         }
 
         options = options with { Warnings = [.. http.Warnings.Concat(options.Security.Warnings()).Concat(memory.Warnings(writeBuffer))] };
-
-        // All machines may have the same line. It has no effect on a node that has started before.
-        options = options.JoinsItself && !ClusterRecovery.IsNew(data) ? options with { Join = null } : options;
         return _file?.Complete(options, flag => IsSet(result, flag)) ?? options;
     }
 

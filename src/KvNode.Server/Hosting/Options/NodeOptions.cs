@@ -77,6 +77,18 @@ internal sealed record NodeOptions
     /// <summary><c>--join</c>: a member to join; null for a node that begins a cluster, or is in one.</summary>
     public string? Join { get; init; }
 
+    /// <summary><c>--join</c> with a list, in the place of <see cref="Join"/>.</summary>
+    public string[] JoinList { get; init; } = [];
+
+    /// <summary><c>--rejoin</c>.</summary>
+    public bool Rejoins { get; init; }
+
+    /// <summary>An empty directory does not become a cluster at once.</summary>
+    public bool HasJoin => Join is not null || JoinList.Length > 0;
+
+    /// <summary>A removed node deletes its state. With a list of only itself it would then begin a second cluster.</summary>
+    public bool ForgetsRemoval => Rejoins && JoinList.Length != 1;
+
     /// <summary><c>--follower</c>.</summary>
     public FollowerReply Follower { get; init; }
 
@@ -205,8 +217,7 @@ internal sealed record NodeOptions
         ClusterRecovery.Forget(DataDirectory, LogDirectory);
     }
 
-    /// <summary><see cref="Join"/> is an address of this node.</summary>
-    public bool JoinsItself => Join is { } member && (IsSameAddress(member, Advertise) || IsSameAddress(member, Listen.Reachable()));
+    public bool IsOwnAddress(string address) => IsSameAddress(address, Advertise) || IsSameAddress(address, Listen.Reachable());
 
     /// <summary>The contradiction between settings, in words for the person who chose them; null when all is well.</summary>
     public string? Problem()
@@ -233,9 +244,9 @@ internal sealed record NodeOptions
             return "--sentinel-advertise needs --sentinel-addr: it names that port to clients, and there is none";
         }
 
-        if (JoinsItself)
+        if (Rejoins && !HasJoin)
         {
-            return $"--join {Join} is this node's own address: name another node that is a member, or leave --join away to begin a new cluster";
+            return "--rejoin needs --join: without it, a removed node would begin a cluster of its own";
         }
 
         // Linux has room for so many bytes, the last one zero.

@@ -5,6 +5,7 @@ using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
+using KvNode.Raft.Engine;
 
 namespace KvNode.Server.Hosting;
 
@@ -51,6 +52,18 @@ internal static class ValueParsers
             : ListenAddress.TryParse(text, out var address) is { } problem ? problem
             : address.IsEveryAddress ? $"'{text}' has no host: write a machine's name or address before the port"
             : null;
+    }
+
+    /// <summary>Empty, <c>wait</c>, or addresses with a host and commas between.</summary>
+    public static string? JoinTargets(string text, out string[] value)
+    {
+        var targets = value = text.Length == 0 ? [] : text.Split(',', StringSplitOptions.TrimEntries);
+        return text == RaftOptions.WaitToBeAdded ? null
+            : targets.Contains("") ? "the list has an empty entry"
+            : targets.Length > Limits.JoinListMax ? $"the list has more than {Limits.JoinListMax} addresses"
+            : targets.Select(static target => OptionalAddress(target, out _)).FirstOrDefault(static problem => problem is not null)
+            ?? targets.CountBy(static target => target, StringComparer.OrdinalIgnoreCase).Where(static one => one.Value > 1)
+                .Select(static one => $"'{one.Key}' is on the list twice").FirstOrDefault();
     }
 
     public static string? TrueOrFalse(string text, out bool value) =>

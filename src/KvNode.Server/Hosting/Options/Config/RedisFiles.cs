@@ -37,7 +37,7 @@ internal sealed record RedisFiles(string Directory, string[] Names)
         }
 
         var (fact, copy) = ($"'{found}' has the keys of a Redis, and a node does not load it", $"kvnode sync {found} {options.Advertise}");
-        var staysEmpty = options.Join is null && options.Wanted?.Source is null && ClusterRecovery.IsNew(options.DataDirectory);
+        var staysEmpty = !options.HasJoin && options.Wanted?.Source is null && ClusterRecovery.IsNew(options.DataDirectory);
         return staysEmpty && Source is not null && NodeOptions.IsSameDirectory(Directory, options.DataDirectory)
             ? throw new TextFileException($"{Source}: {fact}. Start the node with another directory (--data DIR), then copy the keys: {copy}")
             : options with { Warnings = [.. options.Warnings, staysEmpty ? $"{fact}. This copies them: {copy}" : fact] };

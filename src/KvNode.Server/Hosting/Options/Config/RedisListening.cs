@@ -53,9 +53,9 @@ internal sealed class RedisListening(ConfigLines lines, bool namesRedis, List<st
     /// <param name="hasClientRule"><c>--tls-require-client-cert</c> is set.</param>
     public NodeOptions Complete(NodeOptions options, bool hasClientRule)
     {
-        if (!options.HasTcp && (options.UnixSocket.Length == 0 || options.Join is not null))
+        if (!options.HasTcp && (options.UnixSocket.Length == 0 || options.HasJoin))
         {
-            throw lines.Last("port")!.Error(options.Join is null ? "with port 0, a node needs unixsocket or tls-port" : "a member of a cluster needs a TCP port");
+            throw lines.Last("port")!.Error(!options.HasJoin ? "with port 0, a node needs unixsocket or tls-port" : "a member of a cluster needs a TCP port");
         }
 
         var security = options.Security;

@@ -1,0 +1,62 @@
+using KvNode.Raft.Transport;
+
+namespace KvNode.Raft.Engine;
+
+/// <summary>Asks the nodes of a list where they stand, all at once.</summary>
+/// <param name="own">This node's answer.</param>
+internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> list, Func<Standing> own)
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    // After one node has told of a cluster, the others get this long.
+    private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
+
+    /// <returns>The reports of the list, and that of <see cref="IPeerTransport.LastCaller"/>.</returns>
+    public async Task<(Report[] List, Report? Caller)> AskAllAsync(CancellationToken end)
+    {
+        using var time = CancellationTokenSource.CreateLinkedTokenSource(end);
+        time.CancelAfter(Timeout);
+        var caller = links.LastCaller is { } address && !list.Contains(address) ? address : null;
+        var reports = await Task.WhenAll(list.Append(caller).OfType<string>().Select(async one =>
+        {
+            var report = await AskAsync(one, time.Token);
+            if (report.Standing is { HasBegun: true, HasLeader: true })
+            {
+                time.CancelAfter(Grace);
+            }
+
+            return report;
+        }));
+        end.ThrowIfCancellationRequested();
+        return (reports[..list.Count], caller is null ? null : reports[^1]);
+    }
+
+    private async Task<Report> AskAsync(string address, CancellationToken cancellation)
+    {
+        var self = own();
+        if (address == self.Address)
+        {
+            return new Report(address, self);
+        }
+
+        try
+        {
+            var ask = new ClusterAsk(AskKind.Survey, 0, self.Node, self.Address);
+            var reply = await links.AskAsync(address, ask.ToRequest(self.Node, self.Cluster != 0), cancellation);
+
+            // An earlier release refuses the question. The handshake has told its cluster.
+            return new Report(address, (AskReply)reply.Status == AskReply.Done
+                ? Standing.Decode(reply.Body.Span)
+                : new Standing(reply.From, address, reply.Level, "") { Cluster = reply.ClusterId, HasBegun = reply.ClusterId != 0, HasLeader = true });
+        }
+        catch (TransportException e)
+        {
+            var cause = e.InnerException is IOException inner ? inner : e;
+            return new Report(address, null, cause.Message, cause is PeerRefusedException { Refusal: PeerRefusal.Cluster });
+        }
+        catch (Exception e) when (e is OperationCanceledException or FormatException)
+        {
+            return new Report(address, null, e is FormatException ? $"its answer has {e.Message}" : "it does not answer in time");
+        }
+    }
+}

@@ -1,0 +1,214 @@
+using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
+using static KvNode.Cluster.Tests.Harness.Cluster;
+
+namespace KvNode.Cluster.Tests;
+
+/// <summary>Nodes with the same <c>--join</c> form one cluster, and keep it whole.</summary>
+public sealed class FoundingTests
+{
+    private const string Password = "the-password";
+
+    private static readonly ClusterOptions Quick = new() { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "300"] };
+
+    [Fact]
+    public void EmptyNodesWaitForAllAndBeginWithTheUsersAndSettingsOfTheirFlags()
+    {
+        using var cluster = Plan(3, new ClusterOptions { Arguments = ["--requirepass", Password, "--maxmemory", "64mb", ClusterOptions.SecretFlag, "0123456789abcdef"] });
+        var (a, b, c) = (cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]);
+        b.Spawn(cluster.List);
+        a.Spawn(cluster.List);
+        _ = a.Process.LogWith($"it waits for {c.Advertised}: ");
+        c.Spawn($"{a.Advertised},{c.Advertised},{b.Advertised}");
+        _ = a.Process.LogWith($"it waits for {c.Advertised}, which has another list");
+        c.Kill9();
+        c.Spawn(cluster.List);
+        cluster.WaitUntil(() => cluster.Nodes.All(static node => AskLoggedIn(node, "CONFIG", "GET", "maxmemory").Contains("67108864", StringComparison.Ordinal)), "no settings");
+        Assert.Equal([":1", ":2", ":3"], cluster.Nodes.Select(static node => AskLoggedIn(node, "INCR", "n")));
+        Assert.All(cluster.Nodes, static node => Assert.StartsWith("-NOAUTH", Ask(node, "GET", "n").ToString(), StringComparison.Ordinal));
+
+        // A node that comes back empty is no founder.
+        Assert.Equal("+OK", AskLoggedIn(a, "CONFIG", "SET", "maxmemory", "0"));
+        a.Kill9();
+        a.Wipe();
+        a.Spawn(cluster.List);
+        _ = a.Process.LogWith("is a voter of cluster");
+        _ = a.Process.LogWith("maxmemory");
+        Assert.Equal(("\"3\"", "[\"maxmemory\", \"0\"]"), (AskLoggedIn(a, "GET", "n"), AskLoggedIn(a, "CONFIG", "GET", "maxmemory")));
+    }
+
+    [Fact]
+    public void AllDisksAreReplacedOneAfterTheOther()
+    {
+        using var cluster = Form(3);
+        var before = cluster.Nodes.Select(static node => node.TryInfo()!).ToList();
+        foreach (var node in cluster.Nodes)
+        {
+            Write(cluster, node, $"key{node.Index}");
+            node.Kill9();
+            node.Wipe();
+            node.Start(cluster.List);
+            _ = node.Process.LogWith("is a voter of cluster");
+        }
+
+        cluster.WaitForVoters(3);
+        cluster.RequireEqualStates();
+        cluster.WaitUntil(() => Ask(cluster.Nodes[0], "DBSIZE").ToString() == ":3", "keys are lost");
+        Assert.All(cluster.Nodes.Select(static node => node.TryInfo()!), info =>
+            Assert.Equal((before[0].ClusterId, 3, false), (info.ClusterId, info.Members, before.Exists(old => old.NodeId == info.NodeId))));
+    }
+
+    [Fact]
+    public void WithoutAMajorityAnEmptyNodeWaitsAndServesNothing()
+    {
+        using var cluster = Form(3);
+        var (a, c) = (cluster.Nodes[0], cluster.Nodes[2]);
+        Write(cluster, a, "key");
+        a.Kill9();
+        c.Kill9();
+        a.Wipe();
+        a.Start(cluster.List);
+        _ = a.Process.LogWith("has no leader. It needs a majority");
+        Assert.All((RespArgument[][])[["GET", "key"], ["DBSIZE"], ["KEYS", "*"], ["SCAN", "0"], ["SET", "key", "new"]], words =>
+        {
+            using var client = Connect(a);
+            Assert.Equal("+OK", client.Text("READONLY"));
+            Assert.StartsWith("-CLUSTERDOWN", client.Text(words), StringComparison.Ordinal);
+        });
+
+        c.Start(cluster.List);
+        cluster.WaitUntil(() => Ask(a, "GET", "key").ToString() == "\"x\"", "the key does not come");
+        cluster.WaitForVoters(3);
+    }
+
+    [Fact]
+    public void ADiskThatIsLostBeforeTheFirstLeaderMakesTheListBeginAgain()
+    {
+        using var cluster = Plan(3, Quick);
+        var (b, c) = (cluster.Nodes[1], cluster.Nodes[2]);
+        cluster.Links.Partition([b.Index], [c.Index]);
+        cluster.Nodes.ToList().ForEach(node => node.Start(cluster.List));
+        _ = b.Process.LogWith("is one of the first voters");
+        c.Kill9();
+        c.Wipe();
+        c.Start(cluster.List);
+        cluster.Links.HealAll();
+        _ = b.Process.LogWith("begins again as an empty one");
+        cluster.WaitForVoters(3);
+        Write(cluster, b, "key");
+    }
+
+    [Fact]
+    public void BesideAHistoryEmptyNodesWaitUntilOneIsRestored()
+    {
+        using var archive = new TempDirectory("archive");
+        using var cluster = Form(2, Quick with { Arguments = [.. Quick.Arguments, "--backup-to", archive.Path] });
+        var (a, b) = (cluster.Nodes[0], cluster.Nodes[1]);
+        Write(cluster, a, "key");
+        var (leader, written) = (cluster.WaitForLeader(), cluster.WaitUntilLevel());
+        cluster.WaitUntil(() => ArchivedBy(leader) >= written, "nothing is archived");
+        cluster.Nodes.ToList().ForEach(static node => node.Kill9());
+        cluster.Nodes.ToList().ForEach(static node => node.Wipe());
+        cluster.Nodes.ToList().ForEach(node => node.Start(cluster.List));
+        Assert.All(cluster.Nodes, static node => node.Process.LogWith("has the history"));
+        a.Kill9();
+        a.Wipe();
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", archive.Path, "--data", a.Data, "--advertise", a.Advertised]);
+        a.Start(cluster.List);
+        cluster.WaitUntil(() => Ask(b, "GET", "key").ToString() == "\"x\"", "the key does not come");
+    }
+
+    [Fact]
+    public void AListOfOneBeginsAClusterUnlessMembersCallItsAddress()
+    {
+        using var cluster = Form(1);
+        var first = cluster.Nodes[0];
+        Write(cluster, first, "key");
+        _ = (cluster.Join(), cluster.Join());
+        first.Kill9();
+        first.Wipe();
+
+        // It listens for two seconds, which a busy machine can miss.
+        BusyMachine.Retry(() =>
+        {
+            first.Start(first.Advertised);
+            _ = first.Process.LogWith("is a voter of cluster");
+            var hasJoined = first.TryInfo()!.Members == 3;
+            if (!hasJoined)
+            {
+                first.Kill9();
+                first.Wipe();
+            }
+
+            cluster.RequireUnlessBusy(hasJoined, "it has begun a second cluster");
+        });
+        cluster.WaitUntil(() => Ask(first, "GET", "key").ToString() == "\"x\"", "the key does not come");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ARemovedNodeReturnsAsANewOneOnlyAtAStartWithTheFlag(bool knowsOfIt)
+    {
+        using var cluster = Form(3, Quick with { Arguments = [.. Quick.Arguments, "--rejoin"] });
+        var (a, c) = (cluster.Nodes[0], cluster.Nodes[2]);
+        Write(cluster, c, "key");
+        var old = c.TryInfo()!.NodeId;
+        _ = c.Process.LogWith("is a voter of cluster");
+        if (!knowsOfIt)
+        {
+            c.Kill9();
+        }
+
+        cluster.Remove(c);
+        if (knowsOfIt)
+        {
+            _ = c.Process.LogWith("accepts no writes any more");
+            Assert.Equal(ExitCodes.Success, c.Terminate());
+            c.Arguments = Quick.Arguments;
+            c.Spawn(cluster.List);
+            Assert.Equal(ExitCodes.Removed, c.WaitForExit());
+            c.Arguments = a.Arguments;
+        }
+
+        c.Spawn(cluster.List);
+        _ = c.Process.LogWith("Deleting the state of this removed member");
+        cluster.WaitForVoters(3);
+        cluster.WaitUntil(() => c.TryInfo() is { Voters: 3 } info && info.NodeId != old && Ask(c, "GET", "key").ToString() == "\"x\"", "it does not return");
+    }
+
+    private static Harness.Cluster Form(int nodes, ClusterOptions? options = null)
+    {
+        var cluster = Plan(nodes, options ?? Quick);
+        try
+        {
+            cluster.Nodes.ToList().ForEach(node => node.Start(cluster.List));
+            cluster.WaitUntil(() => cluster.Nodes.All(node => node.TryInfo() is { Leader.Length: > 0 } info && info.Voters == nodes), "no cluster forms");
+            return cluster;
+        }
+        catch
+        {
+            cluster.Dispose();
+            throw;
+        }
+    }
+
+    private static void Write(Harness.Cluster cluster, ClusterNode node, string key) =>
+        cluster.WaitUntil(() => Ask(node, "SET", key, "x").ToString() == "+OK", $"{node} takes no write");
+
+    private static ulong ArchivedBy(ClusterNode node) =>
+        RaftInfo.Parse(Ask(node, "INFO", "all").Text).Fields is var fields && fields["archive_last_backup_time"] != "0" ? ulong.Parse(fields["archive_index"]) : 0;
+
+    private static string AskLoggedIn(ClusterNode node, params ReadOnlySpan<RespArgument> words)
+    {
+        try
+        {
+            using var client = Connect(node);
+            return client.Text("AUTH", Password) is not "+OK" and var refusal ? refusal : client.Text(words);
+        }
+        catch (Exception e) when (e is IOException or System.Net.Sockets.SocketException)
+        {
+            return e.Message;
+        }
+    }
+}
