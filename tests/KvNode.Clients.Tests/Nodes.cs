@@ -64,6 +64,12 @@ internal sealed class ClusterOfThree : IDisposable
     }
 
     public ClusterOfThree(string directory, bool hasSentinels, params string[] arguments)
+        : this(directory, hasSentinels, _ => arguments)
+    {
+    }
+
+    /// <param name="argumentsOf">Gets the number of a node.</param>
+    public ClusterOfThree(string directory, bool hasSentinels, Func<int, string[]> argumentsOf)
     {
         SentinelPorts = hasSentinels ? [Testing.Ports.Free(), Testing.Ports.Free(), Testing.Ports.Free()] : [];
         var first = Start(0);
@@ -82,7 +88,7 @@ internal sealed class ClusterOfThree : IDisposable
         }
 
         NodeProcess Start(int i, params string[] more) => Nodes.Start(
-            Path.Combine(directory, $"{i}"), [.. arguments, .. more, .. hasSentinels ? (string[])["--sentinel-addr", $"127.0.0.1:{SentinelPorts[i]}"] : []]);
+            Path.Combine(directory, $"{i}"), [.. argumentsOf(i), .. more, .. hasSentinels ? (string[])["--sentinel-addr", $"127.0.0.1:{SentinelPorts[i]}"] : []]);
     }
 
     /// <summary>That of the node that is going to die is the first.</summary>

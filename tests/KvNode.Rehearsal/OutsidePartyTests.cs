@@ -17,10 +17,12 @@ public sealed class OutsidePartyTests : IDisposable
     {
         var (source, port) = StartRedis();
         Fill(source, "");
-        var machine = _stage.AddMachine().Start();
-        Assert.Equal("+OK", machine.Ask("CONFIG", "SET", "tls-replication", "no"));
+        var machine = _stage.AddMachine();
+        machine.Settings["KVNODE_ANNOUNCE"] = "kvnode.invalid:7";
+        Assert.Equal("+OK", machine.Start().Ask("CONFIG", "SET", "tls-replication", "no"));
         Assert.Equal("+OK", machine.Ask("REPLICAOF", "localhost", port));
         _stage.Until("the full sync is there", () => machine.Ask("DBSIZE") == $":{Keys}");
+        _stage.Until("the source lists the node", () => source.Text("INFO", "replication").Contains("ip=kvnode.invalid,port=7,", StringComparison.Ordinal));
         Assert.Equal("+OK", source.Text("SET", "later", "1"));
         _stage.Until("a later write is there", () => machine.Ask("GET", "later") == "\"1\"");
         _ = _stage.Run("kvnode", "compare", $"localhost:{port}", machine.Url);

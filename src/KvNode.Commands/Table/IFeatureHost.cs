@@ -49,10 +49,20 @@ internal interface IFeatureHost
 
     IEnumerable<(ulong Id, string Address)> Members { get; }
 
+    /// <summary>Each address by which a client may name a member: that among the members, and the announced one.</summary>
+    IEnumerable<string> AddressesOfMembers =>
+        Members.SelectMany(member => AnnouncedBy(member.Id) is { Length: > 0 } announced ? (string[])[member.Address, announced] : [member.Address]);
+
     bool IsLeader { get; }
 
     /// <summary>Null while no leader is known.</summary>
     string? LeaderAddress { get; }
+
+    /// <summary>The same, as clients are told it.</summary>
+    string? LeaderForClients => LeaderAddress;
+
+    /// <summary>A member's <c>--announce</c>. Empty: it has none. Null: that is not known yet.</summary>
+    string? AnnouncedBy(ulong member) => null;
 
     /// <summary>A part of the node whose type this project cannot name: the logger, the TLS material.</summary>
     /// <returns>Null when the node has none.</returns>

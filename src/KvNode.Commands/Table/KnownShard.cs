@@ -26,6 +26,12 @@ internal readonly record struct ShardMember(ulong Id, string Address, bool IsRea
     // Redis's ids have forty digits, and clients rely on it.
     private const string Padding = "000000000000000000000000";
 
+    /// <summary>Its <c>--announce</c>; empty for none.</summary>
+    public string Announced { get; init; } = "";
+
+    /// <summary>The address that clients are told.</summary>
+    public string ForClients => Announced.Length > 0 ? Announced : Address;
+
     /// <summary>Tools show the first digits only, so in a shard these are the node's. A cluster that is no shard keeps the form of release 1.0.0.</summary>
     public static string TextOf(ulong node, bool isShard) => isShard ? $"{node:x16}{Padding}" : $"{Padding}{node:x16}";
 

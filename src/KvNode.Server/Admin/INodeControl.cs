@@ -13,6 +13,13 @@ internal interface INodeControl : IFeatureHost
 {
     NodeStatus Status { get; }
 
+    /// <summary><see cref="Status"/> with the announced addresses. Each reply that tells a client where to connect takes them from here.</summary>
+    NodeStatus StatusForClients => Addresses?.ForClients(Status) ?? Status;
+
+    MemberAddresses? Addresses => Part<MemberAddresses>();
+
+    string? IFeatureHost.AnnouncedBy(ulong member) => Addresses?.AnnouncedBy(member, Status);
+
     int IFeatureHost.Level => Status.Level;
 
     ulong IFeatureHost.ClusterId => Status.ClusterId;
@@ -22,6 +29,8 @@ internal interface INodeControl : IFeatureHost
     bool IFeatureHost.IsLeader => Status.Role == RaftRole.Leader;
 
     string? IFeatureHost.LeaderAddress => Status.LeaderAddress;
+
+    string? IFeatureHost.LeaderForClients => StatusForClients.LeaderAddress;
 
     EngineMetrics Metrics { get; }
 

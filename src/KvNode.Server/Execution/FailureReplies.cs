@@ -11,6 +11,9 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
 {
     private readonly CommandsAhead _commands = new(table);
 
+    /// <summary>Turns the leader's address among the members into the one that clients are told.</summary>
+    public Func<string, string> ForClients { get; init; } = static address => address;
+
     /// <summary>
     /// Answers a batch that was not committed: each write with the reason. Reads get it too, for whatever stands in the
     /// way of the write stands in the way of knowing what is newest; but that a read had no effect is certain.
@@ -62,11 +65,15 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
     public void Answer(RespWriter reply, ProposalOutcome outcome, CommandSpec spec, CommandArgs args) =>
         Answer(reply, outcome, spec, ClusterSlots.Of(spec, args));
 
+    /// <inheritdoc cref="OutcomeError.NotExecuted"/>
+    public void NotExecuted(RespWriter reply, ProposalOutcome outcome) =>
+        OutcomeError.NotExecuted(reply, outcome.LeaderHint is { } leader ? outcome with { LeaderHint = ForClients(leader) } : outcome);
+
     private void Answer(RespWriter reply, ProposalOutcome outcome, CommandSpec spec, int slot)
     {
         if (IsMoved(outcome))
         {
-            OutcomeError.Moved(reply, slot, outcome.LeaderHint!);
+            OutcomeError.Moved(reply, slot, ForClients(outcome.LeaderHint!));
         }
         else if (outcome is not { Status: ProposalStatus.NotLeader, LeaderHint: not null } && IsMessage(spec))
         {
@@ -75,7 +82,7 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
         }
         else
         {
-            OutcomeError.NotExecuted(reply, outcome);
+            NotExecuted(reply, outcome);
         }
     }
 

@@ -47,8 +47,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>This node's disk, for the members that ask. Any thread.</summary>
     public Func<MemberDisk?> Disk { get; set; } = static () => null;
 
-    /// <summary>Answers the question for this node's Sentinel port, and null to others. Any thread.</summary>
-    public Func<ReadOnlySpan<byte>, byte[]?>? Sentinel { get; set; }
+    /// <summary>Answers the question for the members' addresses for clients, and null to others. Any thread.</summary>
+    public Func<ReadOnlySpan<byte>, byte[]?>? Addresses { get; set; }
 
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
@@ -192,7 +192,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        Sentinel?.Invoke(question) is { } address ? address
+        Addresses?.Invoke(question) is { } addresses ? addresses
         : Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)

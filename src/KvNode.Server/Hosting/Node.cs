@@ -42,6 +42,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly Archiver? _archiver;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
+    private readonly MemberAddresses _addresses;
     private readonly ChunkedReplies _answers;
     private readonly CertificateWatch? _certificates;
     private readonly Timer _watch;
@@ -52,6 +53,9 @@ internal sealed class Node : IAsyncDisposable
     private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // A node that starts hears of the leader and of its announced address at the same moment.
+    private readonly Lock _leaderNews = new();
     private Task _founding = Task.CompletedTask;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
@@ -102,18 +106,18 @@ internal sealed class Node : IAsyncDisposable
         _snapshots = new SnapshotFolder(options, log);
         _engine = new RaftEngine(RaftOptionsOf(options, users, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
         (_engine.IsShard, _engine.ShardRefusal) = (() => SlotTable.Of(_store) is not null, NodeSettings.ShardRefusal(options));
-        var others = new OtherNodes(_executor.Channels, _engine);
+        _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
+        _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
+        _addresses = new MemberAddresses(_engine, options.Announce) { SentinelFound = _sentinel.OnSentinel, AnnouncedChanged = OnAnnouncedChanged };
+        var others = new OtherNodes(_executor.Channels, _engine) { Connected = _addresses.Ask };
         (_engine.NotesReader, _executor.Channels.Others) = (others, others);
         _engine.Noted += (isWarning, text) => Log.Membership(log, isWarning ? LogLevel.Warning : LogLevel.Information, text);
         _engine.Stranded += OnStranded;
-        _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
-        _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
-        (_sentinel.Addresses.Found, _machine.Sentinel) = (_sentinel.OnSentinel, _sentinel.Addresses.Answer);
         _engine.LeaderChanged += OnLeaderChanged;
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
-        _machine.Disk = () => _probes.OwnDisk;
+        (_machine.Disk, _machine.Addresses) = (() => _probes.OwnDisk, _addresses.Answer);
         _listeners = new Listeners(options, _clients, log);
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
@@ -322,7 +326,7 @@ internal sealed class Node : IAsyncDisposable
         _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, _options.MemoryBoundBytes);
         var proposer = new Proposer(
             _engine,
-            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved))
+            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved) { ForClients = _addresses.ForClients })
         {
             Pending = _machine.Pending,
             ReplyBytesMax = Math.Max(_options.OutputBufferBytes, _options.Memory.BufferBytesMax),
@@ -339,7 +343,7 @@ internal sealed class Node : IAsyncDisposable
             ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _archiver, _probes, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
+            Parts = [_log, _archiver, _probes, _addresses, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
         };
         var services = new SessionServices(
             CommandTable.Default,
@@ -396,7 +400,21 @@ internal sealed class Node : IAsyncDisposable
     {
         Log.Leader(_log, change.Term, change.IsSelf ? "this node" : change.LeaderAddress ?? "not known");
         _staleRoles.OnLeaderChanged();
-        _sentinel.OnLeader(change.Term, change.LeaderAddress);
+        lock (_leaderNews)
+        {
+            _sentinel.OnLeader(change.Term, change.LeaderAddress is { } leader ? _addresses.ForClients(leader) : null);
+        }
+    }
+
+    private void OnAnnouncedChanged()
+    {
+        lock (_leaderNews)
+        {
+            if (_addresses.ForClients(_engine.Status) is { LeaderAddress: not null } status)
+            {
+                _sentinel.OnLeader(status.Term, status.LeaderAddress);
+            }
+        }
     }
 
     private void Announce(string channel, string message) =>
@@ -421,8 +439,8 @@ internal sealed class Node : IAsyncDisposable
         _certificates?.Poll(DateTimeOffset.UtcNow);
         var status = _engine.Status;
         _users.Compare(status);
-        _sentinel.Poll(status);
-        _sentinel.Addresses.Poll(_engine, status);
+        _sentinel.Poll(_addresses.ForClients(status));
+        _addresses.Poll(status, _engine);
         _executor.Channels.Others?.Notify();
         _troubles.Poll(status);
         _probes.Poll(status, _store.Status.FileBytes);

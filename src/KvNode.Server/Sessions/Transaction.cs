@@ -232,7 +232,7 @@ internal sealed class Transaction(
     {
         if (await reader.BarrierAsync(reader.Level) is { Ok: false } barrier)
         {
-            OutcomeError.NotExecuted(reply, barrier.Outcome);
+            services.Proposer.Failures.NotExecuted(reply, barrier.Outcome);
             connection.SendAwayAfter(barrier.Outcome);
         }
         else

@@ -97,7 +97,7 @@ internal sealed class MoveConnection(string name, RespClient client) : IDisposab
     private static bool IsOwn(AsyncContext cx, MoveTarget target, IPAddress[] addresses)
     {
         var byNumber = Array.ConvertAll(addresses, address => new IPEndPoint(address, target.Port).ToString());
-        return cx.Node.Members.Any(member => member.Address == target.Name || byNumber.Contains(member.Address))
+        return cx.Node.AddressesOfMembers.Any(member => member == target.Name || byNumber.Contains(member))
             || byNumber.Contains(cx.Client.LocalAddress);
     }
 }

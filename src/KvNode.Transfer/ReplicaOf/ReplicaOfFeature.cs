@@ -76,7 +76,7 @@ internal sealed class ReplicaOfFeature : IFeature
     private static void WriteInfo(InfoFields to, IFeatureHost host, Source source)
     {
         var progress = host.State.Source.Progress;
-        var leader = host.IsLeader ? null : host.LeaderAddress ?? "not known";
+        var leader = host.IsLeader ? null : host.LeaderForClients ?? "not known";
 
         // Only the leader has the connection. The others know that all keys are there.
         var isUp = source.Phase == SourcePhase.Follow && (leader is not null || progress.IsConnected);

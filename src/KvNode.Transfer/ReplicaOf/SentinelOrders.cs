@@ -20,7 +20,7 @@ internal static class SentinelOrders
     public static bool NamesMember(IFeatureHost node, ReadOnlySpan<byte> host, ReadOnlySpan<byte> port)
     {
         var address = $"{Encoding.UTF8.GetString(host)}:{Encoding.UTF8.GetString(port)}";
-        return node.Members.Any(member => member.Address == address);
+        return node.AddressesOfMembers.Contains(address, StringComparer.Ordinal);
     }
 
     /// <summary>Looks at the arguments of REPLICAOF.</summary>

@@ -156,7 +156,8 @@ internal sealed class SourceLink : ILeaderJob<SourceOrder>
         var settings = ClusterSettings.Of(_host.Store);
         using var connection = new PsyncConnection(AddressOf(source, settings), _directory) { Stats = _host.Stats };
         _connection = connection;
-        connection.Greet(int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture));
+        var announced = ServerAddress.Parse(_host.Setting("announce") ?? "");
+        connection.Greet(announced?.Port ?? int.Parse(_host.Setting("port")!, CultureInfo.InvariantCulture), announced?.Host);
         var skipped = settings.SkipsUnknown ? new SkippedData(_state, _log) : null;
         using var log = new SourceLog(_host) { Position = source, Skipped = skipped };
         var (isFullSync, id, offset) = connection.Follow(source.Phase == SourcePhase.Follow ? source.Id : null, source.Offset);

@@ -38,6 +38,31 @@ public sealed class RedisSettingsTests : IDisposable
     }
 
     [Theory]
+    [InlineData("replica-announce-ip a\nreplica-announce-port 1", "a:1", "")]
+    [InlineData("slave-announce-ip ::1\nreplica-announce-port 0", "[::1]:9", "replica-announce-port")]
+    [InlineData("replica-announce-port 1", "own:1", "")]
+    [InlineData("replica-announce-ip a\nreplica-announce-ip \"\"", "", "replica-announce-ip")]
+    [InlineData("replica-announce-ip a\nannounce b:2", "b:2", "replica-announce-ip")]
+    [InlineData("cluster-announce-ip a", "", "cluster-announce-ip")]
+    [InlineData("cluster-enabled yes\nreplica-announce-ip b\ncluster-announce-ip a\ncluster-announce-port 1", "a:1", "replica-announce-ip")]
+    [InlineData("cluster-enabled yes\ncluster-announce-ip a\ncluster-announce-hostname h", "a:9", "cluster-announce-hostname")]
+    [InlineData("cluster-enabled yes\ncluster-announce-ip a\ncluster-announce-hostname h\ncluster-preferred-endpoint-type hostname", "h:9", "cluster-announce-ip")]
+    [InlineData("cluster-enabled yes\ncluster-announce-ip a\ncluster-announce-client-ipv4 b\ncluster-announce-client-port 2", "b:2", "cluster-announce-ip")]
+    [InlineData(Tls + "cluster-enabled yes\ncluster-announce-port 1\ncluster-announce-tls-port 2", "own:2", "cluster-announce-port")]
+    public void RedisLinesGiveTheAnnouncedAddressWhereThatIsTheirMeaning(string text, string announced, string ignored)
+    {
+        var options = _folder.Options(text, "--advertise", "own:9");
+        Assert.Equal((announced, "own:9", ignored), (options.Announce, options.Advertise, string.Join(' ', options.IgnoredSettings)));
+    }
+
+    [Theory]
+    [InlineData("announce a:0", "has port 0")]
+    [InlineData("announce :1", "has no host")]
+    [InlineData("replica-announce-ip 0.0.0.0", ":1: replica-announce-ip: '0.0.0.0:4920' has no host")]
+    [InlineData("replica-announce-port 70000", "replica-announce-port: '70000'")]
+    public void AnAnnouncedAddressThatNobodyCanCallIsRefused(string text, string reason) => Assert.Contains(reason, _folder.Refusal(text), StringComparison.Ordinal);
+
+    [Theory]
     [InlineData("hz 10", "127.0.0.1:4920")]
     [InlineData("bind 127.0.0.1", "127.0.0.1:6379")]
     [InlineData("port 7", ":7")]

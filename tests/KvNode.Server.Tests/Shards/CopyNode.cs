@@ -28,6 +28,9 @@ internal sealed class CopyNode(string directory) : IDisposable
     /// <summary>The time of the next entry.</summary>
     public long ClockMs { get; set; } = 1_000_000;
 
+    /// <summary>The cluster level of the next entry.</summary>
+    public int Level { get; set; } = ClusterLevel.Second;
+
     /// <summary>All that replicas have got, with a bar between commands.</summary>
     public string ReplicaText => string.Join('|', Wire.Text(ReplicaBytes).Split('*', StringSplitOptions.RemoveEmptyEntries)
         .Select(static command => string.Join(' ', command.Split("\r\n").Where(static (_, i) => i > 0 && i % 2 == 0))));
@@ -53,7 +56,7 @@ internal sealed class CopyNode(string directory) : IDisposable
         var replies = new Replies();
         var batch = new CommandBatch(new Proposer(null!, new FailureReplies(Table, moved: false)));
         Array.ForEach(commands, command => batch.AddWrite(replies, command));
-        var stamp = new EntryStamp(ClusterLevel.Second, ClockMs);
+        var stamp = new EntryStamp(Level, ClockMs);
         Node.Machine.Apply([new CommittedEntry(new EntryId(1, Store.AppliedIndex + 1), EntryKind.Normal, batch.Close(), batch, stamp)], "x"u8);
         batch.Complete(new ProposalOutcome(ProposalStatus.Committed));
         return replies.Text;

@@ -1,4 +1,7 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Testing;
 using KvNode.Transfer.Shards.Records;
 using Xunit;
 
@@ -18,6 +21,28 @@ public sealed class ShardRecordTests
             Convert.ToHexStringLower(record.Encode()));
         Assert.Equal(record.Encode(), ShardRecord.Parse(record.Encode()).Encode());
         Assert.All(Enumerable.Range(0, record.Encode().Length), length => Assert.ThrowsAny<IOException>(() => ShardRecord.Parse(record.Encode().AsSpan(0, length))));
+    }
+
+    [Fact]
+    public void AnAnnouncedAddressIsStoredFromLevel3OnAndThenAlsoWithTheSameVersion()
+    {
+        var plain = Record(2, "0-16383");
+        var announced = (plain with { Members = [plain.Members[0] with { Announced = "p:7" }] }).Encode();
+        Assert.Equal([.. plain.Encode(), 3, .. "p:7"u8], announced);
+
+        using var directory = new TempDirectory("announced");
+        using var node = new CopyNode(directory.Sub("node"));
+        Assert.Equal("+OK\r\n", node.Apply(CommandArgs.Encode(Wire.Bytes("SHARD.ADMIT"), Record(9, "").Encode(), announced)));
+        Assert.Equal(("h:2", Convert.ToHexString(plain.Encode())), Learn(announced));
+        node.Level = ClusterLevel.Third;
+        Assert.Equal(("p:7", Convert.ToHexString(announced)), Learn(announced));
+        Assert.Equal(("p:7", Convert.ToHexString(announced)), Learn(plain.Encode()));
+
+        (string? Moved, string Stored) Learn(byte[] record)
+        {
+            Assert.Equal("+OK\r\n", node.Apply(CommandArgs.Encode(Wire.Bytes("SHARD.LEARN"), [], record)));
+            return (SlotTable.Of(node.Store)!.AddressOf(2), Convert.ToHexString(node.Node.State.Shards.Find(2)!.Encode()));
+        }
     }
 
     [Fact]

@@ -154,7 +154,7 @@ internal static class ClusterCommands
         var flags = (member.Id == layout.NodeId && ReferenceEquals(shard, layout.Own) ? "myself," : "") + (leads ? "master" : "slave") + (isReachable ? "" : ",fail");
         var master = leads || shard.Leader == 0 ? "-" : layout.IdOf(shard.Leader);
         var link = isReachable ? "connected" : "disconnected";
-        return string.Create(CultureInfo.InvariantCulture, $"{layout.IdOf(member.Id)} {member.Address}@0 {flags} {master} 0 0 {shard.Epoch} {link}");
+        return string.Create(CultureInfo.InvariantCulture, $"{layout.IdOf(member.Id)} {member.ForClients}@0 {flags} {master} 0 0 {shard.Epoch} {link}");
     }
 
     private static void Replicas(ref LocalContext cx)
@@ -230,7 +230,7 @@ internal static class ClusterCommands
             reply.Integer(slots.Last);
             foreach (var member in members)
             {
-                var (host, port) = Split(member.Address);
+                var (host, port) = Split(member.ForClients);
                 reply.ArrayHeader(4);
                 Bulk(reply, host);
                 reply.Integer(port);
@@ -260,7 +260,7 @@ internal static class ClusterCommands
             reply.ArrayHeader(shard.Members.Length);
             foreach (var member in shard.Members)
             {
-                var (host, port) = Split(member.Address);
+                var (host, port) = Split(member.ForClients);
                 reply.MapHeader(7);
                 reply.Pair("id"u8, layout.IdOf(member.Id));
                 reply.Pair("port"u8, port);

@@ -11,7 +11,7 @@ internal sealed class ClusterLayout
 
     public ClusterLayout(INodeControl node)
     {
-        (_status, _table) = (node.Status, SlotTable.Of(node.Store));
+        (_status, _table) = (node.StatusForClients, SlotTable.Of(node.Store));
 
         // While nobody leads, the last leader keeps the slots, as in Redis: a client tries it, and then asks again.
         var last = node.Sentinel.LeaderAddress;

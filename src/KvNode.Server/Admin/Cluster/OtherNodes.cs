@@ -27,6 +27,9 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IOtherNo
     private readonly byte[] _note = new byte[IPeerNotes.BytesMax];
     private ulong _number;
 
+    /// <summary>Hears of each new connection too, on the thread pool.</summary>
+    public Action<ulong>? Connected { get; init; }
+
     /// <inheritdoc/>
     public void Add(Topic topic)
     {
@@ -63,6 +66,7 @@ internal sealed class OtherNodes(Channels channels, IPeerNotes notes) : IOtherNo
         }
 
         Notify();
+        Connected?.Invoke(node);
     });
 
     /// <inheritdoc/>

@@ -42,7 +42,7 @@ internal static class RaftCommands
 
     private static void Leader(ref LocalContext cx)
     {
-        var address = cx.Control.Status.LeaderAddress;
+        var address = cx.Control.StatusForClients.LeaderAddress;
         cx.Reply.BulkOrNull(address is not null, Encoding.UTF8.GetBytes(address ?? ""));
     }
 

@@ -39,7 +39,7 @@ internal static class ReplicationCommands
 
     private static void Role(ref LocalContext cx)
     {
-        var status = cx.Control.Status;
+        var status = cx.Control.StatusForClients;
         var stream = cx.Node.State.Sink?.Status;
         if (status.Role != RaftRole.Leader)
         {

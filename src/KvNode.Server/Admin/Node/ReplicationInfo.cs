@@ -11,7 +11,7 @@ internal static class ReplicationInfo
 {
     public static void Write(InfoFields to, INodeControl node)
     {
-        var status = node.Status;
+        var status = node.StatusForClients;
         var leads = status.Role == RaftRole.Leader;
         to.Add("role", leads ? "master" : "slave");
         var stream = node.State.Sink?.Status;
@@ -86,7 +86,7 @@ internal static class ReplicationInfo
 
     private static void Replicas(InfoFields to, INodeControl node)
     {
-        var status = node.Status;
+        var status = node.StatusForClients;
         var replicas = new List<RaftMember>(status.Members);
         _ = replicas.RemoveAll(member => member.Id == status.NodeId);
         to.Add("connected_slaves", replicas.Count(static member => member.Role is not null) + node.Replicas.All.Count);

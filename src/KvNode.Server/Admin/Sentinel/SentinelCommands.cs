@@ -95,7 +95,7 @@ internal static class SentinelCommands
     public static List<RaftMember> SentinelsFor(ClientInfo client, INodeControl node, NodeStatus status) =>
     [
         .. status.Members.Where(member => member.Id != status.NodeId)
-            .Select(member => client.IsAtSentinelPort ? member with { Address = node.Sentinel.Addresses.Of(member.Id) ?? "" } : member)
+            .Select(member => client.IsAtSentinelPort ? member with { Address = node.Addresses?.SentinelOf(member.Id) ?? "" } : member)
             .Where(static member => member.Address.Length > 0),
     ];
 
@@ -160,7 +160,7 @@ internal static class SentinelCommands
             return;
         }
 
-        var (host, port) = ClusterCommands.Split(cx.Control.Sentinel.Addresses.Own);
+        var (host, port) = ClusterCommands.Split(cx.Control.Addresses?.OwnSentinel ?? "");
         ConfigCommands.WriteMatching(
             ref cx, first: 3, [new("resolve-hostnames", "yes"), new("announce-hostnames", "yes"), new("announce-ip", host), new("announce-port", Text(port))]);
     }
@@ -193,7 +193,7 @@ internal static class SentinelCommands
     private static void DescribeMaster(ref LocalContext cx, string name)
     {
         var address = cx.Control.Sentinel.LeaderAddress!;
-        var status = cx.Control.Status;
+        var status = cx.Control.StatusForClients;
         var others = OthersThan(address, status);
         var member = status.Members.FirstOrDefault(member => member.Address == address);
         Describe(
@@ -217,7 +217,7 @@ internal static class SentinelCommands
 
     private static void Replicas(ref LocalContext cx)
     {
-        var status = cx.Control.Status;
+        var status = cx.Control.StatusForClients;
         var leader = cx.Control.Sentinel.LeaderAddress!;
         var (host, port) = ClusterCommands.Split(leader);
         var replicas = OthersThan(leader, status);
@@ -247,7 +247,7 @@ internal static class SentinelCommands
 
     private static void Sentinels(ref LocalContext cx)
     {
-        var status = cx.Control.Status;
+        var status = cx.Control.StatusForClients;
         var sentinels = SentinelsFor(cx.Client.Info, cx.Control, status);
         cx.Reply.ArrayHeader(sentinels.Count);
         foreach (var member in sentinels)
@@ -264,7 +264,7 @@ internal static class SentinelCommands
 
     private static void CheckQuorum(ref LocalContext cx)
     {
-        var status = cx.Control.Status;
+        var status = cx.Control.StatusForClients;
         var usable = status.Members.Count(member => member.Voter && ClusterCommands.IsReachable(member, status));
         if (usable >= MajorityOf(status))
         {

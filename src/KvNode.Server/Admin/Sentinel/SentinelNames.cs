@@ -59,7 +59,7 @@ internal sealed class SentinelNames : IFeature
             : port is < 1 or > ushort.MaxValue ? "Invalid port number."
             : !IsName(name) ? $"Invalid master name: {Rule}"
             : !await IsMemberAsync(cx, host, (int)port)
-                ? $"The address is no member's. KvNode monitors only its own cluster: {string.Join(' ', cx.Node.Members.Select(static member => member.Address))}"
+                ? $"The address is no member's. KvNode monitors only its own cluster: {string.Join(' ', cx.Node.AddressesOfMembers)}"
             : null;
         if (problem is not null)
         {
@@ -127,7 +127,7 @@ internal sealed class SentinelNames : IFeature
     {
         string[] hosts =
         [
-            .. cx.Node.Members.Select(static member => member.Address).Append(cx.Client.LocalAddress).Select(ClusterCommands.Split)
+            .. cx.Node.AddressesOfMembers.Append(cx.Client.LocalAddress).Select(ClusterCommands.Split)
                 .Where(address => address.Port == port).Select(static address => address.Host),
         ];
         if (hosts.Length == 0 || hosts.Contains(host, StringComparer.OrdinalIgnoreCase))

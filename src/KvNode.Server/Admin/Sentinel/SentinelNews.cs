@@ -8,7 +8,7 @@ namespace KvNode.Server.Admin;
 /// <summary>Tells this node's subscribers what Redis Sentinel would tell them: that another node leads, or that one is down or back. And it
 /// tells StackExchange.Redis, which looks for the leader when a message comes on a channel of its own; else once a minute.</summary>
 /// <remarks><para>Each node tells its own clients what it sees. No message is in the log, as one must reach them while nobody leads.</para>
-/// <para>Any thread.</para></remarks>
+/// <para>All addresses are those that clients are told. Any thread.</para></remarks>
 /// <param name="announce">Takes a channel and a message for the subscribers of the ordinary port.</param>
 internal sealed class SentinelNews(Action<string, string> announce)
 {
@@ -36,8 +36,6 @@ internal sealed class SentinelNews(Action<string, string> announce)
 
     /// <summary>The subscribers of the Sentinel port. No client's message and no keyspace event gets there.</summary>
     public Channels PortChannels { get; } = new();
-
-    public SentinelAddresses Addresses { get; } = new();
 
     /// <summary>The leader's address, or that of the last one while nobody leads; null: this node has never known one.</summary>
     public string? LeaderAddress

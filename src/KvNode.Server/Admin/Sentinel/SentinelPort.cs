@@ -51,7 +51,7 @@ internal static class SentinelPort
 
     private static void Masters(InfoFields to, INodeControl node, ClientInfo client)
     {
-        var (status, leader) = (node.Status, node.Sentinel.LeaderAddress);
+        var (status, leader) = (node.StatusForClients, node.Sentinel.LeaderAddress);
         var names = leader is null ? [] : node.Sentinel.Listed.All;
         to.Add("sentinel_masters", names.Length);
         to.AddConstants("sentinel_tilt:0 sentinel_tilt_since_seconds:-1 sentinel_running_scripts:0 sentinel_scripts_queue_length:0 sentinel_simulate_failure_flags:0");

@@ -28,7 +28,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
         if (options.Sentinel.Listen is { } sentinel)
         {
             _sentinel = await _listener.StartBesideAsync(sentinel, new RespConnection(services.ForSentinelPort(), clients, log, peers: null), tls);
-            services.Node.Sentinel.Addresses.Own = options.Sentinel.AddressFor(options, ClusterCommands.Split(_sentinel.Address).Port);
+            services.Node.Addresses!.OwnSentinel = options.Sentinel.AddressFor(options, ClusterCommands.Split(_sentinel.Address).Port);
             Log.ListeningForSentinel(log, _sentinel.Address);
         }
 
@@ -69,7 +69,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     private HttpGate GateOf(ListenAddress address)
     {
         _ = ListenAddress.TryParse(options.Advertise, out var advertised);
-        return new HttpGate(new TrustedNames([address.Host, advertised.Host, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules);
+        return new HttpGate(new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules);
     }
 
     private async Task<EndPoint[]> FurtherEndPointsAsync()

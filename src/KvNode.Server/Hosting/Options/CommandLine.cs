@@ -122,9 +122,9 @@ internal sealed class CommandLine
             "Directory of the log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
         AddJoin();
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
-            "The address at which clients and other nodes reach this one; without it, `--addr`, or for all addresses this machine's entry in `--join`.", ValueParsers.OptionalAddress);
+            "The address at which other nodes reach this one; without it, `--addr`, or for all addresses this machine's entry in `--join`.", ValueParsers.OptionalAddress);
         AddPromises();
-        AddSentinel();
+        AddAnnounced();
         _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
         _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
             static (options, value) => options with { MaxClients = value });
@@ -273,8 +273,12 @@ internal sealed class CommandLine
             static (options, value) => options with { Durability = value });
     }
 
-    private void AddSentinel()
+    /// <summary>The flags for clients that ask a node where the others are.</summary>
+    private void AddAnnounced()
     {
+        _ = Add<string>("--announce", "HOST:PORT", "",
+            "The address that Sentinel, `ROLE`, `CLUSTER` and redirects tell clients for this node; without it, `--advertise`.", ValueParsers.Announced,
+            static (options, value) => options with { Announce = value ?? "" });
         _ = Add<ListenAddress?>("--sentinel-addr", "HOST:PORT", "",
             "Address for clients of Redis Sentinel. It needs no login, shows no data and changes nothing.", ListenAddress.TryParseOptional,
             static (options, value) => options with { Sentinel = options.Sentinel with { Listen = value } });

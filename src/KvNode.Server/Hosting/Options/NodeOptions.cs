@@ -89,6 +89,12 @@ internal sealed record NodeOptions
     /// <summary>A removed node deletes its state. With a list of only itself it would then begin a second cluster.</summary>
     public bool ForgetsRemoval => Rejoins && JoinList.Length != 1;
 
+    /// <summary><c>--announce</c>; empty for none.</summary>
+    public string Announce { get; init; } = "";
+
+    /// <summary>The host by which clients know this node.</summary>
+    public string HostForClients => Admin.ClusterCommands.Split(Announce.Length > 0 ? Announce : Advertise).Host;
+
     /// <summary><c>--follower</c>.</summary>
     public FollowerReply Follower { get; init; }
 

@@ -35,6 +35,7 @@ internal static class NodeSettings
         Setting("consistency", Name(options.Consistency)),
         Setting("durability", Name(options.Durability)),
         Setting("advertise", options.Advertise),
+        Setting("announce", options.Announce),
         Setting("sentinel-addr", options.Sentinel.Listen?.ToString() ?? ""),
         Setting("follower", options.Follower.ToString().ToLowerInvariant()),
         Setting("leader-wait", options.LeaderWaitMs),

@@ -23,12 +23,11 @@ internal sealed record SentinelOptions
         return Array.Find(text.Split(','), static name => !SentinelNames.IsName(Encoding.UTF8.GetBytes(name))) is { } wrong ? $"'{wrong}': {SentinelNames.Rule}" : null;
     }
 
-    /// <summary>The address at which clients reach the Sentinel port. A port on the node's own host, or on all hosts, has the host of <c>--advertise</c>.</summary>
+    /// <summary>The address at which clients reach the Sentinel port. A port on the node's own host, or on all hosts, has the host by which clients know the node.</summary>
     /// <param name="port">The real one, if 0 was asked for.</param>
     public string AddressFor(NodeOptions node, int port)
     {
-        _ = ListenAddress.TryParse(node.Advertise, out var advertised);
-        var host = Listen!.IsEveryAddress || Listen.Host == node.Listen.Host ? advertised.Host : Listen.Host;
+        var host = Listen!.IsEveryAddress || Listen.Host == node.Listen.Host ? node.HostForClients : Listen.Host;
         return Advertise.Length > 0 ? Advertise : new ListenAddress(host, port).ToString();
     }
 }

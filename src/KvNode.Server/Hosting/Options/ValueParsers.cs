@@ -66,6 +66,10 @@ internal static class ValueParsers
                 .Select(static one => $"'{one.Key}' is on the list twice").FirstOrDefault();
     }
 
+    /// <summary>Empty, or an address that clients can call.</summary>
+    public static string? Announced(string text, out string value) => OptionalAddress(text, out value)
+        ?? (ListenAddress.TryParse(text, out var address) is null && address.Port == 0 ? $"'{text}' has port 0, which no client can call" : null);
+
     public static string? TrueOrFalse(string text, out bool value) =>
         OneOf(text, out value, [("true", true), ("false", false), ("yes", true), ("no", false)]);
 

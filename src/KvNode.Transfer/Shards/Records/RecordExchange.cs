@@ -81,7 +81,7 @@ internal static class RecordExchange
     public static async Task LearnAsync(IFeatureHost host, ulong[] forgotten, ShardRecord[] records, CancellationToken cancellation)
     {
         var map = host.State.Shards;
-        (forgotten, records) = (Array.FindAll(forgotten, shard => !map.IsForgotten(shard)), Array.FindAll(records, map.IsNews));
+        (forgotten, records) = (Array.FindAll(forgotten, shard => !map.IsForgotten(shard)), [.. records.Select(record => record.AtLevel(host.Level)).Where(map.IsNews)]);
         if (forgotten.Length + records.Length > 0)
         {
             _ = await host.LogAsync([ShardWords.Of("SHARD.LEARN"), RecordSteps.Encode(forgotten), .. records.Select(static record => record.Encode())], cancellation);

@@ -2,7 +2,6 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
-using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Shards.Records;
 
@@ -57,7 +56,7 @@ internal static class RecordSteps
     private static string? Own(ref WriteContext cx, ShardMap map)
     {
         cx.State.Records.ChooseRelay(ShardWords.NumberOf(cx.Args[2]), cx.Channels);
-        cx.State.Records.Change(cx.Db, map, SlotTable.In(cx.Db), ShardRecord.Parse(cx.Args[1]));
+        cx.State.Records.Change(cx.Db, map, SlotTable.In(cx.Db), RecordAt(ref cx, 1));
         return null;
     }
 
@@ -74,7 +73,7 @@ internal static class RecordSteps
             return null;
         }
 
-        cx.State.Records.Change(cx.Db, Merge(map, cx.Args, at: 1), SlotTable.In(cx.Db));
+        cx.State.Records.Change(cx.Db, Merge(ref cx, map, at: 1), SlotTable.In(cx.Db));
         return null;
     }
 
@@ -113,7 +112,7 @@ internal static class RecordSteps
     /// <summary>Of two clusters that meet each other, at least one is refused here. Otherwise both would give up their slots.</summary>
     private static string? Admit(ref WriteContext cx, ShardMap map)
     {
-        var (draft, record) = (ShardRecord.Parse(cx.Args[1]), ShardRecord.Parse(cx.Args[2]));
+        var (draft, record) = (RecordAt(ref cx, 1), RecordAt(ref cx, 2));
         var refusal = map.Intent is { IsMeeting: true } ? "it is meeting a cluster itself; try again"
             : SlotTable.In(cx.Db) is { IsSuspended: true } ? "it was recovered or restored, and waits for the other shards"
             : map.Others.Count + 1 >= TransferLimits.ShardsMax ? $"a Redis Cluster has at most {TransferLimits.ShardsMax} shards"
@@ -128,12 +127,12 @@ internal static class RecordSteps
 
     private static string? Join(ref WriteContext cx, ShardMap map)
     {
-        var own = ShardRecord.Parse(cx.Args[1]);
+        var own = RecordAt(ref cx, 1);
         var refusal = map.Intent?.Token != own.Id ? Aborted : WhyNotJoin(ref cx, map);
         if (refusal is null)
         {
             SharedState.Apply(ref cx, cx.Args[2]);
-            cx.State.Records.Change(cx.Db, Merge(map.Alone() with { Own = own }, cx.Args, at: 3), SlotTable.NoneServed);
+            cx.State.Records.Change(cx.Db, Merge(ref cx, map.Alone() with { Own = own }, at: 3), SlotTable.NoneServed);
         }
 
         return refusal;
@@ -229,16 +228,18 @@ internal static class RecordSteps
     }
 
     /// <param name="at">The argument with the forgotten shards. The records follow it.</param>
-    private static ShardMap Merge(ShardMap map, CommandArgs args, int at)
+    private static ShardMap Merge(ref WriteContext cx, ShardMap map, int at)
     {
-        map = Decode(args[at]).Aggregate(map, static (map, shard) => map.Without(shard));
-        for (var i = at + 1; i < args.Count; i++)
+        map = Decode(cx.Args[at]).Aggregate(map, static (map, shard) => map.Without(shard));
+        for (var i = at + 1; i < cx.Args.Count; i++)
         {
-            map = map.With(ShardRecord.Parse(args[i]));
+            map = map.With(RecordAt(ref cx, i));
         }
 
         return map;
     }
+
+    private static ShardRecord RecordAt(ref WriteContext cx, int at) => ShardRecord.Parse(cx.Args[at]).AtLevel(cx.Level);
 
     private static SlotTable WithNextEpoch(SlotTable table, ShardMap map) =>
         table.WithEpoch(map.All.Select(static record => record.Epoch).Append(table.Epoch).Max() + 1);

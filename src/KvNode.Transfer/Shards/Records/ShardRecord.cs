@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Shards.Records;
@@ -5,9 +6,10 @@ namespace KvNode.Transfer.Shards.Records;
 /// <summary>A shard's own description of itself. Only its log changes it, and the other shards keep copies.</summary>
 /// <remarks>PERSISTED and ON THE WIRE, little-endian. A text is UTF-8 behind its length, 7 bits a byte:
 /// <code>
-/// record = id:u64 cluster:u64 life:u64 version:u64 epoch:u64 leader:u64 suspended:u8 slots:text pending:text digest:text members:i32 member ...
+/// record = id:u64 cluster:u64 life:u64 version:u64 epoch:u64 leader:u64 suspended:u8 slots:text pending:text digest:text members:i32 member ... [announced:text ...]
 /// member = id:u64 address:text reachable:u8
-/// </code></remarks>
+/// </code>
+/// The announced addresses, one for each member, are there if one is not empty. Release 1.1.0 drops them, and so does each entry below cluster level 3.</remarks>
 /// <param name="Id">Drawn at the first CLUSTER MEET. It stays when the shard is recovered or restored.</param>
 /// <param name="Cluster">The id of the Raft cluster that is the shard now.</param>
 internal sealed record ShardRecord(ulong Id, ulong Cluster)
@@ -44,6 +46,8 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
     /// <summary>The address of its leader.</summary>
     public string Address => Members[0].Address;
 
+    private bool HasAnnounced => Array.Exists(Members, static member => member.Announced.Length > 0);
+
     /// <summary>The id as messages and INFO show it.</summary>
     public static string NameOf(ulong shard) => $"{shard:x16}";
 
@@ -51,8 +55,13 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
     public static ShardRecord Draft(IFeatureHost host, ulong id, string digest)
     {
         var status = host.RaftStatus;
-        var members = status.Members.Select(static member => new ShardMember(member.Id, member.Address, IsReachable: member.Role is not null));
-        return new ShardRecord(id, status.ClusterId) { Leader = status.NodeId, Members = ShardMember.LeaderFirst(members, status.NodeId), Digest = digest };
+        var members = status.Members.Select(member => new ShardMember(member.Id, member.Address, IsReachable: member.Role is not null)
+        {
+            // A new leader may not have heard from a member yet.
+            Announced = host.AnnouncedBy(member.Id) ?? host.State.Shards.Own?.Members.FirstOrDefault(known => known.Id == member.Id).Announced ?? "",
+        });
+        return new ShardRecord(id, status.ClusterId) { Leader = status.NodeId, Members = ShardMember.LeaderFirst(members, status.NodeId), Digest = digest }
+            .AtLevel(status.Level);
     }
 
     /// <exception cref="IOException">It is no record.</exception>
@@ -76,6 +85,11 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             members.Add(new ShardMember(reader.ReadUInt64(), reader.ReadString(), reader.ReadBoolean()));
         }
 
+        if (reader.BaseStream.Position < bytes.Length)
+        {
+            members = members.ConvertAll(member => member with { Announced = reader.ReadString() });
+        }
+
         return record.Id != 0 && members.Count > 0 ? record with { Members = [.. members] } : throw Malformed();
     }
 
@@ -94,11 +108,18 @@ internal sealed record ShardRecord(ulong Id, ulong Cluster)
             writer.Write(member.IsReachable);
         }
 
+        Array.ForEach(HasAnnounced ? Members : [], member => writer.Write(member.Announced));
         return bytes.ToArray();
     }
 
+    /// <summary>The record as a cluster of this level stores it.</summary>
+    public ShardRecord AtLevel(int level) =>
+        level >= ClusterLevel.Third || !HasAnnounced ? this : this with { Members = Array.ConvertAll(Members, static member => member with { Announced = "" }) };
+
     /// <summary>Two clusters that were restored from one archive can have the same life. Neither replaces the other.</summary>
-    public bool IsNewerThan(ShardRecord other) => Life > other.Life || (Life == other.Life && Cluster == other.Cluster && Version > other.Version);
+    /// <remarks>A copy of the same version lacks the announced addresses if it has passed a shard below level 3.</remarks>
+    public bool IsNewerThan(ShardRecord other) => Life > other.Life
+        || (Life == other.Life && Cluster == other.Cluster && (Version > other.Version || (Version == other.Version && HasAnnounced && !other.HasAnnounced)));
 
     /// <summary>The next version of the own record; this one if nothing has changed.</summary>
     /// <param name="table">Null: the cluster is no shard.</param>

@@ -28,7 +28,7 @@ internal static class SlotOwners
 
         foreach (var record in map.Others.Values.OrderBy(static record => record, Comparer<ShardRecord>.Create(CompareClaims)))
         {
-            table = table.WithAddress(record.Id, record.Address);
+            table = table.WithAddress(record.Id, record.Members[0].ForClients);
             foreach (var (first, last) in record.Slots.Ranges)
             {
                 owners.AsSpan(first..(last + 1)).Fill(record.Id);

@@ -114,13 +114,14 @@ internal sealed class ConfigFile
             options = options with { Wanted = options.Wanted with { Password = PasswordHash.Rule(Encoding.UTF8.GetBytes(password)) } };
         }
 
-        return options with
+        options = options with
         {
             ConfigFile = _arguments.Files is [not RedisArguments.StandardInput and var file, ..] ? Path.GetFullPath(file) : options.ConfigFile,
             RedisFiles = _hasOnlyFlags && _lines.All.All(static line => line.Origin != ConfigOrigin.Argument) ? options.RedisFiles : RedisFiles.Of(_lines),
             IgnoredSettings = [.. options.IgnoredSettings, .. _listening.Overridden.Concat(_redis.Ignored).Distinct(StringComparer.Ordinal)],
             Warnings = [.. options.Warnings, .. _warnings],
         };
+        return RedisAnnouncing.Complete(options, _lines);
     }
 
     private void AddFlag(ConfigLine line, ISetting setting)

@@ -210,7 +210,6 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
         "daemonize" when value.Equals("yes", StringComparison.OrdinalIgnoreCase) => "the node stays in the foreground",
         "logfile" when value is not ("" or "/dev/stdout" or "/dev/stderr") => "the node logs to standard error",
-        "replica-announce-ip" or "slave-announce-ip" or "cluster-announce-ip" or "cluster-announce-hostname" when value != "" => "--advertise names the node's address",
         "tls-cert-file" when value != "" => "as in Redis, it needs tls-port",
         _ => null,
     };

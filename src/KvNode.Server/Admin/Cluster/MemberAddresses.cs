@@ -1,0 +1,126 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Text;
+using KvNode.Raft;
+
+namespace KvNode.Server.Admin;
+
+/// <summary>The addresses at which clients reach the members: <c>--announce</c>, and the Sentinel port. Flags decide them, so they are in no log.</summary>
+/// <remarks><para>A node asks each other one on a new connection, and then once a second. A member that does not answer keeps its last addresses.
+/// A node that has never heard them takes them from a third member. Any thread.</para>
+/// <para>ON THE WIRE, in UTF-8. Releases 1.0.0 and 1.1.0 answer nothing, and have no such addresses.
+/// <code>
+/// answer = line ...                        the answering node's is the first
+/// line   = id blank announced blank sentinel LF    the id in decimal; an address may be empty
+/// </code></para></remarks>
+/// <param name="announced">This node's <c>--announce</c>; empty for none.</param>
+internal sealed class MemberAddresses(IConsensusEngine engine, string announced)
+{
+    private readonly ConcurrentDictionary<ulong, Told> _others = new();
+    private readonly Lock _learning = new();
+
+    // False while no node has announced an address. A redirect then needs no list of the members.
+    private volatile bool _hasAnnounced = announced.Length > 0;
+
+    /// <summary>Empty: this node has no Sentinel port.</summary>
+    public string OwnSentinel { get; set; } = "";
+
+    /// <summary>Hears of a member whose Sentinel port is new.</summary>
+    public Action<ulong, string>? SentinelFound { get; init; }
+
+    /// <summary>Hears that a member announces another address.</summary>
+    public Action? AnnouncedChanged { get; init; }
+
+    private static ReadOnlyMemory<byte> Question { get; } = "client-addresses"u8.ToArray();
+
+    /// <summary>Null: the member has no Sentinel port, or that is not known yet.</summary>
+    public string? SentinelOf(ulong member) => _others.GetValueOrDefault(member)?.Sentinel is { Length: > 0 } address ? address : null;
+
+    /// <summary>Empty: the member announces no address. Null: that is not known yet.</summary>
+    public string? AnnouncedBy(ulong member, NodeStatus status) => member == status.NodeId ? announced : _others.GetValueOrDefault(member)?.Announced;
+
+    /// <summary>The same status, with the addresses that clients are told.</summary>
+    public NodeStatus ForClients(NodeStatus status) => !_hasAnnounced ? status : status with
+    {
+        LeaderAddress = status.LeaderAddress is { } leader ? AddressOf(status.LeaderId, leader, status) : null,
+        Members = [.. status.Members.Select(member => member with { Address = AddressOf(member.Id, member.Address, status) })],
+    };
+
+    /// <summary>The address that clients are told for the leader that has this address among the members.</summary>
+    public string ForClients(string leader)
+    {
+        if (!_hasAnnounced)
+        {
+            return leader;
+        }
+
+        // A member and its replacement have one address for a moment.
+        var status = engine.Status;
+        return AddressOf(leader == status.LeaderAddress ? status.LeaderId : status.Members.FirstOrDefault(member => member.Address == leader).Id, leader, status);
+    }
+
+    /// <returns>Null for another question.</returns>
+    public byte[]? Answer(ReadOnlySpan<byte> question) => !question.SequenceEqual(Question.Span) ? null : Encoding.UTF8.GetBytes(string.Concat(
+        _others.Prepend(new(engine.Status.NodeId, new Told(announced, OwnSentinel))).Select(static one => $"{one.Key} {one.Value.Announced} {one.Value.Sentinel}\n")));
+
+    /// <summary>Once a second; it does not wait for the answers.</summary>
+    /// <param name="notes">A node that joins has a connection before it is a member.</param>
+    public void Poll(NodeStatus status, IPeerNotes notes)
+    {
+        var others = status.Members.Select(static member => member.Id).Where(id => id != status.NodeId).ToList();
+        foreach (var gone in _others.Keys.Except(others).Where(id => !notes.IsConnected(id)))
+        {
+            _ = _others.TryRemove(gone, out _);
+        }
+
+        others.ForEach(Ask);
+    }
+
+    /// <summary>It does not wait for the answer.</summary>
+    public void Ask(ulong member) => _ = AskAsync(member);
+
+    private string AddressOf(ulong member, string amongMembers, NodeStatus status) => AnnouncedBy(member, status) is { Length: > 0 } address ? address : amongMembers;
+
+    private async Task AskAsync(ulong member)
+    {
+        if (await engine.AskHostAsync(member, Question) is not { } answer)
+        {
+            return;
+        }
+
+        var status = engine.Status;
+        var lines = Encoding.UTF8.GetString(answer).Split('\n').Select(static line => line.Split(' ')).Where(static words => words.Length >= 3).ToList();
+        lock (_learning)
+        {
+            Learn(member, lines is [var own, ..] ? new Told(own[1], own[2]) : Told.Nothing);
+            foreach (var words in lines.Skip(1))
+            {
+                if (ulong.TryParse(words[0], CultureInfo.InvariantCulture, out var id) && AnnouncedBy(id, status) is null && status.Members.Any(known => known.Id == id))
+                {
+                    Learn(id, new Told(words[1], words[2]));
+                }
+            }
+        }
+    }
+
+    private void Learn(ulong member, Told told)
+    {
+        var before = _others.GetValueOrDefault(member, Told.Nothing);
+        _others[member] = told;
+        if (told.Announced != before.Announced)
+        {
+            _hasAnnounced = true;
+            AnnouncedChanged?.Invoke();
+        }
+
+        if (told.Sentinel != before.Sentinel && told.Sentinel.Length > 0)
+        {
+            SentinelFound?.Invoke(member, told.Sentinel);
+        }
+    }
+
+    private sealed record Told(string Announced, string Sentinel)
+    {
+        public static Told Nothing { get; } = new("", "");
+    }
+}
