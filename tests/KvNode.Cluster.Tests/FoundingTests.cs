@@ -9,6 +9,10 @@ public sealed class FoundingTests
 {
     private const string Password = "the-password";
 
+    // In the file of the identity.
+    private const int FlagsAt = 12;
+    private const int FoundingFlag = 8;
+
     private static readonly ClusterOptions Quick = new() { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "300"] };
 
     [Fact]
@@ -28,6 +32,7 @@ public sealed class FoundingTests
         Assert.All(cluster.Nodes, static node => Assert.StartsWith("-NOAUTH", Ask(node, "GET", "n").ToString(), StringComparison.Ordinal));
 
         // A node that comes back empty is no founder.
+        cluster.WaitUntil(() => cluster.Nodes.All(static node => (File.ReadAllBytes(Path.Combine(node.Data, "identity"))[FlagsAt] & FoundingFlag) == 0), "the founding does not end");
         Assert.Equal("+OK", AskLoggedIn(a, "CONFIG", "SET", "maxmemory", "0"));
         a.Kill9();
         a.Wipe();
@@ -84,18 +89,20 @@ public sealed class FoundingTests
     [Fact]
     public void ADiskThatIsLostBeforeTheFirstLeaderMakesTheListBeginAgain()
     {
-        using var cluster = Plan(3, Quick);
-        var (b, c) = (cluster.Nodes[1], cluster.Nodes[2]);
-        cluster.Links.Partition([b.Index], [c.Index]);
+        using var cluster = Plan(2, Quick);
+        var (a, b) = (cluster.Nodes[0], cluster.Nodes[1]);
+
+        // The second node cannot copy the charter.
+        a.Proxy.Refuse();
         cluster.Nodes.ToList().ForEach(node => node.Start(cluster.List));
-        _ = b.Process.LogWith("is one of the first voters");
-        c.Kill9();
-        c.Wipe();
-        c.Start(cluster.List);
-        cluster.Links.HealAll();
-        _ = b.Process.LogWith("begins again as an empty one");
-        cluster.WaitForVoters(3);
-        Write(cluster, b, "key");
+        _ = a.Process.LogWith("it waits for the others to store");
+        b.Kill9();
+        b.Wipe();
+        b.Start(cluster.List);
+        _ = a.Process.LogWith("begins again as an empty one");
+        a.Proxy.Heal();
+        cluster.WaitForVoters(2);
+        Write(cluster, a, "key");
     }
 
     [Fact]

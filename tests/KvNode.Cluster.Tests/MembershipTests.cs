@@ -126,17 +126,15 @@ public sealed class MembershipTests
         forgetful.Start();
         cluster.WaitUntilReachable(forgetful);
 
-        // A member that has lost its disk is another node, and the old one has its place until it is removed.
+        // A member that has lost its disk is another node, which takes the place of the old one.
         var wiped = cluster.Nodes[2];
         var id = wiped.TryInfo()!.NodeId;
         wiped.Kill9();
         wiped.Wipe();
-        RequireNoEntry(wiped, through, $"RAFT SERVER REMOVE {id}");
-        Assert.Equal(3, cluster.WaitForLeader().TryInfo()!.Members);
-        Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "RAFT", "SERVER", "REMOVE", id).ToString());
-        wiped.Wipe();
         wiped.Start(through);
+        _ = wiped.Process.LogWith("is a voter of cluster");
         cluster.WaitForVoters(3);
+        Assert.DoesNotContain(id, Harness.Cluster.Ask(cluster.WaitForLeader(), "RAFT", "SERVER", "LIST").ToString(), StringComparison.Ordinal);
         cluster.RequireEqualStates();
     }
 
