@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, the .NET tool, and three pods as the example
-# for Kubernetes describes them.
+# Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, and the .NET tool.
 # Debian is made by debootstrap in a temporary directory, which takes root and a minute.
 #   tests/packages.sh prepare DIR   only makes that Debian, in DIR
 #   tests/packages.sh [DIR]         takes the one in DIR, if there is one
@@ -12,11 +11,9 @@ port=$((20000 + RANDOM % 10000))
 work=$(mktemp -d)
 debian=$work/debian
 node=
-pods=()
 
 finish() {
     [ -z "$node" ] || kill -9 "$node" 2>/dev/null || true
-    [ "${#pods[@]}" = 0 ] || kill -9 "${pods[@]}" 2>/dev/null || true
     rm -rf --one-file-system "$work"
 }
 trap finish EXIT
@@ -79,6 +76,8 @@ try_deb() {
     expect "rights of the settings, which hold the password" "root:root 640" "$(inside stat -c '%U:%G %a' /etc/default/kvnode)"
     expect "the service" enabled "$(systemctl --root="$debian" is-enabled kvnode)"
     expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
+    expect "the chart" "" "$(diff -r "$root/deploy/chart" "$debian/usr/share/doc/kvnode/deploy/chart" 2>&1)"
+    expect "the program for the image" "program: /usr/bin" "$(grep -o 'program: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
     start_node
     expect "SET" OK "$(redis set city Berlin)"
     stop_node
@@ -110,62 +109,6 @@ try_tool() {
     expect "the tool's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tool/kvnode" --version)"
 }
 
-# start_pods number [seconds]: the command of kubernetes.yaml, three times, at the addresses 127.NUMBER.0.1 to 3. The first pod is earlier.
-start_pods() {
-    local pod command
-    command=$(awk '/^            - \|$/ {on = 1; next} on && /^          env:/ {exit} on {print substr($0, 15)}' \
-        "$root/src/KvNode.Server/Packaging/container/kubernetes.yaml")
-    pods=()
-    : >"$debian/etc/hosts"
-    for pod in 0 1 2; do echo "127.$1.0.$((pod + 1)) kvnode-$pod.kvnode" >>"$debian/etc/hosts"; done
-    for pod in 0 1 2; do
-        mkdir -p "$debian/data$pod"
-        chown 4920 "$debian/data$pod"
-        chroot --userspec=4920:4920 "$debian" env POD=kvnode-$pod KVNODE_DATA=/data$pod KVNODE_ADVERTISE=kvnode-$pod.kvnode:4920 \
-            KVNODE_ADDR="127.$1.0.$((pod + 1)):4920" KVNODE_HTTP="127.$1.0.$((pod + 1)):7379" \
-            KVNODE_REQUIREPASS=password KVNODE_CLUSTER_SECRET=0123456789abcdef /bin/bash -c "$command" 2>>"$work/pod$pod" &
-        pods+=($!)
-        [ $pod != 0 ] || sleep "${2:-0}"
-    done
-}
-
-stop_pods() {
-    kill "${pods[@]}" || true
-    wait "${pods[@]}" || true
-    pods=()
-}
-
-# ask_pods address expected command...: until the reply has the expected text.
-ask_pods() {
-    local tries
-    for ((tries = 0; tries < 600; tries++)); do
-        ! redis-cli --no-auth-warning -a password -h "$1" -p 4920 "${@:3}" 2>/dev/null | grep -q "$2" || return 0
-        sleep 0.1
-    done
-    cat "$work"/pod* >&2
-    die 1 "the pods do not answer '$2' to ${*:3}"
-}
-
-# Members know each other by name: all of them may come back with other addresses. The first one may even come back without its disk, before
-# the others: it must not begin a second cluster.
-try_pods() {
-    cp "$root/artifacts/release/kvnode" "$debian/usr/bin/kvnode"
-    start_pods 1
-    ask_pods 127.1.0.1 'raft_member2:.*voter=1' INFO raft
-    ask_pods 127.1.0.2 OK SET city Berlin
-    stop_pods
-    start_pods 2
-    ask_pods 127.2.0.3 Berlin GET city
-    stop_pods
-    rm -r "$debian/data0"
-    start_pods 3 5
-    ask_pods 127.3.0.2 Berlin GET city
-    # It joins them, and ends with the name of the old member to remove.
-    timeout 60 tail --pid="${pods[0]}" -f /dev/null || die 1 "the first pod has not found the others"
-    grep -q 'remove that one first' "$work/pod0" || die 1 "the first pod does not say which member to remove"
-    stop_pods
-}
-
 make_debian() {
     [ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
     need_command debootstrap debootstrap
@@ -189,5 +132,4 @@ fi
 need_command redis-cli redis-tools
 need_command systemd-analyze systemd
 try_deb "$root"/artifacts/release/kvnode_*.deb
-try_pods
 printf 'packages: installed, used, upgraded and removed\n'

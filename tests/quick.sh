@@ -65,6 +65,7 @@ if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis|Data
     compile "$server" "$quick/next" "${without_analyzers[@]}" -p:NextClusterLevel=true
     export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server/release/kvnode
 fi
+[ "$name" != KvNode.Cluster.Tests ] || need_container_tools
 [ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh
 
 filters=()

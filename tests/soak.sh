@@ -31,6 +31,9 @@
 #   ShardNemesisTests three shards of three nodes: slots move while leaders are killed, frozen or cut off
 #   EarlierProgramTests
 #                     the programs of earlier releases, built from the git history: node by node to today's; takes its own time
+#   Containers.KubernetesTests
+#                     the chart: rollbacks, a lost majority, a restore from S3, the upgrade from 1.1.0; takes its own time
+#   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
 # All of them without it. The first two run the program of ./build.sh release, the others that of ./build.sh.
@@ -39,7 +42,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Parsers}
+classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Containers.KubernetesTests Image Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -87,6 +90,13 @@ for class in $classes; do
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
             KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
             export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0
+            ;;
+        Image) tests/image.sh || failed=1; continue ;;
+        Containers.KubernetesTests)
+            project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
+            need_container_tools
+            KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
+            export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;

@@ -30,6 +30,14 @@ need_oracle() {
     export "$1=$folder/bin/${4:-$2}"
 }
 
+# For the tests of deploy/. Without these they fail in continuous integration, and are skipped elsewhere.
+need_container_tools() {
+    need_oracle HELM kubernetes-helm 4.2 helm || true
+    need_oracle COMPOSE docker-compose 5.5 || true
+    need_oracle ETCD etcd 3.4 || true
+    need_oracle KUBE_APISERVER kubernetes-server 1.34 kube-apiserver || true
+}
+
 # A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.
 need_headers() {
     local other=arm64 folder=/usr/aarch64-linux-gnu/include

@@ -5,7 +5,7 @@ namespace KvNode.Conformance;
 /// <summary>A node that is started with the command line of a Redis, also through the entry point of the container image.</summary>
 public sealed class RedisFlagsTests : IDisposable
 {
-    private static readonly string EntryPoint = Path.Combine(Repository.Root, "src/KvNode.Server/Packaging/container/docker-entrypoint.sh");
+    private static readonly string EntryPoint = Path.Combine(Repository.Root, "deploy/docker-entrypoint.sh");
 
     private readonly TempDirectory _directory = new("redis-flags");
     private readonly int _port = Ports.Free();

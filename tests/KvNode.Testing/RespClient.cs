@@ -33,10 +33,24 @@ public sealed class RespClient : IDisposable
     {
     }
 
-    public RespClient(IPEndPoint server, TimeSpan? timeout = null)
+    public RespClient(IPEndPoint server, TimeSpan? timeout = null, TimeSpan? connectTimeout = null)
     {
         Timeout = timeout ?? TimeSpan.FromSeconds(60);
-        _socket.Connect(server);
+        if (connectTimeout is not { } limit)
+        {
+            _socket.Connect(server);
+            return;
+        }
+
+        try
+        {
+            _socket.ConnectAsync(server).WaitAsync(limit).GetAwaiter().GetResult();
+        }
+        catch
+        {
+            _socket.Dispose();
+            throw;
+        }
     }
 
     public Socket Socket => _socket;

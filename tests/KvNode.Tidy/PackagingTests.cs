@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using KvNode.Server.Hosting;
+using KvNode.Testing;
 using Xunit;
 using ExitCodes = KvNode.Commands.ExitCodes;
 
@@ -40,16 +41,30 @@ public sealed partial class PackagingTests
 
     /// <summary>Without a tag Kubernetes pulls "latest" from a public registry, and not the image that was built.</summary>
     [Fact]
-    public void TheExampleRunsTheImageOfThisVersion()
+    public void ComposeAndTheChartRunTheImageOfThisVersion()
     {
-        var image = $"kvnode:{typeof(ExitCodes).Assembly.GetName().Version!.ToString(3)}";
-        Assert.Contains($"--tag {image} ", SourceTree.Read(Packaging + "container/Dockerfile"), StringComparison.Ordinal);
-        Assert.Contains($" image: {image}\n", SourceTree.Read(Packaging + "container/kubernetes.yaml"), StringComparison.Ordinal);
+        var version = typeof(ExitCodes).Assembly.GetName().Version!.ToString(3);
+        Assert.Contains($"--tag kvnode:{version} ", SourceTree.Read("deploy/Dockerfile"), StringComparison.Ordinal);
+        Assert.Contains($" image: kvnode:{version}\n", SourceTree.Read("deploy/compose.yaml"), StringComparison.Ordinal);
+        Assert.Contains($"\nversion: {version}\nappVersion: {version}\n", SourceTree.Read("deploy/chart/Chart.yaml"), StringComparison.Ordinal);
+    }
+
+    /// <summary>A chart reads only files of its own folder. <c>KVNODE_REWRITE=1</c> writes the copy again.</summary>
+    [Fact]
+    public void TheChartHasTheAlertsOfThePages()
+    {
+        const string Copy = "deploy/chart/files/alerts.yml";
+        if (Environment.GetEnvironmentVariable("KVNODE_REWRITE") == "1")
+        {
+            File.WriteAllText(Path.Combine(Repository.Root, Copy), SourceTree.Read("docs/alerts.yml"));
+        }
+
+        Assert.Equal(SourceTree.Read("docs/alerts.yml"), SourceTree.Read(Copy));
     }
 
     [Fact]
     public void TheImageKnowsThePublicAuthorities() => Assert.Contains(
-        SourceTree.Read(Packaging + "container/Dockerfile").Split('\n'),
+        SourceTree.Read("deploy/Dockerfile").Split('\n'),
         static line => line.StartsWith("RUN apt-get ", StringComparison.Ordinal) && line.Contains(" ca-certificates", StringComparison.Ordinal));
 
     [GeneratedRegex(@"\bKVNODE_[A-Z_]+\b")]

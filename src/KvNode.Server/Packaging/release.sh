@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # Makes what people install, in artifacts/release:
 #   kvnode                              the native program: one file that needs glibc only
-#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd unit and its settings
+#   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd unit, its settings, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET
-#   container                           what the Dockerfile copies beside the program
 # "./build.sh release" runs this file. It takes no time when nothing has changed.
 set -euo pipefail
 
@@ -63,12 +62,19 @@ copy_pages() { # directory
     install -D -m 644 --target-directory "$1/docs" "$root"/docs/*
 }
 
+# A file .env has the password of somebody's Compose project.
+copy_deploy() { # directory, and the program's directory as seen from the copy
+    tar --create --directory "$root" --exclude='.env' --mode='u=rwX,go=rX' deploy | tar --extract --directory "$1" --no-same-owner --same-permissions
+    sed -i "s|\.\./artifacts/release|$2|" "$1"/deploy/{Dockerfile,compose.yaml}
+}
+
 make_tarball() { # version
     local name=kvnode-$1-linux-$(uname -m)
     local tree=$new/$name
     mkdir "$tree"
     cp "$new/kvnode" "$packaging/kvnode.service" "$packaging/kvnode.default" "$tree"
     copy_pages "$tree"
+    copy_deploy "$tree" ..
     write_licences >"$tree/LICENSE"
     tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 "$name"
     rm -r "$tree"
@@ -84,6 +90,7 @@ make_deb() { # version
     install -D -m 644 "$packaging/kvnode.service" "$tree/usr/lib/systemd/system/kvnode.service"
     install -D -m 640 "$packaging/kvnode.default" "$tree/etc/default/kvnode"
     copy_pages "$tree/usr/share/doc/kvnode"
+    copy_deploy "$tree/usr/share/doc/kvnode" /usr/bin
     write_licences >"$tree/usr/share/doc/kvnode/copyright"
     install -d "$tree/DEBIAN"
     install -m 755 "$packaging"/deb/{postinst,prerm,postrm} "$tree/DEBIAN"
@@ -103,8 +110,6 @@ make_release() {
     version=$("$new/kvnode" --version)
     version=${version#kvnode }
     make_tarball "$version"
-    install -D -m 755 --target-directory "$new/container" "$packaging/container/docker-entrypoint.sh"
-    install -m 644 "$packaging/container/redis-defaults.conf" "$new/container"
     make_deb "$version" || die 1 "the Debian package failed (see above)"
     rm -rf "$release"
     mv "$new" "$release"
@@ -113,7 +118,7 @@ make_release() {
 
 contents() {
     sources
-    (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE docs/*)
+    (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE docs/* && find deploy -type f -printf '%p %s %T@\n' | LC_ALL=C sort)
 }
 
 is_released() { [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }

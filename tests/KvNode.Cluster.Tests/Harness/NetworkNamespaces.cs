@@ -51,10 +51,15 @@ internal sealed class NetworkNamespaces : IDisposable
 
     public IPAddress AddressOf(int index) => IPAddress.Parse(Text($"10.213.{_subnet}.{index + 10}"));
 
+    /// <summary>The test's own address.</summary>
+    public IPAddress BridgeAddress => IPAddress.Parse(Text($"10.213.{_subnet}.1"));
+
     public string[] LauncherOf(int index) => [Tool.Require("ip"), "netns", "exec", Space(index)];
 
     /// <summary>Pulls the node's cable.</summary>
     public void Cut(int index) => Ip("link", "set", Cable(index), "down");
+
+    public void Plug(int index) => Ip("link", "set", Cable(index), "up");
 
     /// <summary>Each node sends no faster than this, to all others together. What the test sends is not slowed.</summary>
     public void LimitSending(int megabits)
@@ -77,7 +82,7 @@ internal sealed class NetworkNamespaces : IDisposable
     {
         for (var from = 0; from < _nodes; from++)
         {
-            Ip("link", "set", Cable(from), "up");
+            Plug(from);
             for (var to = 0; to < _nodes; to++)
             {
                 // There is none to delete where none was put.
@@ -100,7 +105,7 @@ internal sealed class NetworkNamespaces : IDisposable
     private void Build()
     {
         Ip("link", "add", _name, "type", "bridge");
-        Ip("addr", "add", Text($"10.213.{_subnet}.1/24"), "dev", _name);
+        Ip("addr", "add", $"{BridgeAddress}/24", "dev", _name);
         Ip("link", "set", _name, "up");
         for (var i = 0; i < _nodes; i++)
         {

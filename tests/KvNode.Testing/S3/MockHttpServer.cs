@@ -24,14 +24,15 @@ public sealed record MockAnswer(int Status, byte[] Body, params string[] Headers
 /// <summary>HTTP/1.1 on loopback, with a thread for each connection. A body leaves after its headers, and in two pieces.</summary>
 public sealed class MockHttpServer : IDisposable
 {
-    private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
+    private readonly TcpListener _listener;
     private readonly ConcurrentDictionary<Socket, bool> _sockets = new();
     private readonly Func<MockRequest, MockAnswer> _answer;
     private readonly SslStreamCertificateContext? _certificate;
 
     /// <param name="certificate">For HTTPS. It is sent without those of its authorities.</param>
-    public MockHttpServer(Func<MockRequest, MockAnswer> answer, X509Certificate2? certificate = null)
+    public MockHttpServer(Func<MockRequest, MockAnswer> answer, X509Certificate2? certificate = null, IPAddress? address = null)
     {
+        _listener = new TcpListener(address ?? IPAddress.Loopback, 0);
         _answer = answer;
         _certificate = certificate is null ? null : SslStreamCertificateContext.Create(certificate, additionalCertificates: null, offline: true);
         _listener.Start();

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net;
 using System.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -18,7 +19,8 @@ public sealed class S3Mock : IDisposable
 
     private readonly ConcurrentDictionary<string, (string Key, ConcurrentDictionary<int, byte[]> Parts)> _uploads = new(StringComparer.Ordinal);
 
-    public S3Mock(X509Certificate2? certificate = null) => Server = new MockHttpServer(request => Intercept(request) ?? Answer(request), certificate);
+    public S3Mock(X509Certificate2? certificate = null, IPAddress? address = null) =>
+        Server = new MockHttpServer(request => Intercept(request) ?? Answer(request), certificate, address);
 
     public MockHttpServer Server { get; }
 

@@ -1,0 +1,162 @@
+# Alert rules for Prometheus. Name this file under rule_files. KvNodeDown expects the job "kvnode".
+groups:
+  - name: kvnode
+    rules:
+      - alert: KvNodeDown
+        expr: up{job="kvnode"} == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus cannot reach {{ $labels.instance }}."
+
+      - alert: KvNodeHasNoLeader
+        expr: kvnode_raft_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader, so it serves no writes."
+
+      - alert: KvNodeRefusesWrites
+        expr: kvnode_writes_refused == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes. INFO persistence has the reason."
+
+      - alert: KvNodeMemberDoesNotAnswer
+        expr: kvnode_raft_member_answers == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.member }} does not answer {{ $labels.instance }}."
+
+      # A single node never has a voter to spare.
+      - alert: KvNodeCannotLoseAVoter
+        expr: kvnode_raft_failure_tolerance < 1 and kvnode_raft_voters > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} has no voter to spare. Do not restart a member."
+
+      - alert: KvNodeReachesNoMajority
+        expr: kvnode_raft_failure_tolerance < 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority of the voters, or is in no cluster."
+
+      - alert: KvNodeMemberIsBehind
+        expr: kvnode_raft_member_lag_entries > 10000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.member }} is more than 10,000 entries behind its leader."
+
+      - alert: KvNodeElectsOften
+        expr: changes(kvnode_raft_term[15m]) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has seen more than three elections in 15 minutes."
+
+      - alert: KvNodeIsSlow
+        expr: histogram_quantile(0.99, rate(kvnode_request_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 of {{ $labels.kind }}s at {{ $labels.instance }} is above 250 ms. LATENCY DOCTOR names the cause."
+
+      - alert: KvNodeLogSyncIsSlow
+        expr: histogram_quantile(0.99, rate(kvnode_request_stage_seconds_bucket{kind="write", stage="log-sync"}[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The p99 of the wait for the log's disk at {{ $labels.instance }} is above 100 ms."
+
+      - alert: KvNodeDiskIsNearlyFull
+        expr: kvnode_disk_free_bytes / kvnode_disk_size_bytes < 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Less than a tenth of the disk of {{ $labels.instance }} is free."
+
+      - alert: KvNodeArchiveFails
+        expr: kvnode_archive_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} fails, is damaged, or is not the cluster's. archive_error in INFO persistence has the reason."
+
+      # The second part is for a node that finds the loss before its first scrape.
+      - alert: KvNodeArchiveHasLostObjects
+        expr: increase(kvnode_archive_losses_total[1h]) > 0 or (kvnode_archive_losses_total > 0 and kvnode_uptime_seconds < 3600)
+        labels: { severity: critical }
+        annotations:
+          summary: "A part of the archive of {{ $labels.instance }} is damaged or gone. See archive_last_loss in INFO persistence, and run kvnode check."
+
+      - alert: KvNodeArchiveWasSwitchedOff
+        expr: (kvnode_archive_failed offset 1h unless kvnode_archive_failed) and kvnode_uptime_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} had --backup-to an hour ago, and runs without it."
+
+      - alert: KvNodeArchiveIsLate
+        expr: kvnode_archive_age_seconds > 60
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The archive of {{ $labels.instance }} lacks the writes of more than a minute."
+
+      - alert: KvNodeBackupIsOld
+        expr: kvnode_backup_age_seconds > 2 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last full backup of {{ $labels.instance }} is older than two days."
+
+      - alert: KvNodeBackupIsMissing
+        expr: kvnode_archive_failed unless kvnode_backup_age_seconds
+        for: 6h
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has --backup-to, and knows no full backup."
+
+      - alert: KvNodeCertificateExpires
+        expr: kvnode_tls_certificate_days_left < 14
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in less than 14 days."
+
+      - alert: KvNodeShardIsDown
+        expr: kvnode_shard_up == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Shard {{ $labels.shard }} serves no keys, as {{ $labels.instance }} sees it."
+
+      - alert: KvNodeSlotsHaveNoShard
+        expr: kvnode_slots_without_owner > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} knows slots that no shard serves."
+
+      - alert: KvNodeShardsDiffer
+        expr: kvnode_shards_differing > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A shard has other users or functions than that of {{ $labels.instance }}."
+
+      - alert: KvNodeSlotsStaySealed
+        expr: kvnode_move_sealed_slots > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A hand-over of slots at {{ $labels.instance }} does not end, and their clients wait. CLUSTER GETSLOTMIGRATIONS has the reason."
+
+      - alert: KvNodeMoveHasFailed
+        expr: kvnode_move_last_failed > min_over_time(kvnode_move_last_failed[1h])
+        labels: { severity: warning }
+        annotations:
+          summary: "A move of slots at {{ $labels.instance }} has failed in the last hour. CLUSTER GETSLOTMIGRATIONS has the reason."

@@ -1,0 +1,117 @@
+{{/* The name of the StatefulSet and of its headless Service. Longer names add a word to it, and have at most 63 characters. */}}
+{{- define "kvnode.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-kvnode" .Release.Name) (contains "kvnode" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 48 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "kvnode.domain" -}}
+{{ include "kvnode.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "kvnode.clientHost" -}}
+{{ include "kvnode.name" . }}-clients.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* It selects the members, and no pod of a hook. */}}
+{{- define "kvnode.selector" -}}
+app: {{ include "kvnode.name" . }}
+{{- end }}
+
+{{- define "kvnode.labels" -}}
+app.kubernetes.io/name: kvnode
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{- define "kvnode.authSecret" -}}
+{{ .Values.auth.existingSecret | default (include "kvnode.name" .) }}
+{{- end }}
+
+{{- define "kvnode.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (printf "%s-tls" (include "kvnode.name" .)) }}
+{{- end }}
+
+{{/* The fields that the pods of members and of hooks share. */}}
+{{- define "kvnode.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- $restricted := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{- mergeOverwrite $restricted .Values.podSecurityContext | toYaml | nindent 2 }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "kvnode.container" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  capabilities: { drop: [ALL] }
+  readOnlyRootFilesystem: true
+{{- end }}
+
+{{/* The key of the authority stays out of the pods. */}}
+{{- define "kvnode.tlsFiles" -}}
+[{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }, { key: ca.crt, path: ca.crt }]
+{{- end }}
+
+{{- define "kvnode.tlsVariables" -}}
+{{- if .Values.tls.enabled }}
+- { name: KVNODE_TLS_CERT, value: /etc/kvnode/tls/tls.crt }
+- { name: KVNODE_TLS_KEY, value: /etc/kvnode/tls/tls.key }
+- { name: KVNODE_TLS_CA, value: /etc/kvnode/tls/ca.crt }
+{{- end }}
+{{- end }}
+
+{{/* The variables, mounts and resources of a member. A restore needs the same. */}}
+{{- define "kvnode.member" -}}
+{{ include "kvnode.container" . }}
+{{- $memory := dict "memory" .Values.memory }}
+resources: {{- mergeOverwrite (dict "requests" (deepCopy $memory) "limits" (deepCopy $memory)) .Values.resources | toYaml | nindent 2 }}
+env:
+  - name: POD
+    valueFrom: { fieldRef: { fieldPath: metadata.name } }
+  - { name: KVNODE_ADDR, value: ":4920" }
+  - { name: KVNODE_HTTP, value: ":7379" }
+  - { name: KVNODE_ADVERTISE, value: "$(POD).{{ include "kvnode.domain" . }}:4920" }
+  - name: KVNODE_JOIN
+    valueFrom: { configMapKeyRef: { name: {{ include "kvnode.name" . }}, key: join } }
+  - { name: KVNODE_REJOIN, value: "true" }
+  - name: KVNODE_REQUIREPASS
+    valueFrom: { secretKeyRef: { name: {{ include "kvnode.authSecret" . }}, key: password } }
+  - { name: KVNODE_CLUSTER_SECRET_FILE, value: /etc/kvnode/auth/cluster-secret }
+  {{- include "kvnode.tlsVariables" . | indent 2 }}
+  {{- range $name, $value := dict "KVNODE_BACKUP_TO" .Values.backup.to "AWS_REGION" .Values.backup.region "AWS_ENDPOINT_URL_S3" .Values.backup.endpoint }}
+  {{- if $value }}
+  - { name: {{ $name }}, value: {{ quote $value }} }
+  {{- end }}
+  {{- end }}
+  {{- if .Values.backup.keySecret }}
+  - { name: KVNODE_BACKUP_KEY_FILE, value: /etc/kvnode/backup/key }
+  {{- end }}
+  {{- range $flag, $value := .Values.settings }}
+  {{- /* A template prints a million as 1e+06, and JSON does not. */}}
+  - { name: KVNODE_{{ $flag | upper | replace "-" "_" }}, value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }} }
+  {{- end }}
+  {{- with .Values.extraEnv }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- with .Values.backup.credentialsSecret }}
+envFrom:
+  - secretRef: { name: {{ . }} }
+{{- end }}
+volumeMounts:
+  - { name: data, mountPath: /data }
+  - { name: tmp, mountPath: /tmp }
+  - { name: auth, mountPath: /etc/kvnode/auth, readOnly: true }
+  {{- if .Values.tls.enabled }}
+  - { name: tls, mountPath: /etc/kvnode/tls, readOnly: true }
+  {{- end }}
+  {{- if .Values.backup.keySecret }}
+  - { name: backup, mountPath: /etc/kvnode/backup, readOnly: true }
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 2 }}{{ end }}
+{{- end }}

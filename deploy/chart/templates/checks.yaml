@@ -1,0 +1,39 @@
+{{- /* Values that do not fit together. values.schema.json checks each value by itself. */}}
+{{- $name := include "kvnode.name" . }}
+{{- if gt (int .Values.shards) 1 }}
+{{- fail "shards: this chart makes one shard. docs/shards.md says how several clusters become one Redis Cluster" }}
+{{- end }}
+
+{{- range list "addr" "http" "data" "advertise" "join" "rejoin" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
+{{- if hasKey $.Values.settings . }}
+{{- fail (printf "settings.%s: the chart sets this flag from its other values" .) }}
+{{- end }}
+{{- end }}
+{{- if hasKey .Values.settings "tls-require-client-cert" }}
+{{- fail "settings.tls-require-client-cert: the kubelet's probes have no certificate" }}
+{{- end }}
+
+{{- if and .Values.auth.existingSecret (or .Values.auth.password .Values.auth.clusterSecret) }}
+{{- fail "auth.existingSecret has the password and the cluster's secret: remove auth.password and auth.clusterSecret" }}
+{{- end }}
+{{- if and (not .Values.tls.enabled) (or .Values.tls.existingSecret .Values.tls.issuerRef) }}
+{{- fail "tls.existingSecret and tls.issuerRef need tls.enabled" }}
+{{- end }}
+{{- if and .Values.tls.existingSecret .Values.tls.issuerRef }}
+{{- fail "tls.existingSecret and tls.issuerRef each name the certificate: give one of them" }}
+{{- end }}
+
+{{- if .Values.restore.from }}
+{{- if gt (int .Values.members) 1 }}
+{{- fail "restore.from needs members=1: beside other members, a pod that loses its volume would begin a second cluster" }}
+{{- end }}
+{{- range until 9 }}
+{{- $claim := printf "data-%s-%d" $name . }}
+{{- if and (or $.Release.IsInstall (gt . 0)) (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+{{- fail (printf "restore.from needs new volumes: uninstall the release, and delete the claim %s and the others" $claim) }}
+{{- end }}
+{{- end }}
+{{- if not (or .Values.auth.existingSecret .Values.auth.password (lookup "v1" "Secret" .Release.Namespace $name)) }}
+{{- fail "restore.from brings back the old password: give it as auth.password or in auth.existingSecret" }}
+{{- end }}
+{{- end }}

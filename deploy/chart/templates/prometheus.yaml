@@ -1,0 +1,44 @@
+{{- if .Values.prometheus.monitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "kvnode.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ merge (include "kvnode.labels" . | fromYaml) .Values.prometheus.labels | toJson }}
+spec:
+  # The alerts expect the job "kvnode".
+  jobLabel: app.kubernetes.io/name
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kvnode
+      app.kubernetes.io/instance: {{ .Release.Name | quote }}
+      app.kubernetes.io/component: members
+  endpoints:
+    - port: http
+      path: /metrics
+      interval: {{ .Values.prometheus.interval }}
+      authorization:
+        {{- with .Values.prometheus.tokenSecret }}
+        credentials: { name: {{ . }}, key: token }
+        {{- else }}
+        credentials: { name: {{ include "kvnode.authSecret" . }}, key: password }
+        {{- end }}
+      {{- if .Values.tls.enabled }}
+      scheme: https
+      tlsConfig:
+        # Prometheus calls the pods by address, and all have the same certificate.
+        serverName: {{ include "kvnode.name" . }}-0.{{ include "kvnode.domain" . }}
+        ca: { secret: { name: {{ include "kvnode.tlsSecret" . }}, key: ca.crt } }
+      {{- end }}
+{{- end }}
+{{- if .Values.prometheus.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "kvnode.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{ merge (include "kvnode.labels" . | fromYaml) .Values.prometheus.labels | toJson }}
+spec: {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}

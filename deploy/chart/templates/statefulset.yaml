@@ -1,0 +1,140 @@
+{{- $name := include "kvnode.name" . }}
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled }}
+{{- $join := list }}
+{{- range until (int .Values.members) }}
+{{- $join = append $join (printf "%s-%d.%s:4920" $name . (include "kvnode.domain" $)) }}
+{{- end -}}
+# The list is no part of the pods' template, so another number of members restarts no pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "kvnode.labels" . | nindent 4 }}
+data:
+  join: {{ join "," $join | quote }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "kvnode.labels" . | nindent 4 }}
+  annotations: {{ toJson .Values.serviceAccount.annotations }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "kvnode.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "kvnode.selector" . | nindent 6 }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "kvnode.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.members }}
+  # No pod is ready without a majority, so none may wait for another one to start.
+  podManagementPolicy: Parallel
+  # Without the partition, a pod that is deleted during an upgrade comes back in its old form.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  persistentVolumeClaimRetentionPolicy: { whenScaled: {{ .Values.volume.whenScaled }}, whenDeleted: {{ .Values.volume.whenDeleted }} }
+  selector:
+    matchLabels: {{- include "kvnode.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "kvnode.selector" . | nindent 8 }}
+        {{- include "kvnode.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      {{- include "kvnode.pod" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      terminationGracePeriodSeconds: {{ add 60 .Values.stopDelaySeconds }}
+      affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity: {{ toJson . }}
+        {{- end }}
+        {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "kvnode.selector" . | fromYaml)) }}
+        podAntiAffinity:
+          {{- if eq .Values.spread.machines "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm: {{ toJson $term }} }]
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq .Values.spread.zones "required") }}
+          labelSelector:
+            matchLabels: {{- include "kvnode.selector" . | nindent 14 }}
+      {{- if .Values.restore.from }}
+      initContainers:
+        - name: restore
+          {{- include "kvnode.member" . | nindent 10 }}
+          # Exit code 73 says that the volume has a cluster, as it does at each later start of the pod.
+          command: [/bin/sh, -c, 'kvnode restore "$@" || [ $? = 73 ]', restore]
+          args: {{ prepend .Values.restore.flags .Values.restore.from | toJson }}
+      {{- end }}
+      containers:
+        - name: kvnode
+          {{- include "kvnode.member" . | nindent 10 }}
+          ports:
+            - { name: redis, containerPort: 4920 }
+            - { name: http, containerPort: 7379 }
+          # A node answers once it has read its log, which may take long after a crash.
+          startupProbe:
+            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 3600
+          # A member is ready when it votes and has caught up. A rolling update waits for that.
+          readinessProbe:
+            httpGet: { path: /readyz, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 2
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          {{- with .Values.stopDelaySeconds }}
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, {{ quote . }}] }
+          {{- end }}
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        - name: auth
+          secret: { secretName: {{ include "kvnode.authSecret" . }}, defaultMode: 0440, items: [{ key: cluster-secret, path: cluster-secret }] }
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret: { secretName: {{ include "kvnode.tlsSecret" . }}, defaultMode: 0440, items: {{ include "kvnode.tlsFiles" . }} }
+        {{- end }}
+        {{- with .Values.backup.keySecret }}
+        - name: backup
+          secret: { secretName: {{ . }}, defaultMode: 0440 }
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+  # Kubernetes refuses each change here, so the claims get no label that a later chart may change.
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.volume.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.volume.size }} }

@@ -1,0 +1,111 @@
+# docs/containers.md says how to install, resize, upgrade and restore.
+
+# Voters of the cluster. Three survive the loss of one, and five the loss of two.
+members: 3
+# The chart makes one shard, and refuses another number.
+shards: 1
+
+image:
+  # No public registry has the image. Build it, and push it to yours.
+  repository: kvnode
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Kubernetes refuses a later change of the size or the class.
+volume:
+  size: 10Gi
+  # Empty: the default class.
+  storageClass: ""
+  # Retain or Delete: the volumes of pods that a smaller "members" or "helm uninstall" ends.
+  whenScaled: Retain
+  whenDeleted: Retain
+
+# The request and the limit of each pod. The node sizes its buffers by it, and the data may be larger.
+memory: 1Gi
+resources:
+  requests:
+    cpu: 250m
+
+auth:
+  # A Secret with the keys "password" and "cluster-secret". Without one, the chart makes it, and keeps it after "helm uninstall".
+  existingSecret: ""
+  # Empty: random. The password counts only for a new cluster; later, CONFIG SET requirepass changes it.
+  password: ""
+  clusterSecret: ""
+
+tls:
+  # Encrypts all ports. Without one of the next two, the chart makes an authority and a certificate for ten years.
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate must name *.NAME.NAMESPACE.svc.cluster.local, for servers and for clients.
+  existingSecret: ""
+  # An issuer of cert-manager that fills in ca.crt, such as { kind: ClusterIssuer, name: internal }.
+  issuerRef: {}
+  # Further names by which clients call the cluster.
+  extraNames: []
+
+backup:
+  # s3://bucket/prefix, or a directory of extraVolumeMounts that all pods share.
+  to: ""
+  region: ""
+  # Another server than Amazon's.
+  endpoint: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role, use serviceAccount.annotations.
+  credentialsSecret: ""
+  # A Secret whose key "key" encrypts the archive.
+  keySecret: ""
+
+restore:
+  # An archive that the only member restores into its empty volume. It needs members: 1.
+  from: ""
+  # Flags of "kvnode restore", such as ["--to-time", "2026-12-25T10:00:00Z"].
+  flags: []
+
+# Resources of the Prometheus Operator.
+prometheus:
+  # A ServiceMonitor.
+  monitor: false
+  # A PrometheusRule with KvNode's alerts. They cover all releases, so one release needs them.
+  alerts: false
+  # The labels by which your Prometheus selects both.
+  labels: {}
+  interval: 30s
+  # A Secret whose key "token" is USER:PASSWORD of a user who may run INFO. Empty: the default user.
+  tokenSecret: ""
+
+# Flags of the node and settings of the cluster, such as { maxmemory: 20gb, backup-keep-days: 30 }.
+settings: {}
+
+# "preferred" or "required". With "required", a pod waits until a machine or a zone with fewer members has room.
+spread:
+  machines: preferred
+  zones: preferred
+nodeSelector: {}
+nodeAffinity: {}
+tolerations: []
+priorityClassName: ""
+
+# The Service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+serviceAccount:
+  annotations: {}
+podLabels: {}
+podAnnotations: {}
+# OpenShift chooses the ids itself: set these three to null there.
+podSecurityContext:
+  runAsUser: 4920
+  runAsGroup: 4920
+  fsGroup: 4920
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# A pod that is told to stop serves so much longer, until no Service sends new connections to it.
+stopDelaySeconds: 3
+# The hook that removes members gives up after this time, and the upgrade fails.
+hookSeconds: 120
+clusterDomain: cluster.local
+fullnameOverride: ""

@@ -1,0 +1,38 @@
+using KvNode.Testing;
+
+namespace KvNode.Cluster.Tests.Containers;
+
+/// <summary>The chart's values, without a cluster.</summary>
+public sealed class ChartTests
+{
+    [Theory]
+    [InlineData("shards=2", "this chart makes one shard")]
+    [InlineData("members=0", "members")]
+    [InlineData("members=10", "members")]
+    [InlineData("replicas=5", "replicas")]
+    [InlineData("memory=1gb", "memory")]
+    [InlineData("auth.clusterSecret=short", "clusterSecret")]
+    [InlineData("auth.existingSecret=a,auth.password=b", "remove auth.password")]
+    [InlineData("settings.join=wait", "the chart sets this flag")]
+    [InlineData("settings.tls-require-client-cert=true", "probes have no certificate")]
+    [InlineData("tls.existingSecret=a", "need tls.enabled")]
+    [InlineData("tls.enabled=true,tls.existingSecret=a,tls.issuerRef.name=b", "give one of them")]
+    [InlineData("restore.from=s3://a/b,auth.password=old", "needs members=1")]
+    [InlineData("restore.from=s3://a/b,members=1", "the old password")]
+    public void WrongValuesAreRefusedWithTheirCause(string values, string cause)
+    {
+        var result = Helm.Template("--set", values);
+        Assert.Equal(1, result.ExitCode);
+        Assert.Contains(cause, result.Errors, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void TheChartPassesTheLinter() => Assert.Equal(0, Helm.Run("/dev/null", "lint", "--strict", Helm.Chart).ExitCode);
+
+    [Fact]
+    public void TheRuleForPrometheusHasEachLineOfTheAlerts()
+    {
+        var rule = Helm.Template("--set", "prometheus.alerts=true", "--show-only", "templates/prometheus.yaml").Text;
+        Assert.All(File.ReadLines(Path.Combine(Repository.Root, "docs", "alerts.yml")), line => Assert.Contains($"  {line}\n", rule, StringComparison.Ordinal));
+    }
+}

@@ -1,0 +1,265 @@
+using System.Net;
+using System.Text.RegularExpressions;
+using KvNode.Testing;
+
+namespace KvNode.Cluster.Tests.Containers;
+
+/// <summary>The chart under the real Helm and the real control plane, with <see cref="Kubelet"/>. tests/soak.sh runs the explicit tests.</summary>
+[Collection<Timing>]
+public sealed partial class KubernetesTests
+{
+    [Fact]
+    public void TheClusterFormsHealsGrowsAndShrinksByItself()
+    {
+        using var release = new Release();
+        release.Install("tls.enabled=true,stopDelaySeconds=1,settings.maxmemory=1000000000");
+        var first = release.ExpectVoters(3);
+        Assert.Equal("maxmemory\n1000000000", release.Cli(2, "CONFIG", "GET", "maxmemory"));
+        Assert.Distinct(Enumerable.Range(0, 3).Select(pod => (release.Pod(pod).Machine[^1] - '0') / 2));
+        ExpectRestrictedNamespace(release);
+
+        using var load = release.StartLoad();
+        BusyMachine.Retry(() =>
+        {
+            _ = load.TakeLongestWait();
+            var leader = LeaderOf(release);
+            Assert.All([leader, (leader + 1) % 3, (leader + 2) % 3], pod => release.Lose(pod, withVolume: true));
+            var wait = load.TakeLongestWait();
+            release.Note($"the longest wait of a client was {wait.TotalMilliseconds:F0} ms");
+            BusyMachine.Require(wait < TimeSpan.FromSeconds(2), $"a client has waited {wait.TotalSeconds:F1} s");
+        });
+        var second = release.ExpectVoters(3);
+        Assert.Empty(second.Intersect(first));
+
+        var pods = Enumerable.Range(0, 3).Select(release.Pod).ToArray();
+        release.Upgrade("members=5");
+        var five = release.ExpectVoters(5);
+        Assert.Distinct(Enumerable.Range(0, 5).Select(pod => release.Pod(pod).Machine));
+        release.Until("a pod that is to go leads", () => Leads(release, 4) || release.Pod(0).Container!.Run("kvnode", "cli", "RAFT", "TRANSFER", five[4]).ExitCode == 0);
+        release.Upgrade("members=3");
+        var hook = release.Kubelet.History.Last(static pod => pod.Name.StartsWith("kvnode-members-before", StringComparison.Ordinal));
+        Assert.All([3, 4], pod => Assert.Contains($"removing {Release.AddressOf(pod)}", hook.Log, StringComparison.Ordinal));
+        Assert.Equal(second, release.ExpectVoters(3));
+        Assert.Equal(5, release.Api.List($"{release.Kubelet.Core}/persistentvolumeclaims").Length);
+        release.Upgrade("members=5");
+        Assert.Equal(second, release.ExpectVoters(5).Intersect(five));
+        Assert.Equal(pods, Enumerable.Range(0, 3).Select(release.Pod));
+
+        release.Note($"{load.Stop()} writes were acknowledged");
+        load.ExpectAllWrites();
+        ExpectMetricsForPrometheus(release);
+        ExpectBudgetOfOne(release);
+        ExpectAllValuesToBeValid(release);
+    }
+
+    [Fact(Explicit = true)]
+    public void TheHookCopesWithRestartsRollbacksAndALostMajority()
+    {
+        using var release = new Release();
+        release.Install("stopDelaySeconds=1");
+        var three = release.ExpectVoters(3);
+        using var load = release.StartLoad();
+        release.Upgrade("members=5");
+        _ = release.ExpectVoters(5);
+
+        // A removed node starts again before Helm stops its pod.
+        release.Kubelet.BeforeCompletion = hook =>
+        {
+            release.Kubelet.BeforeCompletion = static _ => { };
+            release.Until("the node knows of its removal", () => release.Cli(3, "INFO", "raft").Contains("raft_removed:1", StringComparison.Ordinal));
+            release.Pod(3).Crash();
+            release.Until("it votes again", () => release.Members().Count(static member => member.IsVoter) == 4);
+        };
+        release.RunHelm("rollback", "kvnode", "1");
+        Assert.Equal(three, release.ExpectVoters(3));
+        Assert.Contains($"removing {Release.AddressOf(3)}", release.Kubelet.History.Last().Log, StringComparison.Ordinal);
+
+        // The upgrade fails behind the hook, because the size of a claim cannot change. The rollback brings the removed nodes back.
+        release.Upgrade("members=5");
+        _ = release.ExpectVoters(5);
+        Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "members=3,volume.size=20Gi").ExitCode);
+        release.Until("both know of their removal", () => !release.Pod(3).IsReady && !release.Pod(4).IsReady);
+        release.RunHelm("rollback", "kvnode", "4", "--wait");
+        _ = release.ExpectVoters(5);
+
+        // Without a majority the hook stops a shrinking, and no other upgrade.
+        SetDown(release, isDown: true, 0, 1, 4);
+        Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "members=3,hookSeconds=8").ExitCode);
+        Assert.Equal(5, release.Api.Get($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets/kvnode").Number("spec.replicas"));
+        release.RunHelm("upgrade", "kvnode", Helm.Chart, "--set", "members=5,stopDelaySeconds=1");
+
+        // A node that was down never hears of its removal. Its volume is good for a later growth all the same.
+        SetDown(release, isDown: false, 0, 1);
+        release.Upgrade("members=3");
+        Assert.Equal(three, release.ExpectVoters(3));
+        release.Upgrade("members=5");
+        _ = release.ExpectVoters(5);
+        release.Upgrade("members=1");
+        Assert.Equal(three[..1], release.ExpectVoters(1));
+        _ = load.Stop();
+        load.ExpectAllWrites();
+    }
+
+    [Fact(Explicit = true)]
+    public void AllPodsGetCertificatesAndNewAddressesAndThenARestoreFromS3()
+    {
+        using var release = new Release();
+        using var bucket = new S3Mock(address: release.Network.TestAddress);
+        var secrets = $"{release.Kubelet.Core}/secrets";
+        release.Api.Create(secrets, $"{{ metadata: {{ name: s3 }}, stringData: {{ AWS_ACCESS_KEY_ID: {S3Server.Key}, AWS_SECRET_ACCESS_KEY: {S3Server.Secret} }} }}");
+        release.Api.Create(secrets, $"{{ metadata: {{ name: key }}, stringData: {{ key: {new string('a', 64)} }} }}");
+        var values = $"tls.enabled=true,backup.to={S3Mock.Location},backup.endpoint={bucket.Server.Endpoint},backup.credentialsSecret=s3,backup.keySecret=key";
+        var restore = $"{values},members=1,restore.from={S3Mock.Location}";
+        release.Install($"{values},tls.enabled=false");
+        var ids = release.ExpectVoters(3);
+        using var load = release.StartLoad();
+        var writes = load.Stop();
+
+        // Nodes with and without certificates do not talk, so all pods must go at once.
+        var plain = Enumerable.Range(0, 3).Select(release.Pod).ToArray();
+        release.RunHelm("upgrade", "kvnode", Helm.Chart, "--set", values);
+        release.Api.Delete($"{release.Kubelet.Core}/pods?labelSelector=app%3Dkvnode");
+        release.Until("three new pods have certificates", () => plain.All(pod => release.Kubelet[pod.Name].Container?.Variables.ContainsKey("KVNODE_TLS_CA") == true && pod.Work.IsCompleted));
+        Assert.Equal(ids, release.ExpectVoters(3));
+
+        // The password and the volumes outlive the release.
+        Uninstall(release, withVolumes: false);
+        Assert.Contains("needs new volumes", release.TryHelm("install", "kvnode", Helm.Chart, "--set", restore).Errors, StringComparison.Ordinal);
+        release.Install(values);
+        Assert.Equal(ids, release.ExpectVoters(3));
+        var authority = release.Secret("kvnode-tls", "ca.crt");
+        release.Upgrade("tls.extraNames={cache.example}");
+        Assert.Equal(authority, release.Secret("kvnode-tls", "ca.crt"));
+        release.Until("the archive has a backup", () => FreshArchive().IsMatch(release.Cli(0, "INFO", "persistence")));
+        Assert.Equal("OK", release.Cli(0, "SET", "last", "write"));
+        release.Until("the archive has the last write", () => release.Pod(0).Container!.Run("kvnode", "log", S3Mock.Location).Text.Contains("last", StringComparison.Ordinal));
+
+        Uninstall(release, withVolumes: true);
+        var old = release.Pod(0);
+        release.RunHelm("install", "kvnode", Helm.Chart, "--set", values);
+        release.Until("the first pod waits for a restore", () =>
+            release.Pod(0) != old && Probe.Get(new Uri($"https://{release.Pod(0).Sandbox.Address}:7379/readyz"), Patience.Limit) is (503, var text) && text.Contains("restore", StringComparison.Ordinal));
+        Uninstall(release, withVolumes: true);
+        release.Install(restore);
+        release.Lose(0, withVolume: false);
+        release.Upgrade("members=3,restore.from=");
+        Assert.Empty(release.ExpectVoters(3).Intersect(ids));
+        Assert.Equal("write", release.Cli(2, "GET", "last"));
+        Assert.Equal($"{writes + 1}", release.Cli(2, "DBSIZE"));
+    }
+
+    /// <summary>The steps of docs/containers.md, on the example and the program of that release.</summary>
+    [Fact(Explicit = true)]
+    public void TheChartTakesOverTheExampleOfRelease110UnderLoad()
+    {
+        using var release = new Release();
+        var (apps, core) = ($"/apis/apps/v1/namespaces/{Release.Space}", release.Kubelet.Core);
+        release.Kubelet.Images["kvnode:1.1.0"] = Tool.OfVariable("KVNODE_RELEASE_1_1_0", "release 1.1.0");
+        SetPodSecurity(release, "baseline");
+        release.Api.Create($"{core}/secrets", "{ metadata: { name: kvnode }, stringData: { password: old-password, cluster-secret: 0123456789abcdef } }");
+        var example = Tool.RunOk("git", ["-C", Repository.Root, "show", "3571d27f:src/KvNode.Server/Packaging/container/kubernetes.yaml"]).Text.Split("\n---\n");
+        string[] paths = [$"{core}/services", $"{core}/services", $"/apis/policy/v1/namespaces/{Release.Space}/poddisruptionbudgets", $"{apps}/statefulsets"];
+        Assert.All(paths.Zip(example), pair => release.Api.Create(pair.First, pair.Second));
+        release.Until("three pods of 1.1.0 serve", () => release.Kubelet.EndpointsOf("kvnode-clients").Length == 3);
+
+        using var load = release.StartLoad();
+        _ = load.TakeLongestWait();
+        release.Api.Delete($"{apps}/statefulsets/kvnode?propagationPolicy=Orphan");
+        release.Until("the StatefulSet is gone", () => release.Api.List($"{apps}/statefulsets").Length == 0);
+        release.Install("auth.existingSecret=kvnode", "--take-ownership");
+        _ = release.ExpectVoters(3);
+        release.Until("the cluster has this program's level", () => release.Cli(0, "INFO", "raft").Split('\n').Any(static line => line.Trim() == "raft_level_held_back_by:"));
+        release.Note($"the longest wait of a client was {load.TakeLongestWait().TotalMilliseconds:F0} ms");
+        Assert.Equal(["kvnode-2", "kvnode-1", "kvnode-0"], release.Kubelet.History.Skip(3).Select(static pod => pod.Name));
+        release.Lose(0, withVolume: true);
+        _ = release.ExpectVoters(3);
+        release.Note($"{load.Stop()} writes were acknowledged");
+        load.ExpectAllWrites();
+    }
+
+    private static bool Leads(Release release, int pod) => release.Cli(pod, "ROLE").StartsWith("master", StringComparison.Ordinal);
+
+    private static int LeaderOf(Release release)
+    {
+        var leader = -1;
+        release.Until("a pod leads", () => (leader = Array.FindIndex([0, 1, 2], pod => Leads(release, pod))) >= 0);
+        return leader;
+    }
+
+    private static void ExpectRestrictedNamespace(Release release)
+    {
+        var (status, text) = release.Api.Send(HttpMethod.Post, $"{release.Kubelet.Core}/pods?dryRun=All", "{ metadata: { name: plain }, spec: { containers: [{ name: a, image: a }] } }");
+        Assert.Equal(HttpStatusCode.Forbidden, status);
+        Assert.Contains("restricted", text, StringComparison.Ordinal);
+    }
+
+    private static void ExpectMetricsForPrometheus(Release release) => release.Until("a scrape with the password says that two members may fail", () =>
+        Probe.Get(new Uri($"https://{release.Pod(1).Sandbox.Address}:7379/metrics"), Patience.Limit, release.Secret("kvnode", "password"))
+            .Text.Contains("\nkvnode_raft_failure_tolerance 2\n", StringComparison.Ordinal));
+
+    /// <summary>The resources of cert-manager and of the Prometheus Operator get no schema here.</summary>
+    private static void ExpectAllValuesToBeValid(Release release)
+    {
+        foreach (var (group, kind) in ((string, string)[])[("cert-manager.io", "Certificate"), ("monitoring.coreos.com", "ServiceMonitor"), ("monitoring.coreos.com", "PrometheusRule")])
+        {
+            var plural = kind.ToLowerInvariant() + "s";
+            release.Api.Create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", $$"""
+                metadata: { name: {{plural}}.{{group}} }
+                spec:
+                  group: {{group}}
+                  scope: Namespaced
+                  names: { kind: {{kind}}, plural: {{plural}} }
+                  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } } }]
+                """);
+            release.Until($"{kind} is known", () => release.Api.Send(HttpMethod.Get, $"/apis/{group}/v1").Text.Contains(kind, StringComparison.Ordinal));
+        }
+
+        release.RunHelm("install", "all", Helm.Chart, "--values", Path.Combine(Repository.Root, "tests/KvNode.Cluster.Tests/Containers/all-values.yaml"));
+        var pod = release.Api.Get($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets/all").At("spec.template.spec");
+        var node = pod.List("containers")[0];
+        Assert.Null(pod.At("securityContext.runAsUser"));
+        Assert.Equal(("4Gi", "4Gi", "2"), (node.Text("resources.requests.memory"), node.Text("resources.limits.memory"), node.Text("resources.limits.cpu")));
+        Assert.Equal("20000000000", node.List("env").Single(static variable => variable.Text("name") == "KVNODE_MAXMEMORY").Text("value"));
+    }
+
+    private static void ExpectBudgetOfOne(Release release)
+    {
+        // Without a kubelet the evicted pod never comes back.
+        release.Kubelet.Dispose();
+        release.Until("one pod may be evicted", () => Evict(0) == HttpStatusCode.Created);
+        Assert.Equal(HttpStatusCode.TooManyRequests, Evict(1));
+
+        HttpStatusCode Evict(int pod) =>
+            release.Api.Send(HttpMethod.Post, $"{release.Kubelet.Core}/pods/kvnode-{pod}/eviction", $"{{ apiVersion: policy/v1, kind: Eviction, metadata: {{ name: kvnode-{pod} }} }}").Status;
+    }
+
+    private static void SetDown(Release release, bool isDown, params int[] pods)
+    {
+        foreach (var pod in pods.Select(release.Pod))
+        {
+            pod.IsHeld = isDown;
+            if (isDown)
+            {
+                pod.Crash();
+            }
+        }
+
+        release.Until("the probes have seen it", () => pods.All(pod => release.Pod(pod).IsReady != isDown));
+    }
+
+    private static void SetPodSecurity(Release release, string level) => Assert.Equal(HttpStatusCode.OK, release.Api.Send(
+        HttpMethod.Patch, release.Kubelet.Core, $$"""{ "metadata": { "labels": { "pod-security.kubernetes.io/enforce": "{{level}}" } } }""").Status);
+
+    private static void Uninstall(Release release, bool withVolumes)
+    {
+        release.RunHelm("uninstall", "kvnode");
+        release.Until("all pods are gone", () => release.Api.List($"{release.Kubelet.Core}/pods").Length == 0);
+        if (withVolumes)
+        {
+            release.Api.Delete($"{release.Kubelet.Core}/persistentvolumeclaims?labelSelector=app%3Dkvnode");
+        }
+    }
+
+    [GeneratedRegex("archive_last_backup_time:[1-9]")]
+    private static partial Regex FreshArchive();
+}

@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# Builds the image from the tarball of ./build.sh release, and runs it. It needs root and a few minutes, and no container engine:
+# buildah works in a chroot, and a Debian by debootstrap stands for the base image.
+set -euo pipefail
+
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+
+port=$((20000 + RANDOM % 10000))
+work=$(mktemp -d)
+node=
+export BUILDAH_ISOLATION=chroot BUILDAH_FORMAT=docker
+
+finish() {
+    [ -z "$node" ] || redis-cli -p "$port" --no-auth-warning -a password SHUTDOWN || true
+    wait
+    rm -rf --one-file-system "$work"
+}
+trap finish EXIT
+
+buildah() { command buildah --root "$work/images" --runroot "$work/run" --storage-driver vfs "$@"; }
+
+expect() { # what expected found
+    [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
+}
+
+inside() { buildah run --env "KVNODE_ADDR=127.0.0.1:$port" --env KVNODE_HTTP= --env KVNODE_REQUIREPASS=password "$container" -- "$@"; }
+
+health() { inside "$check" >/dev/null && echo healthy || echo unhealthy; }
+
+start_node() {
+    local tries
+    inside docker-entrypoint.sh "$@" 2>"$work/log" &
+    node=$!
+    for ((tries = 0; tries < 600; tries++)); do
+        [ "$(redis-cli -p "$port" --no-auth-warning -a password DBSIZE 2>/dev/null)" != 0 ] || return 0
+        sleep 0.1
+    done
+    cat "$work/log" >&2
+    die 1 "the node of the image does not answer"
+}
+
+stop_node() {
+    inside kvnode cli SHUTDOWN
+    wait "$node"
+    node=
+}
+
+make_image() {
+    local base
+    quietly debootstrap --variant=minbase bookworm "$work/debian"
+    base=$(buildah from scratch)
+    quietly buildah add "$base" "$work/debian" /
+    quietly buildah commit --rm "$base" docker.io/library/debian:bookworm-slim
+    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=package --strip-components=1
+    quietly buildah build --pull-never --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
+}
+
+[ "$(id -u)" = 0 ] || die 77 "only root can build the image without a container engine"
+[ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
+need_command debootstrap debootstrap
+need_command redis-cli redis-tools
+type -P buildah >/dev/null || install_packages buildah buildah
+make_image
+container=$(buildah from --pull-never kvnode)
+check=$(buildah inspect --type image --format '{{index .Docker.Config.Healthcheck.Test 1}}' kvnode)
+expect "the user" 4920 "$(inside id -u)"
+
+start_node
+expect "a node that serves" healthy "$(health)"
+stop_node
+
+start_node valkey-server --bind 127.0.0.1 --port "$port" --maxmemory 64mb
+expect "the command of Valkey's image" "maxmemory 67108864" "$(inside valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
+expect "a node with flags" healthy "$(health)"
+stop_node
+printf 'image: built and used\n'
