@@ -16,7 +16,7 @@ internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> lis
     {
         using var time = CancellationTokenSource.CreateLinkedTokenSource(end);
         time.CancelAfter(Timeout);
-        var caller = links.LastCaller is { } address && !list.Contains(address) ? address : null;
+        var caller = links.LastCaller is { } address && !list.Contains(address, StringComparer.Ordinal) ? address : null;
         var reports = await Task.WhenAll(list.Append(caller).OfType<string>().Select(async one =>
         {
             var report = await AskAsync(one, time.Token);

@@ -5,7 +5,6 @@ using KvNode.Commands.Table;
 using KvNode.Protocol;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
-using KvNode.Raft.Engine;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;
 
