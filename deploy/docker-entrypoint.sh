@@ -17,22 +17,40 @@ as_redis() {
     exec kvnode redis-server "$@" ${VALKEY_EXTRA_FLAGS-}
 }
 
-has_directive() {
+# Prints a word for each flag: whether only Redis has it, only KvNode, or both.
+kinds_of() {
     own=$(kvnode --help)
     for word; do
         case $word in
+            --requirepass | --protected-mode | --timeout | --tcp-keepalive) echo both ;;
             --*) case $own in *"
-  ${word%%[= ]*} "*) ;; *) return 0 ;; esac ;;
+  ${word%%[= ]*} "*) echo kvnode ;; *) echo redis ;; esac ;;
         esac
     done
+}
+
+has_own_variable() {
+    for name in "${!KVNODE_@}"; do
+        case $name=${!name} in *= | KVNODE_ADDR=$image_addr | KVNODE_HTTP=0.0.0.0:7379 | KVNODE_DATA=/data) ;; *) return 0 ;; esac
+    done
     return 1
+}
+
+# A line that may be meant for either image gets both ports, and keeps the protected mode.
+take_flags() {
+    [ "${KVNODE_ADDR-}" = $image_addr ] || return 0
+    kinds=$(kinds_of "$@")
+    if [[ $kinds == *redis* && $kinds != *kvnode* ]] && ! has_own_variable; then
+        as_redis "$@"
+    elif [[ $kinds == *redis* || ($kinds == *both* && $kinds != *kvnode*) ]]; then
+        KVNODE_ADDR=$image_addr,0.0.0.0:6379
+    fi
 }
 
 case ${0##*/} in redis-server | valkey-server) as_redis "$@" ;; esac
 case ${1-} in
     redis-server | valkey-server) shift; as_redis "$@" ;;
-    # A line of flags may be meant for either image. The node serves both ports, and keeps its protected mode.
-    -*) if [ "${KVNODE_ADDR-}" = $image_addr ] && has_directive "$@"; then KVNODE_ADDR=$image_addr,0.0.0.0:6379; fi ;;
+    -*) take_flags "$@" ;;
     *.conf) as_redis "$@" ;;
     redis-* | valkey-* | sh | bash | /*) exec "$@" ;;
 esac

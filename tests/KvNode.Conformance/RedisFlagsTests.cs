@@ -39,8 +39,10 @@ public sealed class RedisFlagsTests : IDisposable
     [Theory]
     [InlineData("", "0.0.0.0:4920 0.0.0.0:7379 /data | ")]
     [InlineData("--requirepass x --join=a:1", "0.0.0.0:4920 0.0.0.0:7379 /data | --requirepass x --join=a:1")]
+    [InlineData("--requirepass x", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --requirepass x")]
     [InlineData("sync a b --flush", "0.0.0.0:4920 0.0.0.0:7379 /data | sync a b --flush")]
-    [InlineData("--appendonly yes", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --appendonly yes")]
+    [InlineData("--appendonly yes --timeout 1", "redis-defaults.conf | redis-server --appendonly yes --timeout 1")]
+    [InlineData("--appendonly yes --memory 1gb", "0.0.0.0:4920,0.0.0.0:6379 0.0.0.0:7379 /data | --appendonly yes --memory 1gb")]
     [InlineData("valkey-server --hz 1", "redis-defaults.conf | redis-server --hz 1")]
     [InlineData("/etc/redis.conf --port 7", "redis-defaults.conf | redis-server /etc/redis.conf --port 7")]
     [InlineData("/bin/echo other", "other")]
@@ -52,7 +54,7 @@ public sealed class RedisFlagsTests : IDisposable
             echo $KVNODE_ADDR $KVNODE_HTTP $KVNODE_DATA ${KVNODE_CONFIG##*/} "| $*"
             """);
         _ = Tool.RunOk("chmod", ["+x", _directory.Sub("kvnode")]);
-        using var entered = Enter(line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+        using var entered = Enter(line.Split(' ', StringSplitOptions.RemoveEmptyEntries), hasNoOtherVariable: true);
         Assert.Equal((0, started + "\n"), (entered.WaitForExit(TimeSpan.FromMinutes(1)), entered.OutputText));
     }
 
@@ -137,10 +139,15 @@ public sealed class RedisFlagsTests : IDisposable
     }
 
     /// <summary>With the variables of the Dockerfile, and the test's directory as the volume.</summary>
-    private ChildProcess Enter(string[] arguments)
+    private ChildProcess Enter(string[] arguments, bool hasNoOtherVariable = false)
     {
         var variables = File.ReadLines(Path.Combine(Path.GetDirectoryName(EntryPoint)!, "Dockerfile")).Single(static line => line.StartsWith("ENV ", StringComparison.Ordinal));
         var environment = variables.Split(' ').Skip(1).Select(static pair => pair.Split('=')).ToDictionary(static pair => pair[0], static pair => pair[1], StringComparer.Ordinal);
+        foreach (var name in Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(name => hasNoOtherVariable && name.StartsWith("KVNODE_", StringComparison.Ordinal)))
+        {
+            _ = environment.TryAdd(name, "");
+        }
+
         environment["PATH"] = $"{_directory.Path}:{Environment.GetEnvironmentVariable("PATH")}";
         return new ChildProcess(new ChildStart { Program = EntryPoint, Arguments = arguments, Environment = environment, WorkingDirectory = _directory.Path });
     }
