@@ -206,8 +206,8 @@ internal static class CommandLimits
     /// its client's next command is read when it is answered.</summary>
     public const int LargeCommandBytes = EntryBytesSoft;
 
-    /// <summary>A longer string leaves in pieces, at the pace of the client.</summary>
-    public const int WholeReplyBytesMax = 16 * MiB;
+    /// <summary>A longer string leaves in pieces, at the pace of the client. A whole reply is in memory about three times, for each client that asks.</summary>
+    public static int WholeReplyBytesMax => Math.Max(MiB, (16 * MiB) >> (2 * ProtocolLimits.Halvings));
 
     /// <summary>A long string is copied in pieces of this size.</summary>
     public const int StringPieceBytes = 64 * ChunkedString.BlockBytes;

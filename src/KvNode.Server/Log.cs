@@ -158,6 +158,10 @@ internal static partial class Log
     [LoggerMessage(3000, LogLevel.Warning, "{Count} connections refused in the last second: {Clients} clients are connected")]
     public static partial void ConnectionsRefused(ILogger logger, long count, int clients);
 
+    [LoggerMessage(3017, LogLevel.Warning,
+        "{Count} clients closed in the last second: all clients together held more than {MiB} MiB in commands and replies. Raise maxmemory-clients or the node's memory")]
+    public static partial void ClientsEvicted(ILogger logger, long count, long miB);
+
     [LoggerMessage(3007, LogLevel.Warning,
         "{Count} connections from other machines refused in the last second, because the user default has no password (CONFIG SET requirepass)")]
     public static partial void ConnectionsDenied(ILogger logger, long count);

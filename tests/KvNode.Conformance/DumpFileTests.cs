@@ -38,6 +38,14 @@ public sealed class DumpFileTests : IDisposable
     }
 
     [Fact]
+    public void ANewNodeDoesNotStartEmptyBesideACopyOfTheFile()
+    {
+        File.WriteAllText(Path.Combine(Directory.CreateDirectory(_directory.Sub("data")).FullName, "dump.kvnode"), "a backup");
+        var refusal = Assert.Throws<NodeStartException>(() => NodeProcess.Start(_directory.Sub("data")));
+        Assert.Contains("kvnode restore FILE", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void SaveFailsIfTheFileCannotBeReplaced()
     {
         _ = Directory.CreateDirectory(_directory.Sub("data/dump.kvnode"));

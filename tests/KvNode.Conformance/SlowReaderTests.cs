@@ -55,6 +55,19 @@ public sealed class SlowReaderTests
         Assert.Equal(2 * Keys, reader.Read().Count);
     }
 
+    [Fact]
+    public void ManyClientsGetOneLongStringFromASmallNode()
+    {
+        using var directory = new TempDirectory("long");
+        using var node = NodeProcess.Start(new NodeOptions { DataDirectory = directory.Sub("data") }.WithMemory(256));
+        var value = System.Security.Cryptography.RandomNumberGenerator.GetBytes(15_000_000);
+        var clients = Enumerable.Range(0, 32).Select(_ => node.Connect(Patience)).ToList();
+        Assert.Equal("+OK", clients[0].Text("SET", "key", value));
+        var readers = clients.ConvertAll(client => Task.Factory.StartNew(() => client.Call("GET", "key").Bytes.AsSpan().SequenceEqual(value), TaskCreationOptions.LongRunning));
+        Assert.All(readers, static reader => Assert.True(reader.Result));
+        clients.ForEach(static client => client.Dispose());
+    }
+
     [Theory]
     [InlineData(2048, 1024)]
     [InlineData(256, 192)]

@@ -5,12 +5,13 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away, and of writes that were refused.</summary>
+/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, and of writes that were refused.</summary>
 internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientList clients, ILogger log)
 {
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private string? _refusal;
     private long _rejectedLogged;
+    private long _evictedLogged;
     private EngineMetrics _measured;
 
     /// <summary>Once a second.</summary>
@@ -49,6 +50,13 @@ internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientL
         }
 
         _rejectedLogged = rejected;
+        var evicted = Interlocked.Read(ref stats.ClientsEvicted);
+        if (evicted > _evictedLogged)
+        {
+            Log.ClientsEvicted(log, evicted - _evictedLogged, clients.HeldBytesMax >> 20);
+        }
+
+        _evictedLogged = evicted;
     }
 
     private void WatchRefusals(string? refusal)

@@ -28,6 +28,13 @@ internal sealed record RedisFiles(string Directory, string[] Names)
     /// <exception cref="TextFileException">A new, empty node would take the place of a Redis that has keys.</exception>
     public NodeOptions Check(NodeOptions options)
     {
+        // Redis's users put a backup back in this way, and the next SAVE would replace it.
+        if (Path.Combine(options.DataDirectory, NodeOptions.DumpFileName) is var dump && !options.HasJoin && File.Exists(dump) && ClusterRecovery.IsNew(options.DataDirectory))
+        {
+            throw new TextFileException(
+                $"'{dump}' is a backup, and a node does not load it at its start. Move it out of the directory, and run: kvnode restore FILE --data {options.DataDirectory}");
+        }
+
         var found = ((string[])[Directory, options.DataDirectory])
             .SelectMany(directory => Names.Where(name => directory.Length > 0 && name.Length > 0).Select(name => Path.Combine(directory, name)))
             .FirstOrDefault(Path.Exists);
