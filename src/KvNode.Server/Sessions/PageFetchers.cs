@@ -21,6 +21,9 @@ internal sealed class PageFetchers
     private const int ManyRequests = 3;
     private const int WatchMilliseconds = 4;
 
+    // A stack counts in full against a limit on the data segment. A script needs half of this.
+    private const int StackBytes = 2 << 20;
+
     // A further processor helps for each so many requests in the queues.
     private const int RequestsOfThread = 12;
 
@@ -121,7 +124,7 @@ internal sealed class PageFetchers
     {
         try
         {
-            new Thread(() => Run(IdleMilliseconds)) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
+            new Thread(() => Run(IdleMilliseconds), StackBytes) { Name = "page-fetch", IsBackground = true }.UnsafeStart();
         }
         catch (Exception e) when (e is OutOfMemoryException or ThreadStartException)
         {
