@@ -44,6 +44,9 @@ internal static class TransferLimits
     /// <summary>Keys can expire early by the difference of two shards' clocks. A move refuses a greater one.</summary>
     public const int MoveClockSkewMilliseconds = 1_000;
 
+    /// <summary>Events of expired keys that wait for the end of a hand-over: about 100,000.</summary>
+    public const int MoveHeldEventsBytesMax = 8 * MiB;
+
     /// <summary>Keys of a slot that one entry adds to the index, deletes, or chooses for a move. It takes some milliseconds.</summary>
     public const int SlotKeysMax = 2_000;
 
@@ -154,6 +157,9 @@ internal static class TransferLimits
 
     /// <summary>CLUSTER MEET, FORGET and ADDSLOTS give up after so long.</summary>
     public const int ShardChangeMilliseconds = 30_000;
+
+    /// <summary>Members of removed shards for which a repeated CLUSTER FORGET answers OK.</summary>
+    public const int ForgottenNodesMax = 256;
 
     /// <summary>Users, functions, scripts and settings that CLUSTER MEET copies, in one entry.</summary>
     public const int ShardSharedBytesMax = 128 * MiB;

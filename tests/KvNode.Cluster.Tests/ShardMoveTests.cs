@@ -64,15 +64,22 @@ public sealed class ShardMoveTests
 
         Assert.Equal("+OK", Text(b, "ACL", "SETUSER", "only-here"));
         Assert.Equal("+OK", Move(a, b));
-        WaitForEnd(sharded, a, "failed", "other users or functions");
+        WaitForEnd(sharded, a, "failed", "other users or functions than the source: user 'only-here' is missing at the source");
 
         // The same at CLOSING.
         Assert.Equal(":1", Text(b, "ACL", "DELUSER", "only-here"));
         BeginSlowMove(sharded, a, b);
         Assert.Equal("+OK", Text(a, "ACL", "SETUSER", "late"));
         Assert.Equal("+OK", Text(a, "CONFIG", "SET", "slot-move-rate", "0"));
-        WaitForEnd(sharded, a, "failed", "other users or functions");
-        Assert.Equal("+OK", Text(b, "ACL", "SETUSER", "late"));
+        WaitForEnd(sharded, a, "failed", "user 'late' is missing at the target");
+        Assert.Equal("+OK", Text(a, "ACL", "SETUSER", "late", "~x", "~y", "+get", "+set"));
+        Assert.Equal("+OK", Text(b, "ACL", "SETUSER", "late", "+set", "~y", "+get"));
+        Assert.Equal("+OK", Move(a, b));
+        WaitForEnd(sharded, a, "failed", "user 'late' differs");
+
+        // The same rights in another order.
+        Assert.Equal("+OK", Text(b, "ACL", "SETUSER", "late", "~x"));
+        sharded.WaitUntil(() => Ask(a, "INFO", "shards").Text.Contains("other_users_or_functions:0", StringComparison.Ordinal), "INFO shows other users");
 
         BeginSlowMove(sharded, a, b);
         Assert.Equal($"-ERR Slot {FooSlot} is already being migrated", Move(a, b));

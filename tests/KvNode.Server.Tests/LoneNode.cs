@@ -194,6 +194,9 @@ internal sealed class LoneNode : IDisposable
         /// <summary>A command waits at the gate.</summary>
         public bool IsHeld => _session.Held.Reason != HoldReason.None;
 
+        /// <summary>The last command that the gate has admitted.</summary>
+        public string LastCommand => _session.Info.LastCommand;
+
         /// <summary>False: the node has closed the connection.</summary>
         public bool IsOpen => !_running.IsCompleted;
 

@@ -83,7 +83,7 @@ public sealed class NodeProcess : IDisposable
         string[] open = IPAddress.IsLoopback(options.Address) || options.Arguments.Contains("--protected-mode") ? [] : ["--protected-mode", "false"];
         string[] command =
         [
-            .. options.Launcher, options.Program, "--addr", $"{options.Address}:{port}", "--data", options.DataDirectory,
+            .. options.Launcher, options.Program, "--addr", $"{new IPEndPoint(options.Address, port)}", "--data", options.DataDirectory,
             .. open, .. options.Arguments,
         ];
         var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = options.Environment };

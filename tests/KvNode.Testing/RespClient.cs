@@ -17,11 +17,7 @@ namespace KvNode.Testing;
 /// </remarks>
 public sealed class RespClient : IDisposable
 {
-    private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
-    {
-        NoDelay = true,
-    };
-
+    private readonly Socket _socket;
     private readonly ArrayBufferWriter<byte> _output = new(4096);
     private byte[] _input = new byte[16 * 1024];
     private int _start;
@@ -35,6 +31,7 @@ public sealed class RespClient : IDisposable
 
     public RespClient(IPEndPoint server, TimeSpan? timeout = null, TimeSpan? connectTimeout = null)
     {
+        _socket = new Socket(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         Timeout = timeout ?? TimeSpan.FromSeconds(60);
         if (connectTimeout is not { } limit)
         {

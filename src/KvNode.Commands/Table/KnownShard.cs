@@ -35,6 +35,9 @@ internal readonly record struct ShardMember(ulong Id, string Address, bool IsRea
     /// <summary>Tools show the first digits only, so in a shard these are the node's. A cluster that is no shard keeps the form of release 1.0.0.</summary>
     public static string TextOf(ulong node, bool isShard) => isShard ? $"{node:x16}{Padding}" : $"{Padding}{node:x16}";
 
+    /// <summary>An address as a Redis Cluster writes it: an IPv6 host has no brackets, and clients cut at the last colon.</summary>
+    public static string WithoutBrackets(string address) => address.StartsWith('[') ? address[1..].Replace("]:", ":", StringComparison.Ordinal) : address;
+
     /// <summary>Reads both forms.</summary>
     /// <returns>0: it is no id.</returns>
     public static ulong IdOf(string text)

@@ -30,10 +30,14 @@ internal struct ShardCheck
 
     private int _slot;
     private bool _hasSlot;
-    private bool _reachesUnnamed;
     private string? _unsupported;
 
+    /// <summary><see cref="HandingOver"/> as a whole reply.</summary>
+    public static byte[] HandingOverReply { get; } = Encoding.ASCII.GetBytes($"-{HandingOver}\r\n");
+
     public bool IsCrossSlot { get; private set; }
+
+    public bool ReachesUnnamedKeys { get; private set; }
 
     /// <summary>The short cut of GET, SET and their like.</summary>
     /// <returns>False: the whole check must decide.</returns>
@@ -57,7 +61,7 @@ internal struct ShardCheck
     /// <inheritdoc cref="Of"/>
     public void Add(CommandSpec spec, CommandArgs args, int database)
     {
-        _reachesUnnamed |= spec.ReachesUnnamedKeys;
+        ReachesUnnamedKeys |= spec.ReachesUnnamedKeys;
         _unsupported ??= spec.ShardRefusal?.Invoke(args);
         if ((database != 0 && (spec.HasKeys || spec.ReachesUnnamedKeys)) || spec.LeavesDatabase?.Invoke(args) == true)
         {
@@ -78,8 +82,8 @@ internal struct ShardCheck
     public readonly SlotRefusal RefusalBy(SlotTable table) =>
         _unsupported is not null ? SlotRefusal.Unsupported
         : IsCrossSlot ? SlotRefusal.CrossSlot
-        : (_hasSlot && !table.Serves(_slot)) || (_reachesUnnamed && table.IsSuspended) ? SlotRefusal.NotServed
-        : _reachesUnnamed && table.HasSealed ? SlotRefusal.Sealed
+        : (_hasSlot && !table.Serves(_slot)) || (ReachesUnnamedKeys && table.IsSuspended) ? SlotRefusal.NotServed
+        : ReachesUnnamedKeys && table.HasSealed ? SlotRefusal.Sealed
         : SlotRefusal.None;
 
     /// <summary>The end of a hand-over that is under way may let it run.</summary>
@@ -102,7 +106,8 @@ internal struct ShardCheck
                 SlotRefusal.CrossSlot => "CROSSSLOT Keys in request don't hash to the same slot",
                 SlotRefusal.Sealed => HandingOver,
                 _ when table.IsSuspended => "CLUSTERDOWN This shard serves no slot until it has heard from the others",
-                _ => table.AddressOf(table.OwnerOf(_slot)) is { } address ? $"MOVED {_slot} {address}" : "CLUSTERDOWN Hash slot not served",
+                _ => table.AddressOf(table.OwnerOf(_slot)) is { } address ? $"MOVED {_slot} {ShardMember.WithoutBrackets(address)}"
+                    : "CLUSTERDOWN Hash slot not served",
             });
         }
 

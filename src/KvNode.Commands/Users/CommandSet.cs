@@ -33,6 +33,26 @@ internal sealed class CommandSet
     /// <summary>The rules as they came. They mean the same to a server with other commands.</summary>
     public string Written => string.Join(' ', [AllowsNewCommands ? "+@all" : "-@all", .. _rules.Select(LowerCase)]);
 
+    /// <summary>The <see cref="Description"/> with each run of rules of one sign sorted, because their order means nothing.</summary>
+    public string Canonical
+    {
+        get
+        {
+            var rules = Description.Split(' ');
+            for (int first = 1, end = 2; first < rules.Length; first = end++)
+            {
+                while (end < rules.Length && rules[end][0] == rules[first][0])
+                {
+                    end++;
+                }
+
+                rules.AsSpan(first..end).Sort(StringComparer.Ordinal);
+            }
+
+            return string.Join(' ', rules);
+        }
+    }
+
     public bool Contains(CommandSpec command, CommandArgs args)
     {
         if (IsAll || _allowed.Contains(command))

@@ -50,6 +50,9 @@ internal sealed class Selector(bool isStrict, int level)
     /// <summary>All of it, as ACL SAVE writes it.</summary>
     public string Written => Describe(Commands.Written);
 
+    /// <summary>Equal for selectors that allow the same, in whichever order their rules came.</summary>
+    public string Canonical => string.Join(' ', [.. Words(KeyRules).Concat(Words(ChannelRules)).Order(StringComparer.Ordinal), Commands.Canonical]);
+
     /// <summary>Takes a rule.</summary>
     /// <returns>A <see cref="RuleProblem"/>, or null.</returns>
     public string? Apply(string rule)

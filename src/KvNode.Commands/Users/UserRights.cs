@@ -54,6 +54,13 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
     /// <summary>All of it, as ACL SAVE writes it.</summary>
     public string Written => Describe(static selector => selector.Written);
 
+    /// <summary>Equal for users with the same logins and rights, in whichever order their rules came.</summary>
+    public string Canonical => string.Join('\n',
+    [
+        IsOn ? "on" : "off", HasNoPassword ? "nopass" : "", .. _passwords.Order(StringComparer.Ordinal),
+        .. Selectors.Select(static selector => selector.Canonical).Order(StringComparer.Ordinal),
+    ]);
+
     /// <summary>Both allow the same commands, keys and channels, whatever the passwords are.</summary>
     public bool HasReachOf(UserRights other) => ReferenceEquals(this, other)
         || Selectors.Select(static selector => selector.Description).SequenceEqual(other.Selectors.Select(static selector => selector.Description), StringComparer.Ordinal);

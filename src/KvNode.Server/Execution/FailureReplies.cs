@@ -14,6 +14,9 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
     /// <summary>Turns the leader's address among the members into the one that clients are told.</summary>
     public Func<string, string> ForClients { get; init; } = static address => address;
 
+    /// <summary>MOVED has Redis's form of an IPv6 address. Otherwise it keeps the brackets of release 1.0.0.</summary>
+    public bool IsClusterMode { get; init; }
+
     /// <summary>
     /// Answers a batch that was not committed: each write with the reason. Reads get it too, for whatever stands in the
     /// way of the write stands in the way of knowing what is newest; but that a read had no effect is certain.
@@ -73,7 +76,8 @@ internal sealed class FailureReplies(CommandTable table, bool moved)
     {
         if (IsMoved(outcome))
         {
-            OutcomeError.Moved(reply, slot, ForClients(outcome.LeaderHint!));
+            var leader = ForClients(outcome.LeaderHint!);
+            OutcomeError.Moved(reply, slot, IsClusterMode ? ShardMember.WithoutBrackets(leader) : leader);
         }
         else if (outcome is not { Status: ProposalStatus.NotLeader, LeaderHint: not null } && IsMessage(spec))
         {

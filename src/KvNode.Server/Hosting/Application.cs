@@ -52,7 +52,7 @@ internal static class Application
                 }
 
             case Invocation.Backup backup:
-                return BackupTool.Run(backup.Server, backup.File, Console.Out);
+                return backup.IsOfAllShards ? ShardsBackupTool.Run(backup.Server, backup.File, Console.Out) : BackupTool.Run(backup.Server, backup.File, Console.Out);
             case Invocation.Cli cli:
                 return await CliTool.RunAsync(cli, Console.OpenStandardOutput(), Console.OpenStandardError());
             case Invocation.Tool other:

@@ -11,16 +11,35 @@ namespace KvNode.Server.Sessions;
 /// <remarks>While one runs, the session's loop waits and nothing else is outstanding, so the output is its own.</remarks>
 internal sealed class DeferredRunner(
     SessionServices services, ClientConnection connection, Reader reader, Gate gate, Invoker invoker, ReplySink sink, Transaction transaction,
-    BlockedClient blocked)
+    BlockedClient blocked, HeldCommand held)
 {
-    public async ValueTask RunAsync(PendingCommand command)
+    public ValueTask RunAsync(PendingCommand command) =>
+        gate.MayMeetHandOver(command.Spec) ? RunOrHoldAsync(command) : RunAsync(command, mayRepeat: false);
+
+    /// <summary>A command that is refused for a hand-over has had no effect. The client does not get that error: the gate takes the command again.</summary>
+    private async ValueTask RunOrHoldAsync(PendingCommand command)
+    {
+        connection.Replies.Withhold(ShardCheck.HandingOverReply);
+        await RunAsync(command, mayRepeat: true);
+        await connection.WhenDrainedAsync();
+        if (connection.Replies.EndWithholding())
+        {
+            held.Hold(command.Args, HoldReason.Pause);
+        }
+        else if (command.Spec is TransactionCommand)
+        {
+            transaction.End();
+        }
+    }
+
+    private async ValueTask RunAsync(PendingCommand command, bool mayRepeat)
     {
         var spec = command.Spec;
         var began = Stopwatch.GetTimestamp();
         connection.Timer.Begin(began);
         if (spec is TransactionCommand { Step: TransactionStep.Execute })
         {
-            await transaction.ExecuteAsync();
+            await transaction.ExecuteAsync(staysOpen: mayRepeat);
             return;
         }
 

@@ -287,6 +287,11 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
         }
 
         _client.Info.LastCommand = spec.DisplayName;
+        if (spec.ReachesUnnamedKeys && _session.Gate.MayMeetHandOver(spec))
+        {
+            return Defer(spec, args, isSlow: true);
+        }
+
         if (Router.IsPlain(spec, args) && !_client.Queued.IsOpen)
         {
             if (spec is ReadCommand plain)
@@ -590,7 +595,7 @@ internal ref struct Dispatcher(Session session, ref ReadOnlySequence<byte> recei
             return Watch(command, args);
         }
 
-        if (!TryExecute(_client.Queued))
+        if (_session.Gate.MayMeetHandOver(command) || !TryExecute(_client.Queued))
         {
             return Defer(command, args);
         }

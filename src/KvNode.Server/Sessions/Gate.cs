@@ -78,6 +78,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return spec is not null && IsKnownToAll(spec, args, reply) && (_slots.PassesUnseen(spec) || AdmitsSlots(spec, args, reply)) ? spec : null;
     }
 
+    /// <inheritdoc cref="SlotGate.MayMeetHandOver"/>
+    public bool MayMeetHandOver(CommandSpec spec) => _slots.MayMeetHandOver(spec);
+
     /// <summary>Clients of Redis Cluster have one database.</summary>
     public bool AdmitsDatabase(CommandSpec spec, CommandArgs args, RespWriter reply)
     {

@@ -31,6 +31,10 @@ internal sealed class ReplyQueue(SessionOutput output)
     private bool _isStreaming;
     private TaskCompletionSource? _drained;
 
+    // The next reply is not sent if it has these bytes.
+    private byte[]? _unwanted;
+    private bool _hasWithheld;
+
     /// <summary>Replies that others have still to make.</summary>
     public long Outstanding => Volatile.Read(ref _expected) - Volatile.Read(ref _made);
 
@@ -43,6 +47,25 @@ internal sealed class ReplyQueue(SessionOutput output)
         lock (_lock)
         {
             Volatile.Write(ref _expected, _expected + replies);
+        }
+    }
+
+    /// <summary>The next reply that others make is not sent if it is this one. Nothing may be outstanding.</summary>
+    public void Withhold(byte[] reply)
+    {
+        lock (_lock)
+        {
+            (_unwanted, _hasWithheld) = (reply, false);
+        }
+    }
+
+    /// <returns>True when a reply was withheld.</returns>
+    public bool EndWithholding()
+    {
+        lock (_lock)
+        {
+            _unwanted = null;
+            return _hasWithheld;
         }
     }
 
@@ -84,7 +107,7 @@ internal sealed class ReplyQueue(SessionOutput output)
         TaskCompletionSource? drained = null;
         lock (_lock)
         {
-            output.Send(replies, waits: true);
+            output.Send(Wanted(replies), waits: true);
             _isStreaming = false;
             Volatile.Write(ref _made, _made + count);
             SendKept(_messages);
@@ -109,7 +132,7 @@ internal sealed class ReplyQueue(SessionOutput output)
         lock (_lock)
         {
             _isStreaming = true;
-            output.Send(piece);
+            output.Send(Wanted(piece));
         }
     }
 
@@ -161,6 +184,18 @@ internal sealed class ReplyQueue(SessionOutput output)
             _drained ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             return _drained.Task;
         }
+    }
+
+    // Under the lock.
+    private ReadOnlySpan<byte> Wanted(ReadOnlySpan<byte> reply)
+    {
+        if (_unwanted is null || reply.IsEmpty)
+        {
+            return reply;
+        }
+
+        (_hasWithheld, _unwanted) = (reply.SequenceEqual(_unwanted), null);
+        return _hasWithheld ? default : reply;
     }
 
     // Under the lock.

@@ -36,7 +36,7 @@ internal sealed class Session : IDisposable
         Invoker = new Invoker(services, connection, Client, Reader, Gate);
         Transaction = new Transaction(services, connection, Client, Reader, Gate, Invoker, Sink);
         Blocked = new BlockedClient(services, connection, Client, Reader, Invoker);
-        _deferred = new DeferredRunner(services, connection, Reader, Gate, Invoker, Sink, Transaction, Blocked);
+        _deferred = new DeferredRunner(services, connection, Reader, Gate, Invoker, Sink, Transaction, Blocked, Held);
     }
 
     public SessionServices Services { get; }

@@ -51,6 +51,9 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         else if (spec is TransactionCommand { Step: TransactionStep.Execute })
         {
             isCrossSlot = client.Queued.IsOpen && _queued.IsCrossSlot;
+
+            // EXEC only waits here. The executor refuses it, because the gate's refusal would be EXECABORT.
+            check = table is not null && MayMeetHandOver(spec) && _queued.WaitsIn(table) ? _queued : check;
         }
         else if (client.Queued.IsOpen && !isCrossSlot)
         {
@@ -65,6 +68,10 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         _stopped = table is null || check.RefusalBy(table) == SlotRefusal.None ? null : check;
         return _stopped is null;
     }
+
+    /// <summary>The command reaches keys without naming them. If slots are sealed after it has passed, it must come back to the gate and wait.</summary>
+    public bool MayMeetHandOver(CommandSpec spec) => !_hasGivenUp && client.WantsReplies && SlotTable.Of(services.Store) is not null
+        && (client.Queued.IsOpen ? spec is TransactionCommand { Step: TransactionStep.Execute } && _queued.ReachesUnnamedKeys : spec.ReachesUnnamedKeys);
 
     /// <summary>The command that has not passed waits in <see cref="WaitAsync"/>.</summary>
     public bool MustWait(SlotTable? table) => !_hasGivenUp && client.WantsReplies && table is not null && _stopped?.WaitsIn(table) == true;

@@ -144,7 +144,10 @@ internal sealed class Transaction(
             : cost.Behind(services.Proposer.Pending, version, services.Table, _queued.Commands);
     }
 
-    public async ValueTask ExecuteAsync()
+    public void End() => client.DiscardTransaction();
+
+    /// <param name="staysOpen">The caller repeats EXEC, or calls <see cref="End"/>.</param>
+    public async ValueTask ExecuteAsync(bool staysOpen)
     {
         _pendingVersion = services.Proposer.Pending.Version;
         using var reply = connection.NewReply();
@@ -176,7 +179,10 @@ internal sealed class Transaction(
         }
         finally
         {
-            client.DiscardTransaction();
+            if (!staysOpen)
+            {
+                End();
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Transfer;
 using KvNode.Transfer.Shards.Moves;
 using KvNode.Transfer.Shards.Moves.Core;
@@ -46,6 +47,27 @@ public sealed class MoveStepTests
     {
         var mismatch = new ShardTraits(20_000, Level: 2, "same").MismatchWith(new ShardTraits(clockMs, level, digest), askedMs: 10_000);
         Assert.True(problem is null ? mismatch is null : mismatch?.Contains(problem, StringComparison.Ordinal), mismatch);
+    }
+
+    [Theory]
+    [InlineData(true, "on >a >b ~x ~y &c &d +get +set", "+set &d ~y >b +get &c ~x >a on")]
+    [InlineData(true, "+@read -get +del", "reset +del +@read -get")]
+    [InlineData(true, "(~x +get) (+set ~y %R~z) +select|1 +select|2", "+select|2 +select|1 (%R~z ~y +set) (+get ~x)")]
+    [InlineData(false, "+@read -get", "-get +@read")]
+    [InlineData(false, "(~x +get) (~y +set)", "(~y +get) (~x +set)")]
+    [InlineData(false, "%R~x", "%W~x")]
+    [InlineData(false, "on >a", "on >b")]
+    [InlineData(false, "on", "on nopass")]
+    [InlineData(false, "on", "off")]
+    public void TheOrderOfAUsersRulesCountsOnlyWhereItChangesTheRights(bool isSame, string rules, string others)
+    {
+        Assert.Equal(isSame, CanonicalOf(rules) == CanonicalOf(others));
+
+        static string CanonicalOf(string text)
+        {
+            Assert.Null(UserRights.JoinSelectors(text.Split(' '), level: 3, out var joined));
+            return UserRights.From(joined).Canonical;
+        }
     }
 
     [Fact]

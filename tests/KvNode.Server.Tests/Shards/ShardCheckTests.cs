@@ -2,6 +2,7 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Testing;
 using Xunit;
@@ -59,21 +60,58 @@ public sealed class ShardCheckTests : IDisposable
         Assert.Equal("$1\r\n1\r\n", Ask("GET {h}"));
     }
 
-    [Fact]
-    public async Task AReplyInPiecesChecksItsOwnView()
+    [Theory]
+    [InlineData("*1\r\n$1\r\na\r\n", "KEYS *")]
+    [InlineData("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n", "SCAN 0")]
+    [InlineData("$1\r\na\r\n", "RANDOMKEY")]
+    [InlineData(":1\r\n", "PDEL *")]
+    [InlineData("+OK\r\n", "FLUSHALL")]
+    [InlineData("+OK\r\n", "FLUSHDB")]
+    [InlineData("+OK\r\n+QUEUED\r\n*1\r\n$1\r\na\r\n", "MULTI", "RANDOMKEY", "EXEC")]
+    [InlineData("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:2\r\n:1\r\n", "MULTI", "INCR a", "PDEL *", "EXEC")]
+    public async Task ACommandWithoutKeysWaitsForASealThatComesBehindTheGate(string replies, params string[] lines)
     {
-        _ = Ask("SET {h} 1");
+        _shard.Set(SlotState.Served);
         _shard.Node.HoldBatches();
         var sealing = _shard.BeginSet(TableWith(SlotState.Sealed));
-        var asked = _client.Begin(Lines("SET a 1", "KEYS *"));
+        var asked = _client.Begin(Lines(["SET a 1", .. lines]));
+        WaitUntil(() => _client.LastCommand.Equals(lines[^1].Split(' ')[0], StringComparison.OrdinalIgnoreCase));
         _shard.Node.ReleaseBatches();
         _ = await sealing;
-
-        // On a slow machine the gate may have seen the seal.
         WaitUntil(() => asked.IsCompleted || _client.IsHeld);
-        Assert.True(!asked.IsCompleted || await asked == "+OK\r\n" + TryAgain);
+        _shard.Set(SlotState.Foreign);
+        Assert.Equal("+OK\r\n" + replies, await asked);
+        Assert.Equal("+PONG\r\n", Ask("PING"));
+    }
+
+    [Fact]
+    public void AnExecWithoutKeysStopsWaitingToo()
+    {
         _shard.Set(SlotState.Served);
-        _ = await asked;
+        using var client = _shard.Node.Connect(_shard.Node.Services.Options with { HandOverWait = TimeSpan.FromMilliseconds(20) });
+        _ = client.AskUntil("+QUEUED\r\n", Lines("MULTI", "FLUSHALL"));
+        _shard.Set(SlotState.Sealed);
+        Assert.Equal(TryAgain + TryAgain + "+PONG\r\n", client.Ask(Lines("EXEC", "SCAN 0", "PING")));
+    }
+
+    [Fact]
+    public void MovedNamesAnIPv6HostWithoutBrackets()
+    {
+        _shard.Set(TableWith(SlotState.Foreign).WithAddress(7, "[::1]:4920"));
+        Assert.Equal($"-MOVED {Slot} ::1:4920\r\n", Ask("GET {h}"));
+    }
+
+    [Theory]
+    [InlineData(true, "::1:4920")]
+    [InlineData(false, "[::1]:4920")]
+    public void AFollowerKeepsTheBracketsOutsideClusterMode(bool isClusterMode, string address)
+    {
+        using var reply = new RespWriter();
+        var args = CommandReader.Parse(Lines("GET {h}")[0]);
+        Assert.True(CommandTable.Default.TryFindForClients(args, out var spec));
+        new FailureReplies(CommandTable.Default, moved: true) { IsClusterMode = isClusterMode }
+            .Answer(reply, new ProposalOutcome(ProposalStatus.NotLeader) { LeaderHint = "[::1]:4920" }, spec, args);
+        Assert.Equal($"-MOVED {Slot} {address}\r\n", Wire.Text(reply.Written));
     }
 
     [Fact]

@@ -37,6 +37,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>Finds the keys that raise no events, because another shard serves them.</summary>
     public Func<KeyspaceView, ReadOnlySpan<byte>, bool> IsHidden { get; set; } = static (_, _) => false;
 
+    /// <summary>Decides in the place of <see cref="IsHidden"/> whether this shard tells of an expired key now; null: no slot has moved.</summary>
+    public Func<WriteView, ReadOnlySpan<byte>, bool>? ClaimsExpiry { get; set; }
+
     /// <summary>The store's writer asks this first: without events nothing here runs.</summary>
     public bool IsOn => _kinds != KeyEventKinds.None;
 
@@ -147,20 +150,24 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
     /// <summary>Publishes an event, if the cluster wants it.</summary>
     public void Publish(KeyEventKinds kind, ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
     {
-        var kinds = _kinds;
-        if ((Listeners.Hear(kinds) & kind) == KeyEventKinds.None || (_view is { } view && IsHidden(view, key)))
+        if (Hears(kind) && !(_view is { } view && IsHidden(view, key)))
         {
-            return;
+            Send(name, database, key);
+        }
+    }
+
+    /// <summary>Publishes that a key has expired, also if it is hidden.</summary>
+    /// <param name="hasEndedEarly">It went with its last field.</param>
+    public void TellExpired(int database, ReadOnlySpan<byte> key, bool hasEndedEarly)
+    {
+        if (hasEndedEarly && Hears(KeyEventKinds.Hash))
+        {
+            Send("hexpired"u8, database, key);
         }
 
-        if ((kinds & KeyEventKinds.ByKey) != KeyEventKinds.None)
+        if (Hears(hasEndedEarly ? KeyEventKinds.Generic : KeyEventKinds.Expired))
         {
-            Send(KeyPrefixes[database], key, name);
-        }
-
-        if ((kinds & KeyEventKinds.ByEvent) != KeyEventKinds.None)
-        {
-            Send(EventPrefixes[database], name, key);
+            Send(hasEndedEarly ? "del"u8 : "expired"u8, database, key);
         }
     }
 
@@ -178,6 +185,21 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
         }
     }
 
+    private bool Hears(KeyEventKinds kind) => (Listeners.Hear(_kinds) & kind) != KeyEventKinds.None;
+
+    private void Send(ReadOnlySpan<byte> name, int database, ReadOnlySpan<byte> key)
+    {
+        if ((_kinds & KeyEventKinds.ByKey) != KeyEventKinds.None)
+        {
+            Send(KeyPrefixes[database], key, name);
+        }
+
+        if ((_kinds & KeyEventKinds.ByEvent) != KeyEventKinds.None)
+        {
+            Send(EventPrefixes[database], name, key);
+        }
+    }
+
     private void Send(byte[] prefix, ReadOnlySpan<byte> channel, ReadOnlySpan<byte> message)
     {
         _channel.ResetWrittenCount();
@@ -188,14 +210,9 @@ internal sealed class KeyEvents(Channels channels, KeyTracking tracking) : IKeyW
 
     private void PublishExpired(WriteView view, int database, ReadOnlySpan<byte> key)
     {
-        if (view.HasEndedEarly(database, key))
+        if (IsOn && (database == 0 && ClaimsExpiry is { } claims ? claims(view, key) : !IsHidden(view, key)))
         {
-            Publish(KeyEventKinds.Hash, "hexpired"u8, database, key);
-            Publish(KeyEventKinds.Generic, "del"u8, database, key);
-        }
-        else
-        {
-            Publish(KeyEventKinds.Expired, "expired"u8, database, key);
+            TellExpired(database, key, view.HasEndedEarly(database, key));
         }
     }
 

@@ -3,7 +3,7 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>CLUSTER's subcommands that change a Redis Cluster in ways that shards do not have. Each refuses, and says how KvNode does it.</summary>
+/// <summary>CLUSTER's subcommands that change a Redis Cluster in ways that shards do not have. They refuse, and say how KvNode does it.</summary>
 internal static class ClusterAdminCommands
 {
     private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
@@ -22,18 +22,35 @@ internal static class ClusterAdminCommands
         Refuse("SET-CONFIG-EPOCH", 3, "config-epoch", EpochIsTerm),
         Refuse("FAILOVER", -2, "[FORCE | TAKEOVER]", "RAFT TRANSFER makes another node the leader. If the leader fails, the others elect one."),
         Refuse("REPLICATE", 3, "node-id", "All nodes follow the leader already."),
-        Refuse("RESET", -2, "[HARD | SOFT]", "RAFT SERVER REMOVE removes a node. It can join again with a new directory.",
-            flags: CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale),
+        new LocalCommand("CLUSTER|RESET", -2, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale, "cluster",
+            "Does nothing in a shard that CLUSTER FORGET has removed. Refuses elsewhere, and with HARD.", ClusterCommands.InClusterMode(Reset))
+        {
+            Syntax = "[HARD | SOFT]",
+            Since = "3.0.0",
+        },
         new LocalCommand("CLUSTER|SAVECONFIG", 2, Admin, "cluster", "Does nothing: the members are on disk already.",
             ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Ok())),
     ];
 
-    private static LocalCommand Refuse(
-        string name, int arity, string syntax, string advice, string since = "3.0.0", string? tip = null, CommandFlags flags = Admin)
+    /// <summary>A removed shard knows no other one and has no slot, so it is in the state that a soft reset asks for.</summary>
+    private static void Reset(ref LocalContext cx)
+    {
+        var isSoft = cx.Args.Count == 2 || (cx.Args.Count == 3 && Ascii.EqualsIgnoreCase(cx.Args[2], "SOFT"u8));
+        if (isSoft && SlotTable.Of(cx.Node.Store) is { Served.IsEmpty: true } && cx.Node.State.Features.OfType<IOtherShards>().All(static shards => shards.OwnShard is null))
+        {
+            cx.Reply.Ok();
+        }
+        else
+        {
+            cx.Reply.Error("ERR RAFT SERVER REMOVE removes a node. It can join again with a new directory."u8);
+        }
+    }
+
+    private static LocalCommand Refuse(string name, int arity, string syntax, string advice, string since = "3.0.0", string? tip = null)
     {
         var error = Encoding.ASCII.GetBytes($"ERR {advice}");
         return new LocalCommand(
-            $"CLUSTER|{name}", arity, flags, "cluster", $"Refuses. {advice}",
+            $"CLUSTER|{name}", arity, Admin, "cluster", $"Refuses. {advice}",
             ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Error(error)))
         {
             Syntax = syntax,

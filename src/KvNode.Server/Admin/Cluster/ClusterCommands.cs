@@ -154,7 +154,7 @@ internal static class ClusterCommands
         var flags = (member.Id == layout.NodeId && ReferenceEquals(shard, layout.Own) ? "myself," : "") + (leads ? "master" : "slave") + (isReachable ? "" : ",fail");
         var master = leads || shard.Leader == 0 ? "-" : layout.IdOf(shard.Leader);
         var link = isReachable ? "connected" : "disconnected";
-        return string.Create(CultureInfo.InvariantCulture, $"{layout.IdOf(member.Id)} {member.ForClients}@0 {flags} {master} 0 0 {shard.Epoch} {link}");
+        return string.Create(CultureInfo.InvariantCulture, $"{layout.IdOf(member.Id)} {layout.AddressOf(member)}@0 {flags} {master} 0 0 {shard.Epoch} {link}");
     }
 
     private static void Replicas(ref LocalContext cx)

@@ -8,10 +8,11 @@ internal sealed class ClusterLayout
 {
     private readonly NodeStatus _status;
     private readonly SlotTable? _table;
+    private readonly bool _isClusterMode;
 
     public ClusterLayout(INodeControl node)
     {
-        (_status, _table) = (node.StatusForClients, SlotTable.Of(node.Store));
+        (_status, _table, _isClusterMode) = (node.StatusForClients, SlotTable.Of(node.Store), node.IsClusterMode);
 
         // While nobody leads, the last leader keeps the slots, as in Redis: a client tries it, and then asks again.
         var last = node.Sentinel.LeaderAddress;
@@ -35,6 +36,9 @@ internal sealed class ClusterLayout
     public bool HasLeader => _status.LeaderId != 0;
 
     public string IdOf(ulong node) => ShardMember.TextOf(node, isShard: _table is not null);
+
+    /// <summary>With <c>--follower moved</c> alone, an IPv6 host keeps the brackets of release 1.0.0.</summary>
+    public string AddressOf(ShardMember member) => _isClusterMode ? ShardMember.WithoutBrackets(member.ForClients) : member.ForClients;
 
     /// <summary>The members of a silent shard are out of reach, whatever its last record says.</summary>
     public bool IsReachable(ShardMember member, KnownShard shard) => member.IsReachable && (!shard.IsFailed || ReferenceEquals(shard, Own));

@@ -39,7 +39,8 @@ internal abstract record Invocation
 
     public sealed record ListLog(LogQuery Query) : Invocation;
 
-    public sealed record Backup(ServerAddress Server, string File) : Invocation;
+    /// <param name="File">A directory, for all shards.</param>
+    public sealed record Backup(ServerAddress Server, string File, bool IsOfAllShards) : Invocation;
 
     /// <param name="Wait">For the connection and the reply together; zero is for ever.</param>
     public sealed record Cli(ServerAddress Server, string[] Command, TimeSpan Wait) : Invocation;
@@ -391,7 +392,7 @@ internal sealed class CommandLine
         Subcommand(restore.Command, result => Restore(restore, result));
         var log = new LogArguments(_backupKeyFile);
         Subcommand(log.Command, log.Read);
-        Subcommand(new Command("backup") { new Argument<string>("SERVER"), new Argument<string>("FILE") }, Backup);
+        Subcommand(new Command("backup") { new Argument<string>("SERVER"), new Argument<string>("FILE"), new Option<bool>("--all-shards") { Arity = ArgumentArity.Zero } }, Backup);
         Subcommand(new Command("move-slots") { new Argument<string>("SOURCE"), new Argument<string>("TARGET") }, MoveSlots);
         Subcommand(new Command("sync") { TreatUnmatchedTokensAsErrors = false }, result => TransferFeatures.Sync([.. result.UnmatchedTokens], _environment));
         _root.SetAction(static _ => ExitCodes.Ok); // never invoked: with it, the program may be run without a subcommand
@@ -437,7 +438,7 @@ internal sealed class CommandLine
 
         var server = ServerAddress.Require(address);
         server = server.Password.Length > 0 ? server : server.WithLogin(user: null, _environment("REDISCLI_AUTH"));
-        return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"));
+        return new Invocation.Backup(server, result.GetRequiredValue<string>("FILE"), result.GetValue<bool>("--all-shards"));
     }
 
     private Invocation MoveSlots(ParseResult result)

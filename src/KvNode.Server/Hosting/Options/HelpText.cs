@@ -38,8 +38,8 @@ internal static class HelpText
               kvnode log FROM [--since TIME] [--until TIME] [--command NAME] [--key PATTERN] [--values] [--history NAME]
                           [--backup-key-file FILE]
                                                 list the writes in an archive or in a node's directory
-              kvnode backup HOST:PORT FILE      fetch a running node's state as a state.bin; the address may be
-                                                as for compare, and REDISCLI_AUTH is the password
+              kvnode backup HOST:PORT FILE      fetch a node's state.bin; REDISCLI_AUTH is the password, the address is
+                                                as for compare; with --all-shards FILE is a directory for all shards
               kvnode recover --force-new-cluster [--data DIR] [--log-dir DIR] [--advertise HOST:PORT]
                                                 make a stopped node a cluster of its own, when most of the others
                                                 are gone for good; its flags are those of a node

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Archive;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Native;
 using KvNode.Protocol.Client;
@@ -29,26 +30,35 @@ internal static class BackupTool
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, DeleteDraft);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, DeleteDraft);
         using var draft = folder.Create(Path.GetFileName(path));
+        var backup = Fetch(client, server, draft);
+        draft.Commit();
+        backup.Report(file, output);
+        if (backup.Slots.Count < ClusterSlots.Count)
+        {
+            output.WriteLine($"WARNING: {server} is one shard, and the backup lacks the keys of the others. --all-shards saves them all");
+        }
+
+        return backup.IsCurrent ? ExitCodes.Ok : ExitCodes.Stale;
+
+        void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
+    }
+
+    /// <summary>Writes the node's state to the draft, and verifies it. The connection ends with that.</summary>
+    public static FetchedBackup Fetch(RespClient client, ServerAddress server, IObjectWriter draft)
+    {
         client.Send("RAFTBACKUP");
         using var pieces = new Pieces(client, server, draft);
         using var snapshot = new SnapshotReader(pieces, DataTypes.Layouts);
-        var keys = 0L;
+        var (keys, table) = (0L, (SlotTable?)null);
         while (snapshot.MoveNext())
         {
             keys += snapshot.Database == Storage.KeyspaceView.SystemDatabase ? 0 : 1;
+            table = ParseSnapshot.TableAt(snapshot) ?? table;
         }
 
         pieces.CopyTo(Stream.Null);
-        draft.Commit();
-        output.WriteLine($"{file}: {keys} keys in {pieces.Bytes} bytes, after entry {snapshot.Header.Index} of {Moment.Text(snapshot.Header.ClockMs)}");
-        if (!pieces.IsCurrent)
-        {
-            output.WriteLine($"WARNING: {server} has no leader or is behind it. The backup may lack the newest writes");
-        }
-
-        return pieces.IsCurrent ? ExitCodes.Ok : ExitCodes.Stale;
-
-        void DeleteDraft(PosixSignalContext _) => folder.DeleteDraftsOf(Path.GetFileName(path));
+        var summary = $"{keys} keys in {pieces.Bytes} bytes, after entry {snapshot.Header.Index} of {Moment.Text(snapshot.Header.ClockMs)}";
+        return new FetchedBackup(server, summary, table, pieces.IsCurrent);
     }
 
     /// <summary>The replies to RAFTBACKUP as one stream. Each piece also goes to the file.</summary>
@@ -90,6 +100,27 @@ internal static class BackupTool
             {
                 throw new IOException($"{server} has sent no whole backup: {e.Message}", e);
             }
+        }
+    }
+}
+
+/// <param name="Table">Null: the node is of no shard.</param>
+/// <param name="IsCurrent">The node had each acknowledged write.</param>
+internal sealed record FetchedBackup(ServerAddress Server, string Summary, SlotTable? Table, bool IsCurrent)
+{
+    public SlotSet Slots => Table?.SlotsIn(SlotState.Served) ?? SlotSet.All;
+
+    public void Report(string file, TextWriter output)
+    {
+        output.WriteLine($"{file}: {Summary}");
+        if (Table is not null)
+        {
+            output.WriteLine($"{file}: {Slots.Count} of {ClusterSlots.Count} slots at epoch {Table.Epoch}: {(Slots.IsEmpty ? "none" : Slots)}");
+        }
+
+        if (!IsCurrent)
+        {
+            output.WriteLine($"WARNING: {Server} has no leader or is behind it. The backup may lack the newest writes");
         }
     }
 }

@@ -89,6 +89,10 @@ internal static class ParseSnapshot
     /// <exception cref="SnapshotFormatException">It is no snapshot.</exception>
     public static bool IsOfOtherProgram(Stream input) => Recognise(input) != Kind.Own;
 
+    /// <returns>Null: the present record is not the slot table of a shard.</returns>
+    public static SlotTable? TableAt(ISnapshotRecords records) =>
+        records.Database == KeyspaceView.SystemDatabase && records.Key.SequenceEqual(PinnedRecord.Key) ? ReadTable(records) : null;
+
     private static void Convert(Stream input, Stream output, TextWriter error, SnapshotDialect dialect, SlotSet? slots)
     {
         var start = input.Position;
@@ -162,7 +166,7 @@ internal static class ParseSnapshot
             key.CopyTo(previous);
             previousLength = key.Length;
             count++;
-            table = records.Database == KeyspaceView.SystemDatabase && key.SequenceEqual(PinnedRecord.Key) ? ReadTable(records) : table;
+            table = TableAt(records) ?? table;
         }
 
         var strip = kind == Kind.Gzip && (dialect == SnapshotDialect.KvNode

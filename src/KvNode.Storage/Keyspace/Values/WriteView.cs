@@ -100,6 +100,9 @@ public sealed partial class WriteView : KeyspaceView
     public bool HasEndedEarly(int database, ReadOnlySpan<byte> key) =>
         _notes.HoldsItemTimes && Layers.TryGetKey(TableOf(database), key, out var stored) && ValueHead.Info(stored).EndsEarly;
 
+    /// <summary>The time at which a stored key expires or has expired; 0: it has none, or is not stored.</summary>
+    public long StoredExpiryOf(int database, ReadOnlySpan<byte> key) => Layers.TryGetKey(TableOf(database), key, out var stored) ? ValueHead.ExpireAt(stored) : 0;
+
     /// <summary>Begins the commands of one proposal.</summary>
     /// <param name="hasNoRevisions">A release without revisions wrote them. They all get <see cref="FirstRevision"/>, as the keys of its store
     /// do. So a key has the same revision on a node that had flushed it and on a node that replays it.</param>

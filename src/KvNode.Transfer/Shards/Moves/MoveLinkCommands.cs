@@ -18,8 +18,9 @@ internal static class MoveLinkCommands
 
     public static ShardTraits TraitsOf(IFeatureHost host)
     {
-        var digest = SharedState.Digest(host);
-        return new ShardTraits(host.TimeMs, host.Level, digest);
+        using var view = host.OpenView();
+        var (digest, inventory) = (SharedState.ExactDigest(view, host.State), SharedState.Inventory(view, host.State));
+        return new ShardTraits(host.TimeMs, host.Level, digest, inventory);
     }
 
     private static Task<byte[]> AddAsync(ShardRequest request)

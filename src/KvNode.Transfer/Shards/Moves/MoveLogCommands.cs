@@ -77,9 +77,9 @@ internal static class MoveLogCommands
 
     private static void AtTarget(ref WriteContext cx)
     {
-        var steps = cx.State.Moves.BeginSteps(cx.Db);
-        var answer = steps.Apply(MoveWords.TargetStepOf(cx.Args.CopyFrom(0)));
-        Store(ref cx, steps);
+        var (step, steps) = (MoveWords.TargetStepOf(cx.Args.CopyFrom(0)), cx.State.Moves.BeginSteps(cx.Db));
+        var answer = steps.Apply(step);
+        Store(ref cx, steps, (step as TargetStep.Take)?.Seal.ClockMs);
         cx.Reply.Raw(MoveWords.Encode(answer));
     }
 
@@ -124,13 +124,24 @@ internal static class MoveLogCommands
         }
     }
 
-    private static void Store(ref WriteContext cx, MoveSteps steps)
+    /// <param name="sealClockMs">Null: the step is no TAKE.</param>
+    private static void Store(ref WriteContext cx, MoveSteps steps, long? sealClockMs = null)
     {
-        var wasImporting = cx.State.Moves.IsOn;
+        var (wasImporting, before) = (cx.State.Moves.IsOn, SlotTable.In(cx.Db) ?? SlotTable.AllServed);
         cx.State.Moves.EndSteps(cx.Db, steps);
         if (wasImporting != cx.State.Moves.IsOn)
         {
             cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
+        }
+
+        if (cx.Level >= ClusterLevel.Third)
+        {
+            // A node that has started during the move joins in at any step.
+            cx.Channels.Events.ClaimsExpiry ??= cx.State.Moves.Expiry.Claims;
+            if (steps.Table != before)
+            {
+                cx.State.Moves.Expiry.Follow(cx.Db, cx.Channels.Events, before, steps.Table, sealClockMs ?? cx.Db.ClockMs);
+            }
         }
     }
 }

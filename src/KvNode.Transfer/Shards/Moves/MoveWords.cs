@@ -11,7 +11,8 @@ namespace KvNode.Transfer.Shards.Moves;
 /// <remarks>PERSISTED and ON THE WIRE. <see cref="MoveLogCommands"/> has the syntax.
 /// <code>
 /// answer = status offset message [clock level digest]
-/// </code></remarks>
+/// </code>
+/// An open import has no message. There the word carries <see cref="ShardTraits.Inventory"/>, because release 1.1.0 takes no further word.</remarks>
 internal static class MoveWords
 {
     public const string Add = "MOVE.ADD";
@@ -43,7 +44,7 @@ internal static class MoveWords
     };
 
     public static byte[] Encode(TargetAnswer answer) => answer.Traits is { } traits
-        ? Encode((long)answer.Status, answer.Offset, answer.Message, traits.ClockMs, (long)traits.Level, traits.Digest)
+        ? Encode((long)answer.Status, answer.Offset, HasInventory(answer.Status) ? traits.Inventory : answer.Message, traits.ClockMs, (long)traits.Level, traits.Digest)
         : Encode((long)answer.Status, answer.Offset, answer.Message);
 
     /// <summary>An array of strings in RESP.</summary>
@@ -81,12 +82,16 @@ internal static class MoveWords
     }
 
     /// <exception cref="IOException">It is an error, or no answer.</exception>
-    public static TargetAnswer AnswerOf(ServerReply reply) => ShardWords.In(ShardWords.Require(reply)) is { Length: 3 or 6 } words
-        ? new TargetAnswer((ImportStatus)Number(words[0]), Number(words[1]), Text(words[2]))
+    public static TargetAnswer AnswerOf(ServerReply reply)
+    {
+        var words = ShardWords.In(ShardWords.Require(reply)) is { Length: 3 or 6 } all ? all : throw new IOException("the answer to a step of a move is malformed");
+        var status = (ImportStatus)Number(words[0]);
+        var (message, inventory) = HasInventory(status) ? ("", Text(words[2])) : (Text(words[2]), "");
+        return new TargetAnswer(status, Number(words[1]), message)
         {
-            Traits = words.Length == 3 ? null : new ShardTraits(Number(words[3]), (int)Number(words[4]), Text(words[5])),
-        }
-        : throw new IOException("the answer to a step of a move is malformed");
+            Traits = words.Length == 3 ? null : new ShardTraits(Number(words[3]), (int)Number(words[4]), Text(words[5]), inventory),
+        };
+    }
 
     public static long Number(ReadOnlySpan<byte> word) => (long)ShardWords.NumberOf(word);
 
@@ -95,4 +100,6 @@ internal static class MoveWords
     /// <exception cref="IOException">It names no slots.</exception>
     public static SlotSet SlotsOf(ReadOnlySpan<byte> word) =>
         SlotSet.TryParse(Text(word), out var slots) && !slots.IsEmpty ? slots : throw new IOException("the slots of a move are malformed");
+
+    private static bool HasInventory(ImportStatus status) => status is ImportStatus.Open or ImportStatus.Closing;
 }

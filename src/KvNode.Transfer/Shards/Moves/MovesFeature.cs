@@ -46,6 +46,9 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     /// <summary>Completes at the next change of the state, or at <see cref="Wake"/>. Read it before the state.</summary>
     public Task News => Volatile.Read(ref _news).Task;
 
+    /// <summary>Made at the first step of a move. The apply thread's.</summary>
+    public MovedExpiry Expiry => field ??= new MovedExpiry();
+
     public IKeyIndex KeyIndex => this;
 
     /// <summary>An import is open.</summary>

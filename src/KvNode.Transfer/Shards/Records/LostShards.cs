@@ -30,15 +30,21 @@ internal static class LostShards
             throw new IOException("that node is a member of this cluster: RAFT SERVER REMOVE removes it. CLUSTER FORGET at another shard removes this whole shard");
         }
 
+        // Tools send the command to every node, and the first one has removed the shard everywhere.
         var map = host.State.Shards;
+        if (map.OfNode(node) is null && host.State.Records.HasForgotten(ShardMember.IdOf(node)))
+        {
+            return ShardWords.Ok;
+        }
+
         var record = map.OfNode(node) is { } found && found.Id != map.Own?.Id ? found : throw new IOException($"Unknown node {node}");
         try
         {
             await DismissAsync(host, record, request.Gone);
         }
-        catch (ShardErrorException e) when (e.Code == ShardServer.CalledGone)
+        catch (IOException e) when (e is ShardErrorException { Code: ShardServer.CalledGone } || host.State.Shards.Find(record.Id) is null)
         {
-            // It has left already.
+            // It has left already, or the news of that has come meanwhile.
         }
         catch (IOException e)
         {

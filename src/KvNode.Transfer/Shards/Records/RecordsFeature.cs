@@ -19,6 +19,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
 
     private readonly Lock _lock = new();
     private readonly ConcurrentDictionary<ulong, bool> _intents = new();
+    private readonly ConcurrentQueue<ulong> _forgottenNodes = new();
     private volatile ShardMap _map = ShardMap.Empty;
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isRelay;
@@ -61,6 +62,9 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
 
     public static ulong NewId() => Math.Max(ResumptionJob + 1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+
+    /// <summary>This process has seen the node's shard go. Any thread.</summary>
+    public bool HasForgotten(ulong node) => _forgottenNodes.Contains(node);
 
     public void Attach(ClusterState state) => Moves = state.Features.OfType<IMoves>().SingleOrDefault();
 
@@ -144,6 +148,12 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
 
         map = map with { Own = map.Own?.Next(draft ?? map.Own, table, map.Wanted) };
         map.Save(view, Map);
+        foreach (var member in Map.Others.Values.Where(record => map.Find(record.Id) is null).SelectMany(static record => record.Members))
+        {
+            _forgottenNodes.Enqueue(member.Id);
+            _ = _forgottenNodes.Count > TransferLimits.ForgottenNodesMax && _forgottenNodes.TryDequeue(out _);
+        }
+
         Publish(map);
     }
 

@@ -64,9 +64,7 @@ internal static class ShardReport
 
     private static string StateOf(ShardMap map, ShardRecord record) => map.Silent.Contains(record.Id) ? "fail" : record.IsSuspended ? "suspended" : "ok";
 
-    /// <summary>A new shard has no digest for a moment.</summary>
-    private static int Differing(ShardMap map, ShardRecord own) =>
-        map.Others.Values.Count(record => record.Digest.Length > 0 && own.Digest.Length > 0 && record.Digest != own.Digest);
+    private static int Differing(ShardMap map, ShardRecord own) => map.Others.Values.Count(record => SharedState.Differ(record.Digest, own.Digest));
 
     /// <returns>By shard; 0 has the slots without an owner.</returns>
     private static Dictionary<ulong, int> CountSlots(SlotTable table, ShardRecord own) =>

@@ -22,19 +22,31 @@ internal static class SharedState
     private const string Script = "script";
     private const string Settings = "settings";
 
-    /// <summary>Equal for two shards with the same users and functions.</summary>
-    public static string Digest(KeyspaceView view, ClusterState state)
-    {
-        byte[][] words = [.. Words(User, Users(view, state)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions))];
-        return Convert.ToHexStringLower(SHA256.HashData(CommandArgs.Encode(words)).AsSpan(0, 16));
-    }
+    /// <summary>Equal for two shards with the same functions, and users with the same rules in the same order. Release 1.1.0 compares only this.</summary>
+    public static string ExactDigest(KeyspaceView view, ClusterState state) =>
+        HashOf(CommandArgs.Encode([.. Words(User, Users(view, state)), .. Words(Function, SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions))]));
 
-    /// <inheritdoc cref="Digest(KeyspaceView, ClusterState)"/>
+    /// <summary>A line for each user and function: its kind, its name, and a hash that does not depend on the order of rules. ON THE WIRE.</summary>
+    public static string Inventory(KeyspaceView view, ClusterState state) => string.Join('\n',
+    [
+        .. state.Users.In(view).Values.Select(static user => $"{User} '{user.Name}' {HashOf(Encoding.Latin1.GetBytes(user.Rights.Canonical))}"),
+        .. SystemDatabase.ReadAll(view, FunctionStore.LetterOfFunctions)
+            .Select(static function => $"{Function} '{Encoding.Latin1.GetString(function.Item1.AsSpan(FunctionStore.LetterOfFunctions.Length))}' {HashOf(function.Item2)}"),
+    ]);
+
+    /// <summary>For the shard's record: the <see cref="ExactDigest"/>, and a blank and a hash of the <see cref="Inventory"/>.</summary>
+    /// <remarks>The hash is left out while all shards have the same exact digest, because release 1.1.0 compares the whole text.</remarks>
     public static string Digest(IFeatureHost host)
     {
         using var view = host.OpenView();
-        return Digest(view, host.State);
+        var exact = ExactDigest(view, host.State);
+        var isCommon = host.State.Shards.Others.Values.All(record => record.Digest.StartsWith(exact, StringComparison.Ordinal));
+        return isCommon ? exact : $"{exact} {HashOf(Encoding.Latin1.GetBytes(Inventory(view, host.State)))}";
     }
+
+    /// <summary>Compares two results of <see cref="Digest"/>. A new shard has none for a moment.</summary>
+    public static bool Differ(string digest, string other) =>
+        digest.Length > 0 && other.Length > 0 && !digest.Split(' ').Intersect(other.Split(' '), StringComparer.Ordinal).Any();
 
     /// <exception cref="IOException">It is too large for one entry.</exception>
     public static byte[] Read(IFeatureHost host)
@@ -72,6 +84,8 @@ internal static class SharedState
         settings.Save(cx.Db);
         cx.State.TakeSettings(settings, cx.Db, cx.Channels, cx.Stats);
     }
+
+    private static string HashOf(byte[] bytes) => Convert.ToHexStringLower(SHA256.HashData(bytes).AsSpan(0, 16));
 
     private static IEnumerable<(byte[], byte[])> Users(KeyspaceView view, ClusterState state) =>
         state.Users.In(view).Values.Select(static user => (Encoding.Latin1.GetBytes(user.Name), UserDirectory.RecordOf(user.Rights)));

@@ -59,7 +59,8 @@ internal sealed record TargetAnswer(ImportStatus Status, long Offset = 0, string
 
 /// <summary>The facts in which two shards must agree before keys may move.</summary>
 /// <param name="Digest">Of users and functions.</param>
-internal readonly record struct ShardTraits(long ClockMs, int Level, string Digest)
+/// <param name="Inventory">A line for each of them, whose last word is a hash. Release 1.1.0 sends none.</param>
+internal readonly record struct ShardTraits(long ClockMs, int Level, string Digest, string Inventory = "")
 {
     /// <summary>Says why this shard must not give slots to the target; null: it may.</summary>
     /// <param name="askedMs">This shard's time when it asked. The target has read its clock between then and now, so a slow link refuses nothing.</param>
@@ -67,9 +68,27 @@ internal readonly record struct ShardTraits(long ClockMs, int Level, string Dige
     {
         var (ahead, behind) = (target.ClockMs - ClockMs, askedMs - target.ClockMs);
         return target.Level < Level ? $"the target has cluster level {target.Level}, and the source {Level}: upgrade the target's nodes"
-            : target.Digest != Digest ? "the target has other users or functions than the source: make them equal"
+            : target.Digest != Digest && DifferenceTo(target.Inventory) is { } difference ? $"the target has other users or functions than the source: {difference}"
             : Math.Max(ahead, behind) > TransferLimits.MoveClockSkewMilliseconds
                 ? $"the target's clock is {Math.Max(ahead, behind)} ms {(ahead > behind ? "ahead of" : "behind")} the source's, and keys would expire early: set the clocks"
             : null;
+    }
+
+    private static Dictionary<string, string> HashesIn(string inventory) =>
+        inventory.Split('\n', StringSplitOptions.RemoveEmptyEntries).ToDictionary(static line => line[..Math.Max(0, line.LastIndexOf(' '))], StringComparer.Ordinal);
+
+    /// <returns>Null: only the order of rules differs.</returns>
+    private string? DifferenceTo(string inventory)
+    {
+        const string Remedy = "make them equal";
+        var (own, other) = (HashesIn(Inventory), HashesIn(inventory));
+        var names = own.Keys.Union(other.Keys, StringComparer.Ordinal).Where(name => own.GetValueOrDefault(name) != other.GetValueOrDefault(name)).ToList();
+        if (other.Count == 0 || names.Count == 0)
+        {
+            return other.Count == 0 ? Remedy : null;
+        }
+
+        var problem = !other.ContainsKey(names[0]) ? "is missing at the target" : own.ContainsKey(names[0]) ? "differs" : "is missing at the source";
+        return $"{names[0]} {problem}{(names.Count > 1 ? $" (and {names.Count - 1} more)" : "")}; {Remedy}";
     }
 }
