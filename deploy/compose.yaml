@@ -28,6 +28,7 @@ services:
         program: ../artifacts/release
     environment:
       <<: *variables
+      KVNODE_ADVERTISE: node1:4920
       KVNODE_ANNOUNCE: 127.0.0.1:4920
     ports: ["127.0.0.1:4920:4920", "127.0.0.1:7379:7379"]
     volumes: ["node1:/data"]
@@ -35,6 +36,7 @@ services:
     <<: *node
     environment:
       <<: *variables
+      KVNODE_ADVERTISE: node2:4920
       KVNODE_ANNOUNCE: 127.0.0.1:4921
     ports: ["127.0.0.1:4921:4920", "127.0.0.1:7380:7379"]
     volumes: ["node2:/data"]
@@ -42,6 +44,7 @@ services:
     <<: *node
     environment:
       <<: *variables
+      KVNODE_ADVERTISE: node3:4920
       KVNODE_ANNOUNCE: 127.0.0.1:4922
     ports: ["127.0.0.1:4922:4920", "127.0.0.1:7381:7379"]
     volumes: ["node3:/data"]

@@ -11,13 +11,22 @@ has_only_variables() {
     return 1
 }
 
+# True too if the route cannot be asked.
+is_ready() {
+    [[ -n ${KVNODE_HTTP-} && -z ${KVNODE_TLS_CERT-} ]] || return 0
+    { exec 3<>"/dev/tcp/127.0.0.1/${KVNODE_HTTP##*:}"; } 2>/dev/null || return 0
+    printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+    read -r _ status _ <&3
+    [ "$status" != 503 ]
+}
+
 code=0
 reply=$(kvnode cli DBSIZE 2>&1) || code=$?
 echo "$reply"
 case $code:$reply in
     0:*) ;;
     # The node answers, but not to this check: it has another password by now, or sends clients to the leader.
-    *:NOAUTH* | *:WRONGPASS* | *:NOPERM* | *:TRY\ * | *:MOVED\ * | *:ERR\ unknown\ command*) ;;
+    *:NOAUTH* | *:WRONGPASS* | *:NOPERM* | *:TRY\ * | *:MOVED\ * | *:ERR\ unknown\ command*) is_ready ;;
     *:LOADING* | *:CLUSTERDOWN*) exit 1 ;;
     # Flags and a redis.conf can name a port or certificates that this check does not see.
     *) ! has_only_variables ;;

@@ -87,6 +87,16 @@ public sealed class FoundingTests
     }
 
     [Fact]
+    public void AnEmptyNodeJoinsNeitherOfTwoClusters()
+    {
+        using var cluster = Plan(3, Quick);
+        cluster.Nodes[0].Start();
+        cluster.Nodes[1].Start();
+        cluster.Nodes[2].Start(cluster.List);
+        _ = cluster.Nodes[2].Process.LogWith("are in different clusters");
+    }
+
+    [Fact]
     public void ADiskThatIsLostBeforeTheFirstLeaderMakesTheListBeginAgain()
     {
         using var cluster = Plan(2, Quick);

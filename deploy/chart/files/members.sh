@@ -25,12 +25,13 @@ any_surplus_pod() {
     return 1
 }
 
-# Sets "leader" and "surplus", by the leader's list of members: that of a follower may be old.
+# Sets "clusters", "leader" and "surplus". The last is by the leader's list of members: that of a follower may be old.
 survey() {
     local pod info
-    leader='' surplus=''
+    leader='' surplus='' clusters=''
     for ((pod = 0; pod < MEMBERS_MAX; pod++)); do
         listens "$pod" && info=$(ask "$pod" INFO raft) || continue
+        grep -qx raft_removed:1 <<<"$info" || clusters+=$(sed -n 's/^raft_cluster_id:\(.*[1-9a-f].*\)/ \1/p' <<<"$info")
         if grep -qx raft_role:leader <<<"$info"; then
             leader=$pod
             surplus=$(sed -n "s/^raft_member[0-9]*:.*,addr=\($NAME-\([0-9]*\)\.[^,]*\),.*/\2 \1/p" <<<"$info" | sort -rn | while read -r number address; do
@@ -48,13 +49,18 @@ for ((round = 1; SECONDS < HOOK_SECONDS; round++)); do
     waits=''
     [ "$WHEN" = before ] || ! any_surplus_pod listens || waits="a pod beyond the first $MEMBERS still runs"
     survey
+    # shellcheck disable=SC2086 # One id a line.
+    if [ "$(printf '%s\n' $clusters | sort -u | wc -l)" -gt 1 ]; then
+        echo "the pods are in different clusters:$clusters. Delete the volumes and pods of the wrong one"
+        exit 1
+    fi
     if [ -z "$leader" ]; then
         # A cluster that is down must not block the upgrade that mends it.
         if [ "$round" -ge 5 ] && getent hosts "$KNOWN_HOST" >/dev/null && ! any_surplus_pod exists; then
             echo "no leader answers, and no pod is to be stopped: the members stay as they are"
             exit 0
         fi
-        waits="no leader answers"
+        waits="no leader answers, or none takes the password of the Secret"
     fi
     for address in $surplus; do
         echo "removing $address"

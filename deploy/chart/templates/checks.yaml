@@ -4,10 +4,17 @@
 {{- fail "shards: this chart makes one shard. docs/shards.md says how several clusters become one Redis Cluster" }}
 {{- end }}
 
-{{- range list "addr" "http" "data" "advertise" "join" "rejoin" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
-{{- if hasKey $.Values.settings . }}
+{{- $own := list "addr" "http" "data" "advertise" "join" "rejoin" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
+{{- range keys .Values.settings }}
+{{- if has (lower . | replace "_" "-") $own }}
 {{- fail (printf "settings.%s: the chart sets this flag from its other values" .) }}
 {{- end }}
+{{- end }}
+{{- if and (dig "limits" "memory" "" .Values.resources) (not (dig "requests" "memory" "" .Values.resources)) }}
+{{- fail "resources.limits.memory needs resources.requests.memory. The value memory sets both" }}
+{{- end }}
+{{- if hasKey .Values.podLabels "app" }}
+{{- fail "podLabels.app: the chart finds its pods by this label" }}
 {{- end }}
 {{- if hasKey .Values.settings "tls-require-client-cert" }}
 {{- fail "settings.tls-require-client-cert: the kubelet's probes have no certificate" }}
@@ -21,6 +28,19 @@
 {{- end }}
 {{- if and .Values.tls.existingSecret .Values.tls.issuerRef }}
 {{- fail "tls.existingSecret and tls.issuerRef each name the certificate: give one of them" }}
+{{- end }}
+
+{{- /* Fewer pods than volumes, all of them empty, would begin a second cluster. */}}
+{{- if and .Release.IsInstall (not .Values.restore.from) }}
+{{- $kept := list }}
+{{- range until 9 }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}
+{{- $kept = append $kept . }}
+{{- end }}
+{{- end }}
+{{- if and $kept (ge (first $kept) (int .Values.members)) }}
+{{- fail (printf "the claim data-%s-%d is left of an earlier installation, and no pod would start on its data: raise members, or delete the old claims" $name (first $kept)) }}
+{{- end }}
 {{- end }}
 
 {{- if .Values.restore.from }}

@@ -16,6 +16,7 @@ internal sealed class Entrance(
 {
     public const string RemovedReason = "this node was removed from its cluster";
 
+    private const int NoticesMax = 256;
     private const string ComesBackEmpty = "the node was removed from its cluster; it can come back with a new directory";
 
     private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(100);
@@ -27,7 +28,7 @@ internal sealed class Entrance(
     // Under it the identity is changed: by invitations and by the keeping of the membership.
     private readonly Lock _identityGate = new();
 
-    // The last notice about each node that was asked in vain, and its time.
+    // The last notice about each node that was asked in vain, or each reason to wait, and its time.
     private readonly Dictionary<string, (string Text, long At)> _said = [];
     private volatile ListJoiner? _list;
     private volatile string? _obstacle;
@@ -117,7 +118,7 @@ internal sealed class Entrance(
         {
             case FoundingStep.Wait wait:
                 _obstacle = wait.Reason;
-                Say("", $"this node is no voter of a working cluster yet: {wait.Reason}");
+                Say(wait.Reason, $"this node is no voter of a working cluster yet: {wait.Reason}");
                 break;
             case FoundingStep.Store store when BeginFounding(store.Charter.Cluster):
                 core.Post(raft => raft.Found(store.Charter.ToChange()));
@@ -302,6 +303,11 @@ internal sealed class Entrance(
     {
         if (!_said.TryGetValue(about, out var said) || said.Text != text || Stopwatch.GetElapsedTime(said.At) >= SayAgain)
         {
+            if (_said.Count >= NoticesMax)
+            {
+                _said.Clear();
+            }
+
             _said[about] = (text, Stopwatch.GetTimestamp());
             host.Note(true, text);
         }

@@ -66,17 +66,16 @@ internal static class Founder
 
     private static FoundingStep Choose(List<Report> begun)
     {
-        // Nodes that a forced recovery has left behind have no leader.
-        var led = begun.FindAll(static report => report.Standing!.HasLeader);
-        if (led.Count == 0)
+        // The one without a leader may be the one with the data.
+        var (address, cluster) = (begun[0].Address, begun[0].Standing!.Cluster);
+        if (begun.Find(report => report.Standing!.Cluster != cluster) is { } other)
         {
-            return new FoundingStep.Wait(
-                $"cluster {begun[0].Standing!.Cluster:x16} of {begun[0].Address} has no leader. It needs a majority of its voters, and a new member has no vote");
+            return new FoundingStep.Wait($"{address} and {other.Address} are in different clusters. Stop the nodes of the wrong one");
         }
 
-        return led.Find(report => report.Standing!.Cluster != led[0].Standing!.Cluster) is { } other
-            ? new FoundingStep.Wait($"{led[0].Address} and {other.Address} are in different clusters. Stop the nodes of the wrong one")
-            : new FoundingStep.Join([.. led.Select(static report => report.Address)]);
+        return begun.FindAll(static report => report.Standing!.HasLeader) is { Count: > 0 } led
+            ? new FoundingStep.Join([.. led.Select(static report => report.Address)])
+            : new FoundingStep.Wait($"cluster {cluster:x16} of {address} has no leader. It needs a majority of its voters, and a new member has no vote");
     }
 
     private static FoundingStep GoOn(Charter? charter, IReadOnlyList<Report> list, bool isFirst, bool mayForget)

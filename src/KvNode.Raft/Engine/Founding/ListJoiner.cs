@@ -29,8 +29,8 @@ internal sealed class ListJoiner
     /// <returns>Null: the node's cluster has begun meanwhile.</returns>
     public async Task<FoundingStep?> NextAsync(bool isFirstVoter, CancellationToken end)
     {
-        // A list of one has nobody to ask, but its address may be that of a member which has lost its disk.
-        var hasListened = _options.JoinList.Count > 1 || Stopwatch.GetElapsedTime(_started) >= ListenForMembers;
+        // A member that is not on the list may have the data, and it calls this address.
+        var hasListened = Stopwatch.GetElapsedTime(_started) >= ListenForMembers;
         if (_asking.IsCompleted && _objection != "" && _own().Cluster == 0 && hasListened)
         {
             await _asking;

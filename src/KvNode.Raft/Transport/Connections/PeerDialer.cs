@@ -100,9 +100,21 @@ internal sealed class PeerDialer(TransportOptions options)
             && port is > 0 and <= ushort.MaxValue;
     }
 
+    private static async Task<IPAddress[]> FindAsync(string host, CancellationToken cancellation)
+    {
+        try
+        {
+            return await Resolver.FindAsync(host, cancellation);
+        }
+        catch (SocketException e)
+        {
+            throw new TransportException($"the name {host} does not resolve: {e.Message}", e);
+        }
+    }
+
     private async Task<Socket> ConnectAsync(string address, string host, int port, CancellationToken cancellation)
     {
-        var found = await Resolver.FindAsync(host, cancellation);
+        var found = await FindAsync(host, cancellation);
         if (found is [var only] && (only.Equals(IPAddress.Any) || only.Equals(IPAddress.IPv6Any)))
         {
             throw new TransportException($"'{address}' cannot be called: it stands for all addresses of a machine");
