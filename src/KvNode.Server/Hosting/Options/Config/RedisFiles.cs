@@ -29,7 +29,8 @@ internal sealed record RedisFiles(string Directory, string[] Names)
     public NodeOptions Check(NodeOptions options)
     {
         // Redis's users put a backup back in this way, and the next SAVE would replace it.
-        if (Path.Combine(options.DataDirectory, NodeOptions.DumpFileName) is var dump && !options.HasJoin && File.Exists(dump) && ClusterRecovery.IsNew(options.DataDirectory))
+        if (Path.Combine(options.DataDirectory, NodeOptions.DumpFileName) is var dump && !options.HasJoin && File.Exists(dump)
+            && ClusterRestore.FindOtherNode(options.DataDirectory, options.LogDirectory, node: 0) is null)
         {
             throw new TextFileException(
                 $"'{dump}' is a backup, and a node does not load it at its start. Move it out of the directory, and run: kvnode restore FILE --data {options.DataDirectory}");
