@@ -301,7 +301,9 @@ public sealed class ShardCheckTests : IDisposable
     {
         _ = Ask("HELLO 3", "CLIENT TRACKING ON", "GET {h}");
         _shard.Set(SlotState.Sealed);
-        Assert.Equal("", _client.AskUntil(">2\r\n$10\r\ninvalidate\r\n_\r\n"));
+
+        // The session looks at the key again after its reply, and may find the seal there too.
+        Assert.Contains(_client.AskUntil(">2\r\n$10\r\ninvalidate\r\n_\r\n"), (string[])["", ">2\r\n$10\r\ninvalidate\r\n*1\r\n$3\r\n{h}\r\n"], StringComparer.Ordinal);
     }
 
     [Fact]
