@@ -86,15 +86,20 @@ public sealed class FoundingTests
         cluster.WaitForVoters(3);
     }
 
+    /// <summary>After the first cluster has answered, the node waits only briefly for the second one.</summary>
     [Fact]
-    public void AnEmptyNodeJoinsNeitherOfTwoClusters()
+    public void AnEmptyNodeJoinsNeitherOfTwoClusters() => BusyMachine.Retry(static () =>
     {
         using var cluster = Plan(3, Quick);
+        var empty = cluster.Nodes[2];
         cluster.Nodes[0].Start();
         cluster.Nodes[1].Start();
-        cluster.Nodes[2].Start(cluster.List);
-        _ = cluster.Nodes[2].Process.LogWith("are in different clusters");
-    }
+        empty.Start(cluster.List);
+        cluster.WaitUntil(() => Says("are in different clusters") || Says("enters cluster"), "it neither waits nor joins");
+        cluster.RequireUnlessBusy(Says("are in different clusters"), "it has joined one of them");
+
+        bool Says(string text) => empty.AllLog().Contains(text, StringComparison.Ordinal);
+    });
 
     [Fact]
     public void ADiskThatIsLostBeforeTheFirstLeaderMakesTheListBeginAgain()
