@@ -28,11 +28,18 @@ print_slowest() {
         sort -rn | awk 'NR <= 10 { printf "%6.1f s  %s\n", $1, $2 }'
 }
 
+# At the end, because a long output may be cut at its front.
+print_failed() {
+    compgen -G "$results/*.log" >/dev/null || return 0
+    grep -h -A 4 -F '[FAIL]' "$results"/*.log | cut -c 1-400 | head -n 60 || true
+}
+
 finish() {
     local passed failed skipped line
     wait
     rm -rf --one-file-system "$debian"
     print_slowest
+    print_failed
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$results/sums")
     line="$passed passed, $failed failed"
     [ "$skipped" = 0 ] || line="$line, $skipped skipped"

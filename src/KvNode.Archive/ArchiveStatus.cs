@@ -10,6 +10,9 @@ namespace KvNode.Archive;
 /// <param name="Error">Why the archive is late, damaged, or not the one that people believe in; null while all is well.</param>
 internal sealed record ArchiveStatus(long FullBackupMs, ulong Index, long UntilMs, string? Error)
 {
+    /// <summary>The error of a suspended shard. It lasts until the first upload after the suspension.</summary>
+    public const string Suspended = "this shard is suspended, and begins its history when it serves";
+
     private const int FixedBytes = 24;
 
     /// <param name="nowMs">The cluster's time.</param>

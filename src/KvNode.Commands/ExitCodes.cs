@@ -15,6 +15,9 @@ internal static class ExitCodes
     /// <summary>The server has answered <c>kvnode cli</c> with an error, as <c>redis-cli -e</c> says it.</summary>
     public const int ErrorReply = Differs;
 
+    /// <summary><c>kvnode shards</c> has found a shard that serves nothing, or slots without a shard.</summary>
+    public const int NotServed = Differs;
+
     /// <summary>EX_USAGE: a flag, a value or the content of a settings file is wrong; nothing was touched.</summary>
     public const int Usage = 64;
 
@@ -64,7 +67,7 @@ internal static class ExitCodes
     public static IReadOnlyList<(int Code, string Meaning)> Table { get; } =
     [
         (Ok, "done, or stopped cleanly (SHUTDOWN, SIGTERM, SIGINT)"),
-        (Differs, "the servers that were compared differ, or the reply to kvnode cli is an error"),
+        (Differs, "the servers that were compared differ, the reply to kvnode cli is an error, or a shard is down"),
         (Usage, "wrong flag, value or settings file; nothing was touched"),
         (BadData, "log, store or snapshot damaged, truncated or not ours"),
         (NoInput, "the file or directory to read is missing"),

@@ -128,6 +128,9 @@ internal static class CommandLimits
     /// <summary>Errors of its commands that a script can pass on without being counted twice.</summary>
     public const int ScriptErrorsKept = 16;
 
+    /// <summary>A call with up to so many keys and arguments reuses the arrays of the last call.</summary>
+    public const int ScriptWordsKept = 32;
+
     /// <summary>ACL LOG cuts longer names of keys, channels and users.</summary>
     public const int RefusedNameBytesMax = 1 * KiB;
 

@@ -101,6 +101,9 @@ public abstract class Proposal
     /// </summary>
     public virtual bool MayBeOvertaken => false;
 
+    /// <summary>Of a rare, short proposal at the leader: <see cref="IReplicatedStateMachine.WriteRefusal"/> does not hold for it.</summary>
+    public virtual bool IsUrgent => false;
+
     /// <summary>Of a sealed proposal that holds only reads: no other work of the engine's should wait for them. Any thread.</summary>
     public virtual bool ReadsAreLong => false;
 

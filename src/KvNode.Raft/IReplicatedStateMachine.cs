@@ -125,13 +125,13 @@ public interface IReplicatedStateMachine
 public sealed record SnapshotMeta(
     EntryId Position, long Count, IReadOnlyList<string> Members, ReadOnlyMemory<byte> EngineState, int Level = 1)
 {
-    /// <summary>For the <c>meta.json</c> of a backup; null: the cluster is no shard.</summary>
-    public ShardClaim? Shard { get; init; }
+    /// <summary>For the <c>meta.json</c> of a backup.</summary>
+    public IReadOnlyList<SnapshotLabel> Labels { get; init; } = [];
 }
 
-/// <summary>The part of all keys that a shard serves, for people.</summary>
-/// <param name="Slots">Ranges with blanks between them.</param>
-public sealed record ShardClaim(string Slots, ulong Epoch);
+/// <summary>A field that the state machine adds to a backup's description, for people.</summary>
+/// <param name="Text">Null: its value is the number.</param>
+public sealed record SnapshotLabel(string Name, string? Text, ulong Number = 0);
 
 /// <summary>The bytes of a snapshot's <c>state.bin</c>, front to back. One thread at a time.</summary>
 public interface ISnapshotReader : IDisposable

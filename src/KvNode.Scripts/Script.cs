@@ -4,12 +4,16 @@ using System.Text;
 using KvNode.Scripts.Execution;
 using KvNode.Scripts.Libraries;
 using KvNode.Scripts.Syntax;
+using KvNode.Scripts.Values;
 
 namespace KvNode.Scripts;
 
 /// <summary>A compiled script for <c>EVAL</c>. It never changes, so any number of threads can run it at the same time.</summary>
 public sealed class Script : IRunnable
 {
+    /// <summary>A run only borrows a key or an argument of up to so many bytes.</summary>
+    public const int BorrowedBytesMax = LuaString.UnsharedBytesMax;
+
     private readonly Closure _main;
 
     // The parser looks the globals up, so other globals need another tree.
@@ -134,8 +138,8 @@ public interface IRunnable
 
     /// <summary>Runs it on the calling thread, which needs 1 MiB of free stack.</summary>
     /// <param name="host">The server. Its exceptions end the run and reach the caller.</param>
-    /// <param name="keys">The script keeps the arrays, so nobody may change them.</param>
-    /// <param name="arguments">The script keeps these too.</param>
+    /// <param name="keys">The caller may change an array of up to <see cref="Script.BorrowedBytesMax"/> after the run. The script may keep longer ones.</param>
+    /// <param name="arguments">The same holds for these.</param>
     /// <param name="settings">Limits of the run.</param>
     ScriptOutcome Run(IScriptHost host, ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments, in ScriptSettings settings);
 }

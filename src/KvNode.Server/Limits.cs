@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Protocol;
+using KvNode.Sockets;
 
 namespace KvNode.Server;
 
@@ -86,6 +87,9 @@ internal static class Limits
     /// <summary>How long the command of a client that sends nothing more waits or works before it answers, in milliseconds.</summary>
     public const int EndedClientMilliseconds = 10_000;
 
+    /// <summary>A stored key takes about so much more than the command that sets it.</summary>
+    public const int StoredKeyBytes = 40;
+
     /// <summary>How long a client's received commands are worked off before others get their turn, in milliseconds.</summary>
     public const int TurnMilliseconds = 4;
 
@@ -98,6 +102,14 @@ internal static class Limits
 
     /// <summary>With no room at all, another of them has to go each time so many milliseconds have passed.</summary>
     public const int AcceptPauseMilliseconds = 10;
+
+    /// <summary>CLUSTER REPLICATE waits so long for the node's vote. After that a learner answers OK.</summary>
+    public const int CarryVoteMilliseconds = 5_000;
+
+    /// <summary>It fails if the cluster has not taken the node in after so long.</summary>
+    public const int CarryJoinMilliseconds = 30_000;
+
+    public const int CarryPollMilliseconds = 20;
 
     /// <summary>A connection may have waited this long for a node that was stopped, before it was accepted.</summary>
     public const int AcceptMilliseconds = 1000;
@@ -158,8 +170,11 @@ internal static class Limits
 
     public const int SocketReceiveBytesMax = 64 * KiB;
 
-    /// <summary>Sent at a time.</summary>
-    public const int SocketSendBytes = 16 * KiB;
+    /// <summary>The first array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass.</summary>
+    public const int SocketSendBytesMin = 16 * KiB;
+
+    /// <summary>Each further array, and so the most that is sent at a time.</summary>
+    public const int SocketSendBytesMax = 64 * KiB;
 
     /// <summary>How long the handshake of TLS may take, in milliseconds.</summary>
     public const int TlsHandshakeMilliseconds = 10_000;
@@ -236,6 +251,13 @@ internal static class Limits
 
     /// <summary><c>--max-clients</c>: connections open at one time. Lowered at start to what the system allows.</summary>
     public static Bounds Clients { get; } = new(1, 10_000, 1_000_000);
+
+    /// <summary><c>--threads</c>: socket loops. The default leaves half of the processors to the log, the applier, the flush and the kernel.
+    /// Beyond eight loops, the applier bounds the writes.</summary>
+    public static Bounds Threads { get; } = new(1, DefaultThreads(Environment.ProcessorCount), SocketLoop.CountMax);
+
+    /// <param name="processors">The processors that the process may use, by its affinity and its container's quota.</param>
+    public static int DefaultThreads(int processors) => Math.Clamp(processors / 2, 1, 8);
 
     /// <summary><c>--snapshots-keep</c>: snapshots left in the directory after a new one is complete.</summary>
     public static Bounds SnapshotsKeep { get; } = new(1, 3, 1_000);

@@ -13,6 +13,9 @@ internal static partial class Log
     [LoggerMessage(1001, LogLevel.Information, "Store and backups in {DataDirectory}, log in {LogDirectory}")]
     public static partial void Directories(ILogger logger, string dataDirectory, string logDirectory);
 
+    [LoggerMessage(1015, LogLevel.Information, "{Threads} threads serve clients; the process may use {Processors} processors")]
+    public static partial void Threads(ILogger logger, int threads, int processors);
+
     [LoggerMessage(1014, LogLevel.Information,
         "The memory limit is {LimitMiB} MiB ({Source}). With a write buffer of {WriteBufferMiB} MiB the node takes up to {BoundMiB} MiB, without its clients' buffers")]
     public static partial void Memory(ILogger logger, long limitMiB, string source, int writeBufferMiB, long boundMiB);
@@ -145,6 +148,9 @@ internal static partial class Log
 
     [LoggerMessage(2504, LogLevel.Warning, "Deleting the state of this removed member, to join as a new one (--rejoin)")]
     public static partial void Rejoining(ILogger logger);
+
+    [LoggerMessage(2510, LogLevel.Information, "Joining the cluster of {Member} as an empty node, as {File} says")]
+    public static partial void JoiningByOrder(ILogger logger, string member, string file);
 
     [LoggerMessage(2505, LogLevel.Information, "This node advertises {Address}: {Reason}")]
     public static partial void OwnEntry(ILogger logger, string address, string reason);

@@ -24,7 +24,8 @@ public sealed class DirectoryLockedException(string directory, int? processId)
 /// </remarks>
 public sealed class DirectoryLock : IDisposable
 {
-    private const string FileName = "LOCK";
+    public const string FileName = "LOCK";
+
     private const int ProcessIdBytesMax = 16;
 
     private readonly SafeFileHandle _file;

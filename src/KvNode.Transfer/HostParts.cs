@@ -17,10 +17,10 @@ internal static class HostParts
 
         public NodeStatus RaftStatus => host.Part<IConsensusEngine>()!.Status;
 
-        public IShardTransport? ShardTransport => host.Part<IShardTransport>();
+        public IForeignTransport? ShardTransport => host.Part<IForeignTransport>();
 
-        /// <inheritdoc cref="RaftEngine.ShardRefusal"/>
-        public string? ShardRefusal => host.Part<RaftEngine>()?.ShardRefusal;
+        /// <summary>The reason why this node cannot be a member of a shard; null: it can.</summary>
+        public string? ShardRefusal => host.Part<MemberCondition>()?.Unmet;
 
         /// <summary>Ends the process at once, with the message and the exit code of the cause.</summary>
         public void Fail(Exception cause) => host.Part<Action<Exception>>()!(cause);

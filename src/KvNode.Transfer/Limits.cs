@@ -158,6 +158,27 @@ internal static class TransferLimits
     /// <summary>CLUSTER MEET, FORGET and ADDSLOTS give up after so long.</summary>
     public const int ShardChangeMilliseconds = 30_000;
 
+    /// <summary>MEET and REPLICATE look so often whether their change is done.</summary>
+    public const int ShardPlanPollMilliseconds = 20;
+
+    /// <summary>REPLICATE asks so often that its shard be forgotten.</summary>
+    public const int ShardReleaseTries = 100;
+
+    /// <summary>RESET asks so often whether its node is still a member.</summary>
+    public const int ShardResetTries = 4;
+
+    /// <summary>A shard that has had two voters for so long warns.</summary>
+    public const int ShardPairWarningSeconds = 10;
+
+    /// <summary>A leader calls a missing member so often, so that a node at its address hears of the cluster.</summary>
+    public const int StrayCallMilliseconds = 250;
+
+    /// <summary>An empty node in cluster mode waits so long for such a call before it serves clients.</summary>
+    public const int StrayWaitMilliseconds = 1_500;
+
+    /// <summary>A node of a shard asks so many others at its start whether it was replaced, and waits as long at most.</summary>
+    public const int ShardsAskedAtStart = 3;
+
     /// <summary>Members of removed shards for which a repeated CLUSTER FORGET answers OK.</summary>
     public const int ForgottenNodesMax = 256;
 

@@ -79,6 +79,19 @@ internal static partial class TransferLog
     [LoggerMessage(6056, LogLevel.Warning, "This shard serves {Kept} slots again. It has given up {GivenUp} that other shards have, and {Unowned} have no owner")]
     public static partial void ShardResumed(ILogger logger, int kept, int givenUp, int unowned);
 
+    [LoggerMessage(6060, LogLevel.Warning, "This shard has two voters, so it can lose no member: it stops when either one does. Add a third")]
+    public static partial void ShardOfTwo(ILogger logger);
+
+    [LoggerMessage(6061, LogLevel.Information, "ADDSLOTS has named {Count} slots at the shards that have met. The slots move when it has named each one once")]
+    public static partial void ShardPlanOpen(ILogger logger, int count);
+
+    [LoggerMessage(6062, LogLevel.Information, "CLUSTER REPLICATE: this node leaves its empty shard, which the others may forget, and starts again as an empty member of the cluster at {Address}")]
+    public static partial void ShardReplicating(ILogger logger, string address);
+
+    [LoggerMessage(6063, LogLevel.Warning, "{Caller} says that a member of cluster {Cluster} has this address, so a disk is lost. This cluster serves no slot any more, and hides "
+        + "its {Keys} keys. Without keys it joins that cluster when a member of it runs; with keys, start it on a new directory. If that whole shard is lost, restore it")]
+    public static partial void ShardStray(ILogger logger, string caller, string cluster, long keys);
+
     [LoggerMessage(6057, LogLevel.Warning, "Messages of PUBLISH do not reach shard {Shard}: {Count} are lost so far")]
     public static partial void ShardMessagesLost(ILogger logger, string shard, long count);
 
@@ -96,4 +109,45 @@ internal static partial class TransferLog
 
     [LoggerMessage(2623, LogLevel.Warning, "Site {Site} has lost what it knew of the other one's keys with the prefix {Prefix}: all of them are compared again")]
     public static partial void MirrorBeginsAnew(ILogger logger, string prefix, string site);
+
+    [LoggerMessage(6200, LogLevel.Warning, "This copy of shard {Shard} is on hold, because the original had a running member at {Address}. It serves no slot, and calls no other shard. "
+        + "CLUSTER DETACH makes it a cluster of its own. If the original is lost, stop all its nodes, and send CLUSTER TAKEOVER")]
+    public static partial void ShardHeld(ILogger logger, string shard, string address);
+
+    [LoggerMessage(6201, LogLevel.Warning, "CLUSTER TAKEOVER: this cluster takes the place of shard {Shard} when all other shards have answered")]
+    public static partial void ShardReleased(ILogger logger, string shard);
+
+    [LoggerMessage(6202, LogLevel.Warning, "CLUSTER DETACH: this copy of shard {Shard} is a cluster of its own now")]
+    public static partial void ShardDetached(ILogger logger, string shard);
+
+    [LoggerMessage(6203, LogLevel.Warning, "The other shards have forgotten shard {Old}, which has slots. It comes back as shard {Shard}, unless CLUSTER ADDSLOTSRANGE has given one of them away")]
+    public static partial void ShardReturning(ILogger logger, string old, string shard);
+
+    [LoggerMessage(6250, LogLevel.Warning, "Member {Address} does not tell its free disk space, so the import of slots does not consider it")]
+    public static partial void MoveRoomUnknown(ILogger logger, string address);
+
+    [LoggerMessage(6251, LogLevel.Warning, "The log's disk is full during a move of slots. The log gets reserved space, so that the move can end or be cancelled")]
+    public static partial void MoveReserveUsed(ILogger logger);
+
+    [LoggerMessage(6252, LogLevel.Warning, "The keys that a move has left behind cannot be deleted yet: {Reason}")]
+    public static partial void TrimWaits(ILogger logger, string reason);
+
+    [LoggerMessage(6300, LogLevel.Warning, "In this shard a function or a script with a shebang may use several slots, and fails when a move parts them. "
+        + "CONFIG SET script-slots strict gives it Redis's rule; script-slots loose keeps this one")]
+    public static partial void RuleIsUnset(ILogger logger);
+
+    [LoggerMessage(6301, LogLevel.Warning, "The script {Script} has used a second slot, or has the flag no-cluster. With script-slots strict it would fail")]
+    public static partial void ScriptBreaksRule(ILogger logger, string script);
+
+    [LoggerMessage(6350, LogLevel.Information, "This leader hands over to {Member}, to spread the leaders of the shards over the hosts")]
+    public static partial void LeaderHandingOver(ILogger logger, string member);
+
+    [LoggerMessage(6351, LogLevel.Warning, "{Member} has not taken over, so the leaders of the shards stay uneven: {Reason}")]
+    public static partial void LeaderHandOverFailed(ILogger logger, string member, string reason);
+
+    [LoggerMessage(6352, LogLevel.Warning, "The new leader does not know that a client has chosen it, and may hand over to spread the leaders of the shards")]
+    public static partial void LeaderChoiceLost(ILogger logger);
+
+    [LoggerMessage(6360, LogLevel.Information, "This cluster serves no keys until it has met the shards of --meet: {Obstacle}")]
+    public static partial void ShardNotMet(ILogger logger, string obstacle);
 }

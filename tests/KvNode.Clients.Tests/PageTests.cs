@@ -6,6 +6,22 @@ namespace KvNode.Clients.Tests;
 public sealed class PageTests
 {
     [Fact]
+    public void APersonSeesAllShardsAndTheirMoves()
+    {
+        Libraries.RequireInstalled();
+        using var directory = new TempDirectory("page");
+        var port = Ports.Free();
+        using NodeProcess source = Nodes.Start(directory.Sub("one"), "--cluster-mode", "--slot-move-rate", "5000"),
+            target = Nodes.Start(directory.Sub("two"), "--cluster-mode", "--http", $"127.0.0.1:{port}");
+        using RespClient from = source.Connect(), to = target.Connect();
+        Assert.All(Enumerable.Range(0, 100), i => Assert.Equal("+OK", from.Text("SET", $"key:{i}", new string('x', 20_000))));
+        Assert.Equal("+OK", to.Text("CLUSTER", "MEET", "127.0.0.1", $"{source.Port}"));
+        Assert.Equal("+OK", from.Text("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "9999", "NODE", to.Call("CLUSTER", "MYID").Text));
+        using var person = Libraries.Run(port, "node", "page-shards.js", $"{source.Process.Pid}");
+        Assert.True(person.WaitForExit(Nodes.Patience) == 0, person.ErrorText + person.OutputText);
+    }
+
+    [Fact]
     public void APersonFindsKeysAndChangesTheMembers()
     {
         Libraries.RequireInstalled();

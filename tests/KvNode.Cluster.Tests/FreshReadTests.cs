@@ -40,6 +40,41 @@ public sealed class FreshReadTests
         Assert.Equal("+OK", After("REPLICAOF NO ONE", "SET k 1"));
     }
 
+    /// <summary>A barrier holds for the commands that came before it, and for no later one of the connection.</summary>
+    [Fact]
+    public void ReadsOnSeveralLoopsSeeWhatWasAcknowledgedOrAllFail()
+    {
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--threads", "3", ClusterOptions.LeaderWaitFlag, "3000"] });
+        var leader = cluster.WaitForLeader();
+        var follower = cluster.SomeFollower(leader);
+        using var writer = Harness.Cluster.Connect(leader);
+        using RespClient first = Harness.Cluster.Connect(follower), second = Harness.Cluster.Connect(follower), third = Harness.Cluster.Connect(follower);
+        cluster.Links[leader.Index, follower.Index].DelayMilliseconds = DelayMilliseconds;
+        for (var i = 0; i < 3; i++)
+        {
+            Assert.Equal("+OK", Ask(writer, $"MSET a {i} b {i}"));
+            Array.ForEach([first, second, third], static reader => Send(reader, "GET a", "GET b"));
+            Assert.All([first, second, third], reader => Assert.Equal($"\"{i}\" \"{i}\"", $"{reader.Read()} {reader.Read()}"));
+        }
+
+        // The second time, the loop knows that this client mixes reads and writes.
+        for (var i = 1; i <= 2; i++)
+        {
+            Send(first, "EXISTS n", "INCR n", "GET n");
+            Assert.Equal($":{i - 1} :{i} \"{i}\"", $"{first.Read()} {first.Read()} {first.Read()}");
+        }
+
+        cluster.Links.Partition([follower.Index], cluster.Others(follower.Index));
+        Send(second, "GET a", "PING", "GET b");
+        Assert.Matches("^-CLUSTERDOWN.* [+]PONG -CLUSTERDOWN", $"{second.Read()} {second.Read()} {second.Read()}");
+
+        static void Send(RespClient client, params string[] commands)
+        {
+            Array.ForEach(commands, command => client.Send([.. command.Split(' ').Select(static word => (RespArgument)word)]));
+            client.Flush();
+        }
+    }
+
     [Fact]
     public void NoReportCountsAnExpiredKey()
     {

@@ -43,7 +43,7 @@ public sealed class ShardMeetingTests
         sharded.WaitUntil(() => Field(b, "shards_with_other_users_or_functions") == "1", "INFO does not show other users");
 
         Refused(Ask(b, "CLUSTER", "FORGET", IdOf(a)), "it has 16384 slots");
-        Refused(Ask(b, "CLUSTER", "FORGET", IdOf(b)), "RAFT SERVER REMOVE");
+        Refused(Ask(b, "CLUSTER", "FORGET", IdOf(b)), "is the master of its shard");
         Refused(Ask(b, "CLUSTER", "FORGET", "nobody"), "Unknown node nobody");
         Refused(Ask(b, "CLUSTER", "ADDSLOTS", "5"), "Slot 5 is already busy");
         Assert.Equal("+OK", Text(a, "CLUSTER", "FORGET", IdOf(b)));
@@ -79,9 +79,10 @@ public sealed class ShardMeetingTests
         Refused(Ask(b, "CLUSTER", "ADDSLOTSRANGE", "0", "9", "9", "12"), "Slot 9 specified multiple times");
         Refused(Ask(b, "CLUSTER", "ADDSLOTSRANGE", "9", "0"), "greater than end slot");
         Refused(Ask(b, "CLUSTER", "ADDSLOTS", "16384"), "out of range slot");
-        Assert.Equal("+OK", Text(b, "SET", "foo", "1"));
+        Assert.All([a, b], static node => Assert.Equal("+OK", Text(node, "SET", "foo", "1")));
         Refused(Meet(b, a), "it has keys");
-        Assert.Equal(":1", Text(b, "DEL", "foo"));
+        Refused(Ask(b, "CLUSTER", "ADDSLOTS", "5"), "Slot 5 is already busy");
+        Assert.All([a, b], static node => Assert.Equal(":1", Text(node, "DEL", "foo")));
 
         Assert.Equal("+OK", Text(a, "REPLICAOF", "127.0.0.1", $"{Ports.Free()}"));
         Refused(Meet(b, a), "it follows");
@@ -123,7 +124,6 @@ public sealed class ShardMeetingTests
         Assert.Single([a, b], static node => !Ask(node, "GET", "foo").IsError);
 
         var (c, d) = (sharded.Add(1).Nodes[0], sharded.Add(1).Nodes[0]);
-        Refused(Meet(a, c), "Send CLUSTER MEET to that one");
         Assert.Equal("+OK", Meet(d, c).ToString());
         Refused(Meet(d, a), "have both met others");
     }

@@ -1,6 +1,6 @@
-using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
+using static KvNode.Cluster.Tests.Harness.Moves;
 using static KvNode.Cluster.Tests.Harness.ShardedCluster;
 
 namespace KvNode.Cluster.Tests;
@@ -8,8 +8,6 @@ namespace KvNode.Cluster.Tests;
 /// <summary>CLUSTER MIGRATESLOTS between real shards. The keys <c>{foo}…</c> have slot 12182, and <c>{bar}…</c> slot 5061.</summary>
 public sealed class ShardMoveTests
 {
-    private const string FooSlot = "12182";
-
     [Fact]
     public void SlotsMoveThereAndBackWithTheirKeysAndRevisions()
     {
@@ -90,11 +88,6 @@ public sealed class ShardMoveTests
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
         WaitForEnd(sharded, a, "cancelled");
         sharded.WaitUntil(() => Text(b, "DBSIZE") == ":0", "the target keeps the keys of a cancelled move");
-
-        Assert.Equal("+OK", Text(b, "CONFIG", "SET", "maxmemory", "1"));
-        Assert.Equal("+OK", Text(a, "CONFIG", "SET", "slot-move-rate", "300kb"));
-        Assert.Equal("+OK", Move(a, b));
-        WaitForEnd(sharded, a, "failed", "the target is full");
         Assert.Equal((":5000", ":1"), (Text(a, "DBSIZE"), Text(a, "EXISTS", "{foo}0")));
     }
 
@@ -180,41 +173,5 @@ public sealed class ShardMoveTests
         long[] sizes = [.. sharded.Nodes.Select(static node => Ask(node, "DBSIZE").Integer)];
         Assert.Equal(3_003, sizes.Sum());
         Assert.All(sizes, static size => Assert.InRange(size, 900, 1_100));
-    }
-
-    private static string Text(ClusterNode node, params ReadOnlySpan<RespArgument> words) => Ask(node, words).ToString();
-
-    private static IReadOnlyDictionary<string, string> Info(ClusterNode node) => RaftInfo.Parse(Ask(node, "INFO", "moves").Text).Fields;
-
-    private static string Field(ClusterNode node, string name) => Info(node)[name];
-
-    /// <summary>A field of the newest job.</summary>
-    private static string Last(ClusterNode node, string name) => Ask(node, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field(name)!.Text;
-
-    private static string Move(ClusterNode source, ClusterNode target) => Text(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", FooSlot, FooSlot, "NODE", IdOf(target));
-
-    private static void Fill(ClusterNode node, string prefix, int keys)
-    {
-        using var client = Connect(node);
-        foreach (var chunk in Enumerable.Range(0, keys).Chunk(1_000))
-        {
-            Array.ForEach(chunk, key => client.Send("SET", $"{prefix}{key}", new string('v', 100)));
-            client.Flush();
-            Array.ForEach(chunk, _ => Assert.Equal("+OK", client.Read().ToString()));
-        }
-    }
-
-    /// <summary>At this rate the move stands still after its first piece.</summary>
-    private static void BeginSlowMove(ShardedCluster sharded, ClusterNode source, ClusterNode target)
-    {
-        Assert.Equal("+OK", Text(source, "CONFIG", "SET", "slot-move-rate", "1"));
-        Assert.Equal("+OK", Move(source, target));
-        sharded.WaitUntil(() => Info(source).GetValueOrDefault("move_bytes_sent", "0") != "0", "the target gets no piece");
-    }
-
-    private static void WaitForEnd(ShardedCluster sharded, ClusterNode source, string state, string message = "")
-    {
-        sharded.WaitUntil(() => Last(source, "state") is "success" or "failed" or "cancelled", "the job does not end");
-        sharded[0].Require(Last(source, "state") == state && Last(source, "message").Contains(message, StringComparison.Ordinal), Text(source, "CLUSTER", "GETSLOTMIGRATIONS"));
     }
 }

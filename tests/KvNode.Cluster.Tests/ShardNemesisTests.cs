@@ -92,6 +92,7 @@ public sealed class ShardNemesisTests : IDisposable
         for (var slot = 0; slot < Slots.Length; slot++)
         {
             _loads[slot].StopAndCheck(Owner(slot));
+            _loads[slot].RequirePlantedLossesAreFound(Owner(slot));
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
@@ -18,15 +19,25 @@ public sealed class ShardRestoreTests
         Move(sharded, a, b, 8000, 16383);
         Assert.Equal("+OK", Text(b, "SET", "foo", "new"));
 
-        // A trial beside the running shard changes nothing.
+        // A drill beside the running shard changes nothing, and sends no client to the real shards.
         var restored = Restore(sharded[0], backup);
-        WaitForLog(sharded, restored, $"still has a member at {a.Advertised}");
+        WaitForLog(sharded, restored, $"is on hold, because the original had a running member at {a.Advertised}");
+        _ = Assert.Single(LayoutAt(restored));
+        Assert.Contains($"still has a member at {a.Advertised}", Text(restored, "CLUSTER", "TAKEOVER"), StringComparison.Ordinal);
+        Assert.Contains("on hold", Text(restored, "CLUSTER", "FORGET", IdOf(b)), StringComparison.Ordinal);
         Assert.StartsWith("-CLUSTERDOWN", Text(restored, "GET", "foo"), StringComparison.Ordinal);
         Assert.StartsWith("-CLUSTERDOWN", Text(restored, "SET", "bar", "second owner"), StringComparison.Ordinal);
         Assert.Contains("cluster_state:fail", Ask(restored, "CLUSTER", "INFO").Text, StringComparison.Ordinal);
         Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
 
+        // It remembers the original while both are down.
+        restored.Kill9();
         a.Kill9();
+        restored.Start();
+        sharded.WaitUntil(() => restored.Process.ErrorText.Contains("is on hold", StringComparison.Ordinal), "the hold ends with a restart");
+        Assert.Contains("on hold", Meet(b, restored).Text, StringComparison.Ordinal);
+        Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
+        Assert.Equal("+OK", Text(restored, "CLUSTER", "TAKEOVER"));
         WaitUntilServed(sharded, restored, "bar");
         Assert.Equal(b, sharded.MovedTo(Ask(restored, "GET", "foo")));
         sharded.WaitUntilAgreed();
@@ -45,6 +56,149 @@ public sealed class ShardRestoreTests
         sharded.WaitUntil(() => LayoutAt(a).Length == 1, "the replaced cluster does not leave");
         Assert.StartsWith("-CLUSTERDOWN", Text(a, "GET", "{b}"), StringComparison.Ordinal);
         Assert.Equal("0-5060 5062-7999", SlotsAt(b, sharded[0]));
+    }
+
+    [Fact]
+    public void ADrillHearsOfItsOriginalFromAnyShardOrMemberAndCanBeDetached()
+    {
+        using var sharded = Start([1, 1, 1]);
+        var (a, b, c) = (sharded[0].Nodes[0], sharded[1].Nodes[0], sharded[2].Nodes[0]);
+        Assert.Equal("+OK", Text(a, "SET", "bar", "real"));
+        var backup = BackUp(a);
+
+        // Only the third shard reaches the original, and its answer comes last.
+        var told = Restore(sharded[0], backup, starts: false);
+        sharded.Links.Partition([a.Index], [b.Index, told.Index]);
+        sharded.Links[c.Index, told.Index].DelayMilliseconds = 50;
+        sharded.WaitUntil(() => Text(b, "CLUSTER", "FORGET", IdOf(a)).Contains("answers another shard", StringComparison.Ordinal), "FORGET asks no other shard");
+        told.Start();
+        WaitForLog(sharded, told, "is on hold");
+        sharded.Links.HealAll();
+
+        var alone = Restore(sharded[0], backup, starts: false);
+        sharded.Links.Partition([alone.Index], [b.Index, c.Index]);
+        alone.Start();
+        WaitForLog(sharded, alone, "is on hold");
+        Assert.Equal("+OK", Text(alone, "CLUSTER", "DETACH"));
+        Assert.Equal(("+OK", "real"), (Text(alone, "MSET", "foo", "staging", "{b}", "too"), Ask(alone, "GET", "bar").Text));
+        Assert.StartsWith("-ERR this cluster is no restored shard", Text(a, "CLUSTER", "DETACH"), StringComparison.Ordinal);
+        Assert.All([b, c], node => Assert.Equal((a, 3), (sharded.MovedTo(Ask(node, "GET", "bar")), LayoutAt(node).Length)));
+        Assert.True(Ask(a, "GET", "foo").IsNull);
+    }
+
+    [Fact]
+    public void AShardThatIsForgottenWhileItRestartsComesBackWithItsKeys()
+    {
+        using var sharded = Start([1, 2, 1]);
+        var (a, b, c) = (sharded[0].Nodes[0], sharded[1].WaitForLeader(), sharded[2].Nodes[0]);
+        Move(sharded, a, c, 12182, 12182);
+        Assert.Equal(("+OK", "+OK"), (Text(a, "SET", "bar", "kept"), Text(c, "SET", "foo", "other")));
+
+        // A member that has left its shard does not take the shard with it.
+        var member = sharded[1].SomeFollower(b);
+        var removed = IdOf(member);
+        sharded[1].Remove(member);
+        sharded[1].Drop(member);
+        Assert.All([a, c, a], node => Assert.Equal("+OK", Text(node, "CLUSTER", "FORGET", removed)));
+        sharded.WaitUntil(() => LayoutAt(a).Length == 3, "the shard has not stayed without its member");
+
+        var lost = IdOf(a);
+        Assert.Equal(0, a.Terminate());
+        Assert.Equal("+OK", Text(b, "CLUSTER", "FORGET", lost));
+        sharded.WaitUntil(() => LayoutAt(c).Length == 2, "the third shard does not forget");
+        a.Start();
+        sharded.WaitUntil(() => sharded.AskFollowing(c, "GET", "bar") is { IsError: false, Text: "kept" }, "the shard does not come back");
+        sharded.WaitUntilAgreed();
+        Assert.Equal(("0-12181 12183-16383", "other"), (SlotsAt(b, sharded[0]), sharded.AskFollowing(a, "GET", "foo").Text));
+        Move(sharded, a, b, 5061, 5061);
+        Assert.Equal("kept", Ask(b, "GET", "bar").Text);
+    }
+
+    [Fact]
+    public void AReplacedShardThatStartsAgainAcknowledgesNoWrite() => BusyMachine.Retry(static () =>
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        var backup = BackUp(a);
+        a.Kill9();
+        WaitUntilServed(sharded, Restore(sharded[0], backup), "bar");
+
+        // Its leader hears the news late.
+        sharded.Links[a.Index, b.Index].DelayMilliseconds = 50;
+        a.Start();
+        BusyMachine.Require(Ask(a, "SET", "bar", "lost").IsError, "the old node has taken a write");
+    });
+
+    [Fact]
+    public void OneRestoreBringsBackAllShardsOfAnArchive()
+    {
+        using var directory = new TempDirectory("all-shards");
+        var archive = directory.Sub("archive");
+        using var sharded = Start([1, 1], Options with { Arguments = [.. Options.Arguments, "--backup-to", archive] });
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Assert.Equal(("+OK", "+OK"), (Text(a, "SET", "foo", "moved"), Text(a, "SET", "bar", "stayed")));
+        Move(sharded, a, b, 8000, 16383);
+        var names = Array.ConvertAll([a, b], static node => $"shard-{Ask(node, "CLUSTER", "MYSHARDID").Text[..16]}");
+        sharded.WaitUntil(() => Directory.GetFiles(archive, "*.bin", SearchOption.AllDirectories).Length == 2, "a full backup is missing");
+
+        // The drill has the flags of the real shard.
+        var drill = Restore(sharded[0], BackUp(a));
+        WaitForLog(sharded, drill, "begins its history when it serves");
+        drill.Kill9();
+        Assert.Equal(2, Directory.GetDirectories(archive).Length);
+        var movedMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        sharded.WaitUntil(() => Array.TrueForAll([a, b], node => ArchivedUntil(node) > movedMs), "the archive does not catch up");
+        Array.ForEach([a, b], static node => node.Kill9());
+
+        Assert.Contains("with slots 8000-16383", Tool.RunOk(Repository.NodeBinary, ["check", archive]).Text, StringComparison.Ordinal);
+        _ = Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--all-shards", "--data", directory.Sub("new")]);
+        (a, b) = (sharded[0].Add(), sharded[1].Add());
+        foreach (var (node, name) in names.Zip([a, b], static (name, node) => (node, name)))
+        {
+            Directory.Delete(node.Data);
+            Directory.Move(Path.Combine(directory.Sub("new"), name), node.Data);
+            node.Start();
+        }
+
+        sharded.WaitUntil(() => !Meet(b, a).IsError, "the restored shards do not meet");
+        WaitUntilServed(sharded, a, "bar");
+        WaitUntilServed(sharded, b, "foo");
+        Assert.Equal(("stayed", "moved"), (sharded.AskFollowing(b, "GET", "bar").Text, sharded.AskFollowing(a, "GET", "foo").Text));
+
+        static long ArchivedUntil(ClusterNode node) =>
+            DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)Math.Min(int.MaxValue, (ulong)long.Parse(
+                RaftInfo.Parse(Ask(node, "INFO", "persistence").Text).Fields["archive_age_ms"], CultureInfo.InvariantCulture));
+    }
+
+    [Fact]
+    public void ACopyThatWasRestoredBesideItsRunningOriginalWaitsForTheOperator()
+    {
+        using var directory = new TempDirectory("drill");
+        var archive = directory.Sub("archive");
+        using var sharded = Start([1, 1], Options with { Arguments = [.. Options.Arguments, "--backup-to", archive] });
+        var (a, b, copy) = (sharded[0].Nodes[0], sharded[1].Nodes[0], sharded[0].Add());
+        var shard = Ask(a, "CLUSTER", "MYSHARDID").Text;
+        sharded.WaitUntil(
+            () => Directory.GetFiles(archive, "*.bin", SearchOption.AllDirectories).Length == 2 && Directory.GetFiles(archive, "shard", SearchOption.AllDirectories).Length == 2,
+            "the archive does not have both shards");
+
+        // A busy machine may delay an upload beyond the tool's patience.
+        sharded.WaitUntil(() =>
+        {
+            Directory.Delete(copy.Data, recursive: true);
+            return Tool.RunOk(Repository.NodeBinary, ["restore", archive, "--history", shard, "--data", copy.Data, ClusterOptions.AdvertiseFlag, copy.Advertised])
+                .Text.Contains("begins on hold", StringComparison.Ordinal);
+        }, "the tool does not hear of the original");
+        a.Kill9();
+        copy.Start();
+        WaitForLog(sharded, copy, $"is on hold, because the original had a running member at {a.Advertised}");
+        Assert.Equal(a, sharded.MovedTo(Ask(b, "GET", "bar")));
+        sharded.WaitUntil(() => View().Contains("on hold until it gets CLUSTER TAKEOVER or CLUSTER DETACH", StringComparison.Ordinal), "the view does not show the hold");
+        Assert.Equal("+OK", Text(copy, "CLUSTER", "TAKEOVER"));
+        WaitUntilServed(sharded, copy, "bar");
+        Assert.DoesNotMatch("on hold|is suspended", View());
+
+        string View() => Tool.Run(Repository.NodeBinary, ["shards", copy.Advertised]).Text;
     }
 
     [Fact]
@@ -123,11 +277,15 @@ public sealed class ShardRestoreTests
     }
 
     /// <summary>Starts a node with a new address.</summary>
-    private static ClusterNode Restore(Harness.Cluster shard, byte[] backup)
+    private static ClusterNode Restore(Harness.Cluster shard, byte[] backup, bool starts = true)
     {
         var node = shard.Add();
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", "-", "--data", node.Data, ClusterOptions.AdvertiseFlag, node.Advertised], backup);
-        node.Start();
+        if (starts)
+        {
+            node.Start();
+        }
+
         return node;
     }
 

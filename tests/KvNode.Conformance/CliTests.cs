@@ -25,6 +25,7 @@ public sealed class CliTests : IDisposable
         Assert.Equal("7\n", Ok("RPUSH", "l", "--help", "-1", "--addr=x", "", "--config", "a:\u00e4 b", "cli"));
         string[][] commands = [["LRANGE", "l", "0", "-1"], ["GET", "none"], ["KEYS", "none"], ["EVAL", "return {1, {'a', {}, false}, 'b'}", "0"]];
         Assert.All(commands, command => Assert.Equal(Tool.RunOk("redis-cli", ["-p", $"{_port}", .. command]).Text, Ok(command)));
+        Assert.Equal("7\n", Ok("-h", "127.0.0.1", "-p", $"{_port}", "LLEN", "l"));
         Assert.Equal("--help\n-1\n--addr=x\n\n--config\na:\u00e4 b\ncli\n", Ok("LRANGE", "l", "0", "-1"));
         var binary = Tool.RunOk("sh", ["-c", """exec "$0" cli "$1" ECHO "$(printf '\377\376a')" """, Repository.NodeBinary, $"127.0.0.1:{_port}"]);
         Assert.Equal([0xFF, 0xFE, (byte)'a', (byte)'\n'], binary.Output);

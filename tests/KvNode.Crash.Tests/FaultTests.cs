@@ -23,7 +23,7 @@ public sealed class FaultTests : IDisposable
     {
         Seeds.Run($"{nameof(FailedSyncOfTheLogStopsAnswersAndEndsTheProcessWithItsOwnCode)}({error}, {durability})", random =>
         {
-            // A node that is its whole cluster writes its log on the raft thread.
+            // A node that is its whole cluster, and has several loops, writes its log on the raft thread.
             var (load, faults) = FailSync(durability == "high" ? "raft" : "wal", error, durability, random);
             var failedAt = faults.Failures[0].At;
             if (durability == "high")
@@ -88,14 +88,17 @@ public sealed class FaultTests : IDisposable
         });
     }
 
-    [Fact]
-    public void FullDiskRefusesWritesServesReadsAndHealsByItself()
+    /// <param name="threads">A single loop writes the log itself.</param>
+    [Theory]
+    [InlineData("1")]
+    [InlineData("3")]
+    public void FullDiskRefusesWritesServesReadsAndHealsByItself(string threads)
     {
-        Seeds.Run(nameof(FullDiskRefusesWritesServesReadsAndHealsByItself), random =>
+        Seeds.Run($"{nameof(FullDiskRefusesWritesServesReadsAndHealsByItself)}({threads})", random =>
         {
             var faults = new FaultControl(_directory, Data);
             var load = new WriteLoad(6, random) { RefusalPrefix = Refusal };
-            using var node = new NodeSlot(Start(faults));
+            using var node = new NodeSlot(Start(faults, "--threads", threads));
             load.Start(node.Current.Port);
             for (var round = 0; round < 3; round++)
             {
@@ -105,7 +108,11 @@ public sealed class FaultTests : IDisposable
                 Waiting.Until(
                     () => load.Refusals > refused + 20 || node.Current.Process.HasExited || load.Violation is not null,
                     "a full disk is not noticed");
-                Assert.False(node.Current.Process.HasExited, node.Current.ErrorText);
+                if (node.Current.Process.HasExited)
+                {
+                    Assert.Fail($"exit code {node.Current.WaitForExit()}: {node.Current.ErrorText}");
+                }
+
                 using var reader = node.Current.Connect();
                 Assert.True(reader.Call("DBSIZE").Integer >= 0);
                 Assert.False(reader.Call("KEYS", "*").IsError);
@@ -119,6 +126,35 @@ public sealed class FaultTests : IDisposable
             node.Replace(NodeProcess.Start(Plain()));
             Assert.True(load.Verify(node.Current.Port) > 0);
         });
+    }
+
+    /// <summary>Another thread takes the loop over.</summary>
+    [Fact]
+    public void ASyncThatHangsOnTheOnlyLoopKeepsNoOtherClientWaiting()
+    {
+        var faults = new FaultControl(_directory, Path.Combine(Data, "wal"), thread: "sockets");
+        using var node = Start(faults, "--threads", "1", "--durability", "high");
+        using var writer = node.Connect(TimeSpan.FromSeconds(2));
+        using var reader = node.Connect();
+        faults.Set("fsync=delay:1000000");
+
+        // On a slow disk the loop never writes, and no write hangs.
+        _ = Record.Exception(() => Enumerable.Range(0, 500).Count(i => writer.Call("SET", "k", $"{i}").IsError));
+        Assert.False(reader.Call("GET", "k").IsError);
+    }
+
+    /// <summary>A new node stores that it is a member a moment after its start, on a thread of the pool.</summary>
+    [Fact]
+    public void AFullDiskOnlyDelaysAChangeOfTheIdentity()
+    {
+        var faults = new FaultControl(_directory, Path.Combine(Data, "identity"), thread: ".NET TP Worker");
+        faults.Set("write=ENOSPC");
+        using var node = Start(faults);
+        _ = node.Process.LogWith("cannot store a change of its membership yet");
+        using var client = node.Connect();
+        Assert.False(client.Call("SET", "k", "v").IsError);
+        faults.Set("");
+        _ = node.Process.LogWith("is a voter of cluster");
     }
 
     [Theory]
@@ -199,7 +235,7 @@ public sealed class FaultTests : IDisposable
     {
         var faults = new FaultControl(_directory, Data, thread);
         var load = new WriteLoad(6, random);
-        using var node = Start(faults, "--durability", durability);
+        using var node = Start(faults, "--durability", durability, "--threads", "3");
         load.Start(node.Port);
         Waiting.ForAnswers(load, 1500, node);
         faults.Set($"fsync={error}");

@@ -10,6 +10,7 @@ public sealed class KillTests : IDisposable
     private const int RoundsMin = 3;
 
     private readonly TempDirectory _directory = new("kill");
+    private int _starts;
 
     private string Data => _directory.Sub("data");
 
@@ -118,5 +119,5 @@ public sealed class KillTests : IDisposable
 
     /// <summary>Small segments and a small buffer, so that flushing and recycling are under way at each kill.</summary>
     private NodeProcess StartSmall(string durability) =>
-        NodeProcess.Start(Data, "--durability", durability, "--wal-segment-size", "1mb", "--write-buffer", "1mb");
+        NodeProcess.Start(Data, "--durability", durability, "--wal-segment-size", "1mb", "--write-buffer", "1mb", "--threads", _starts++ % 2 == 0 ? "1" : "3");
 }

@@ -207,6 +207,8 @@ public sealed class PowerLossTests : IDisposable
 
     private static NodeOptions Options(string data, string durability) => new()
     {
+        // A single loop syncs the log itself.
+        Threads = durability == "high" ? 1 : 3,
         DataDirectory = data,
         Arguments = ["--durability", durability, "--wal-segment-size", "1mb", "--write-buffer", "1mb"],
     };

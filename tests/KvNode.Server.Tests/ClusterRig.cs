@@ -150,9 +150,10 @@ internal sealed class RigNode : IAsyncDisposable
         var proposer = new Proposer(Engine, new FailureReplies(CommandTable.Default, moved: false));
         var sink = new Sink();
         var (raw, _) = Wire.Encode(Wire.Bytes("SET"), Wire.Bytes(key), Wire.Bytes(value));
-        proposer.BeginTurn();
-        proposer.AddWrite(sink, raw);
-        proposer.EndTurn();
+        var lane = proposer.Lane();
+        lane.BeginTurn();
+        lane.AddWrite(sink, raw);
+        lane.EndTurn();
         return await sink.Reply.WaitAsync(Patience);
     }
 

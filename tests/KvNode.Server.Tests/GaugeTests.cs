@@ -18,13 +18,13 @@ public sealed class GaugeTests
         for (var look = 0; look < 500; look++)
         {
             var microseconds = 1L << random.Next(0, 7);
-            for (var count = random.Next(1, 200); count > 0; count--, stats.Calls++)
+            for (var count = random.Next(1, 200); count > 0; count--, stats.Calls.Add())
             {
                 _ = stats.IsTimed ? stats.AddTime(microseconds * Stopwatch.Frequency / 1_000_000) : default;
             }
 
             var buckets = stats.Cumulate(out var calls);
-            Assert.Equal((stats.Calls, stats.Calls), (calls, buckets[^1].Calls));
+            Assert.Equal((stats.Calls.Value, stats.Calls.Value), (calls, buckets[^1].Calls));
             for (var power = 0; power < before.Length; power++)
             {
                 var within = buckets.FindLast(bucket => bucket.Microseconds <= 1L << power).Calls;
@@ -37,10 +37,11 @@ public sealed class GaugeTests
     [Fact]
     public void NewCallsGetTheTimesOfTheTimedOnesAmongThem()
     {
-        var stats = new CommandStats { Calls = 1000 };
+        var stats = new CommandStats();
+        _ = stats.Calls.Add(1000);
         _ = stats.AddTime(Stopwatch.Frequency / 10_000);
         Assert.Equal([(128, 1000)], stats.Cumulate(out _));
-        stats.Calls += 10;
+        _ = stats.Calls.Add(10);
         _ = stats.AddTime(Stopwatch.Frequency / 10);
         Assert.Equal([(128, 1000), (131_072, 1010)], stats.Cumulate(out _));
         stats.Clear();

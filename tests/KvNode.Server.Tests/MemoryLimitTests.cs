@@ -86,6 +86,17 @@ public sealed class MemoryLimitTests
     public void AWrongLimitIsRefused(string memory) =>
         Assert.Contains($"'{memory}' is not a size of 160mb or more", Assert.IsType<Invocation.Refuse>(Parse("--memory", memory)).Reason, StringComparison.Ordinal);
 
+    [Fact]
+    public void AShareIsThatPartOfTheSystemsLimit()
+    {
+        Assert.Equal(new MemoryLimit(MemoryLimit.Read().Bytes * 3 / 4, MemoryLimit.OfFlag), Options("--memory", "75%").Memory.Limit);
+        var machine = new MemoryLimit(1L << 30, MemoryLimit.OfMachine);
+        Assert.Null(machine.TryShare("37.5%", out var share));
+        Assert.Equal(384L << 20, share!.Bytes);
+        Assert.Equal("'12.5%' of 1024mb is 128mb, and a node needs 160mb or more", machine.TryShare("12.5%", out _));
+        Assert.All(["101%", "-30%", "%", "a%"], text => Assert.Contains("is not a share", Assert.IsType<Invocation.Refuse>(Parse("--memory", text)).Reason, StringComparison.Ordinal));
+    }
+
     private static Invocation Parse(params string[] arguments) => new CommandLine(static _ => null).Parse(arguments);
 
     private static Hosting.NodeOptions Options(params string[] arguments) => Assert.IsType<Invocation.RunNode>(Parse(arguments)).Options;

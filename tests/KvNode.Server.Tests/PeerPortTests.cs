@@ -242,6 +242,25 @@ public sealed class PeerPortTests : IAsyncDisposable
         Assert.Empty(_peers.Remotes);
     }
 
+    /// <summary>The end of its input arrives while the node is still in the handshake.</summary>
+    [Fact]
+    public async Task AClientThatEndsItsInputRightAfterTheHandshakeIsAnswered()
+    {
+        await ListenAsync(tls: true);
+        for (var i = 0; i < 30; i++)
+        {
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+            await socket.ConnectAsync(IPAddress.Loopback, Port);
+            await using var secure = new SslStream(new NetworkStream(socket));
+            await secure.AuthenticateAsClientAsync(_tls!.ClientOptions("127.0.0.1"));
+            await secure.WriteAsync("PING\r\n"u8.ToArray());
+            socket.Shutdown(SocketShutdown.Send);
+            var reply = new byte[7];
+            await secure.ReadExactlyAsync(reply).AsTask().WaitAsync(Patience);
+            Assert.Equal("+PONG\r\n"u8.ToArray(), reply);
+        }
+    }
+
     [Fact]
     public async Task DefectThatAPeerMeetsAgainAndAgainIsLoggedOnceInAWhile()
     {

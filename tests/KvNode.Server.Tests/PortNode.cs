@@ -73,7 +73,7 @@ internal sealed class PortNode : IAsyncDisposable
             },
             _stats,
             new RespLimits(),
-            new SessionSettings(64 << 20, ReadLevel.Linearizable, clientsMax, TimeSpan.FromSeconds(300)),
+            new SessionSettings(64 << 20, ReadLevel.Linearizable, clientsMax, TimeSpan.FromSeconds(300)) { Loops = 3 },
             new ChunkedReplies(_store, 1 << 20, _stats, log, TimeProvider.System));
     }
 

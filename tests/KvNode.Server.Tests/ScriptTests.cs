@@ -296,7 +296,7 @@ public sealed class ScriptTests
 
         using (var view = keyspace.Store.OpenView())
         {
-            var found = Enumerable.Range(0, scripts + 1).Select(i => ScriptStore.TryFind(view, NameOf(i), out _)).ToArray();
+            var found = Enumerable.Range(0, scripts + 1).Select(i => IsStored(view, NameOf(i))).ToArray();
             Assert.True(found[0]);
             var kept = Array.IndexOf(found, true, 1);
             Assert.InRange(kept, 3, 6);
@@ -313,8 +313,8 @@ public sealed class ScriptTests
 
         keyspace.Write(ScriptStore.Clear);
         using var empty = keyspace.Store.OpenView();
-        Assert.False(ScriptStore.TryFind(empty, loaded, out _));
-        Assert.False(ScriptStore.TryFind(empty, NameOf(scripts), out _));
+        Assert.False(IsStored(empty, loaded));
+        Assert.False(IsStored(empty, NameOf(scripts)));
     }
 
     /// <summary>All nodes make the reply in RESP3: its bytes count, and must not depend on the client.</summary>
@@ -332,6 +332,8 @@ public sealed class ScriptTests
         ReplyConversion.WriteAsResp2(writer, Wire.Bytes(three));
         Assert.Equal(two, Wire.Text(writer.Written));
     }
+
+    private static bool IsStored(KeyspaceView view, byte[] name) => ScriptStore.TryFind(view, ScriptName.Parse(Wire.Bytes(Convert.ToHexString(name)))!, out _);
 
     private static byte[] NameOf(int number) => Convert.FromHexString(Script.NameOf([(byte)number]));
 }

@@ -8,7 +8,7 @@ public sealed class BufferMemoryTests
     public void TheListOfExpiringKeysCountsTowardsTheSizeOfTheBuffer()
     {
         const int Keys = 1000;
-        var buffer = new WriteBuffer { Expiring = new SortedSet<byte[]>(KeyComparer.Instance) };
+        var buffer = new WriteBuffer { Expiring = new ExpiringKeys() };
         var (due, before) = (new DueKeys(), buffer.Bytes);
         for (var i = 0; i < 2 * Keys; i++)
         {
@@ -16,6 +16,6 @@ public sealed class BufferMemoryTests
         }
 
         Assert.InRange(buffer.Bytes - before, Keys * 170, Keys * 200);
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 }

@@ -80,6 +80,62 @@ public sealed class KeyCounterTests : IDisposable
         }
     }
 
+    /// <summary>The buffer has keys before, between and behind those of the disk, and replaces or deletes some of these.</summary>
+    [Fact]
+    public void ManyChangesAreCountedByOneWalkOverTheDisk()
+    {
+        const int Keys = 6000;
+        using var store = Open();
+        using (var batch = new TestBatch(store, 1))
+        {
+            for (var i = 1000; i < Keys - 1000; i += 2)
+            {
+                batch.View.SetString(Name(i), "v"u8, expireAtMs: i % 4 * 1000);
+            }
+        }
+
+        store.Checkpoint();
+        using (var batch = new TestBatch(store, 2))
+        {
+            for (var i = 0; i < Keys; i += 3)
+            {
+                batch.View.SetString(Name(i), "v"u8);
+                _ = i % 5 == 0 && batch.View.Remove(Name(i));
+            }
+        }
+
+        var live = Enumerable.Range(0, Keys).Where(static i => i % 3 == 0 ? i % 5 != 0 : i % 2 == 0 && i is >= 1000 and < Keys - 1000).ToArray();
+        using var view = store.OpenView();
+        Assert.Equal(new KeyCounts(live.Length, live.Count(static i => i % 3 != 0 && i % 4 != 0)), view.Counts);
+
+        // Some keys are chains on disk.
+        static byte[] Name(int number) => Encoding.ASCII.GetBytes($"{number:d4}".PadRight(number % 7 * 100, '.'));
+    }
+
+    [Fact]
+    public void DeletedExpiredAndSystemKeysLeaveAStoreWithoutKeys()
+    {
+        using var store = Open();
+        using (var batch = new TestBatch(store, 1))
+        {
+            _ = batch.View.SetPinned("v"u8);
+            batch.View.Database = StoreLimits.Databases - 1;
+            batch.View.SetString("deleted"u8, "v"u8);
+            batch.View.SetString("expiring"u8, "v"u8, expireAtMs: 5);
+        }
+
+        store.Checkpoint();
+        using (var batch = new TestBatch(store, 2))
+        {
+            batch.View.Database = StoreLimits.Databases - 1;
+            _ = batch.View.Remove("deleted"u8);
+        }
+
+        Assert.True(store.HasKeys());
+        new TestBatch(store, 3, clockMs: 5).Dispose();
+        Assert.False(store.HasKeys());
+    }
+
     [Fact]
     public void EachViewCountsWhatItsWalkFinds() => Seeds.Run(nameof(EachViewCountsWhatItsWalkFinds), random =>
     {

@@ -22,6 +22,9 @@ public sealed record NodeOptions
     /// <summary>A command the node is run by, such as <c>sh -c 'ulimit -n 64; exec "$@"' sh</c>; it must exec.</summary>
     public string[] Launcher { get; init; } = [];
 
+    /// <summary>Its socket loops, on any machine. <c>KVNODE_THREADS</c> goes before it, in <see cref="Environment"/> or for a whole run.</summary>
+    public int Threads { get; init; } = 3;
+
     /// <summary>How long it may take until it answers.</summary>
     public TimeSpan StartTimeout { get; init; } = TimeSpan.FromSeconds(60);
 
@@ -86,7 +89,11 @@ public sealed class NodeProcess : IDisposable
             .. options.Launcher, options.Program, "--addr", $"{new IPEndPoint(options.Address, port)}", "--data", options.DataDirectory,
             .. open, .. options.Arguments,
         ];
-        var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = options.Environment };
+
+        // Not the flag, which earlier releases refuse.
+        var environment = new Dictionary<string, string>(options.Environment, StringComparer.Ordinal);
+        _ = environment.TryAdd("KVNODE_THREADS", Environment.GetEnvironmentVariable("KVNODE_THREADS") ?? $"{options.Threads}");
+        var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment };
         return new NodeProcess(new ChildProcess(start), options, port);
     }
 

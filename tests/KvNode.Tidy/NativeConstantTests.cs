@@ -19,14 +19,14 @@ public sealed partial class NativeConstantTests
     private static readonly string[] Headers =
     [
         "errno.h", "fcntl.h", "malloc.h", "signal.h", "stddef.h", "time.h", "linux/futex.h", "netinet/in.h", "netinet/tcp.h", "sys/epoll.h", "sys/file.h", "sys/mman.h",
-        "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h", LmdbHeader,
+        "sys/eventfd.h", "sys/socket.h", "sys/stat.h", "sys/syscall.h", "poll.h", "unistd.h", LmdbHeader,
     ];
 
     /// <summary>Numbers that are KvNode's own choice, in files that speak with C code. A number of the system belongs in <see cref="Table"/>.</summary>
     private static readonly string[] OwnNumbers =
     [
         "EventsMax", "HugePageBytes", "NanosecondsPerMillisecond", "ProcessIdBytesMax", "UnacknowledgedMilliseconds", "KeepAliveSeconds",
-        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin",
+        "KeepAliveProbes", "CopyBytes", "MessageMillisecondsMax", "TableAt", "RecordBytes", "HeadRecords", "FreeBytesMin", "WakeKey",
     ];
 
     /// <summary>LMDB's structures, and their fields in the order of ours.</summary>

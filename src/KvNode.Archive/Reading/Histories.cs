@@ -17,7 +17,7 @@ internal static class Histories
     /// Finds the history that a person means. Without a name, all histories must descend from one cluster. The choice is the last one that began
     /// before the moment, unless another one was still running then.
     /// </summary>
-    /// <param name="name">The value of <c>--history</c>: a history's name, or a beginning of it that fits no other.</param>
+    /// <param name="name">The value of <c>--history</c>: a history's name, or a beginning of it that fits no other. A shard's id names all its histories.</param>
     /// <param name="timeMs">The moment that is wanted; null: the end, or an index.</param>
     /// <exception cref="FileNotFoundException">The location has no history.</exception>
     /// <exception cref="HistoryChoiceException">The person must choose. The message lists the histories.</exception>
@@ -33,8 +33,10 @@ internal static class Histories
         var candidates = all.FindAll(history => named.Contains(history.Id));
         var chosen = candidates.FindLast(history => history.BegunMs <= (timeMs ?? long.MaxValue)) ?? candidates[0];
         var isClear = AreRelated(candidates) && chosen.Ranges.Count > 0
-            && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs);
+            && candidates.TakeWhile(history => history != chosen).All(earlier => earlier.ActiveUntilMs <= chosen.BegunMs && !IsDetachedFrom(earlier));
         return isClear ? chosen : throw new HistoryChoiceException($"{store.Location} has several histories", all);
+
+        bool IsDetachedFrom(History earlier) => earlier.Shard is { HasLeft: false } shard && chosen.Shard?.Ids.Contains(shard.Id) != true;
     }
 
     /// <param name="name">As for <see cref="Choose"/>, but it may fit several. Null: all.</param>
@@ -45,10 +47,11 @@ internal static class Histories
         var ids = In(store);
         if (ids.Count == 0)
         {
-            throw new FileNotFoundException($"{store.Location} has no archive{HintForHistory(store)}");
+            throw new FileNotFoundException($"{store.Location} has no archive{HintForHistory(store)}{HintForShardFiles(store)}");
         }
 
         var named = ids.FindAll(id => $"{id}" == name) is [_] exact ? exact : ids.FindAll(id => $"{id}".StartsWith(name ?? "", StringComparison.Ordinal));
+        named = named.Count > 0 ? named : ids.FindAll(id => ShardNote.TryRead(store, id)?.Ids.Any(shard => IsIdOf(shard, name!)) == true);
         return named.Count > 0 ? named : throw new HistoryChoiceException($"{store.Location} has no history '{name}'", LoadAll(store));
     }
 
@@ -76,7 +79,16 @@ internal static class Histories
         $"{history.Id}  begun {Moment.Text(history.BegunMs)}"
         + (history.Label is { } label ? $" by {label.Members}" : "")
         + (history.Label is { Parent: not 0 and var parent } ? $", from cluster {parent:x16}" : "")
+        + (history.Shard is { } shard ? $", {shard.Text}" : "")
         + $": {history.Coverage}";
+
+    private static string HintForShardFiles(IObjectStore store) =>
+        store.List("").Exists(static item => item.Name.StartsWith("shard-", StringComparison.Ordinal) && item.Name.EndsWith(".bin", StringComparison.Ordinal))
+            ? $", but the files of 'kvnode backup --all-shards'. Restore each by itself: kvnode restore {store.Location.TrimEnd('/')}/shard-ID.bin --data DIR"
+            : "";
+
+    /// <summary>CLUSTER MYSHARDID adds zeros to the 16 digits.</summary>
+    private static bool IsIdOf(ulong shard, string name) => name.PadRight(40, '0') == $"{shard:x16}".PadRight(40, '0');
 
     /// <param name="histories">Oldest first.</param>
     private static bool AreRelated(List<History> histories)
@@ -99,5 +111,5 @@ internal static class Histories
 }
 
 /// <summary>A location has several histories, and only a person can tell which one is meant.</summary>
-internal sealed class HistoryChoiceException(string problem, List<History> histories)
-    : Exception($"{problem}. Choose one with --history:{string.Concat(histories.Select(static history => $"\n  {Histories.Describe(history)}"))}");
+internal sealed class HistoryChoiceException(string problem, List<History> histories, string remedy = "Choose one with --history")
+    : Exception($"{problem}. {remedy}:{string.Concat(histories.Select(static history => $"\n  {Histories.Describe(history)}"))}");

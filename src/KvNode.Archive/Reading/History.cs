@@ -34,6 +34,9 @@ internal sealed class History
     /// <inheritdoc cref="Label"/>
     public LogEnd? End { get; }
 
+    /// <summary>Null: the cluster was never a shard, or release 1.1.0 has written the history.</summary>
+    public ShardNote? Shard { get; private init; }
+
     /// <summary>By index.</summary>
     public List<FullBackup> Backups { get; }
 
@@ -63,7 +66,7 @@ internal sealed class History
     public static History Load(IObjectStore store, HistoryId id, Action<string>? damaged = null)
     {
         // The end comes before the listing: an archiver that is at work must not make a gap appear.
-        return new History(store, id, Read(HistoryLabel.TryRead), Read(LogEnd.TryRead));
+        return new History(store, id, Read(HistoryLabel.TryRead), Read(LogEnd.TryRead)) { Shard = ShardNote.TryRead(store, id, damaged) };
 
         T? Read<T>(Func<IObjectStore, HistoryId, T?> read)
             where T : class

@@ -20,10 +20,14 @@ internal static class Predecessor
             .Where(other => !others.Exists(next => next.Label?.Parent == other.Id.Cluster || (next.Id.Cluster == other.Id.Cluster && next.Id.Branch > other.Id.Branch)))
             .Where(other => isAlone || other.Label?.Members.Split(' ').Intersect(own.Members.Split(' '), StringComparer.Ordinal).Any() == true)
             .OrderByDescending(static other => other.UntilMs)
-            .FirstOrDefault(other => HasWrites(store, other.Id));
+            .FirstOrDefault(other => HasWrites(store, other.Id) && ShardNote.TryRead(store, other.Id) is not { Slots: "" });
+
+        // A replica has left a history of its own before it joined its shard.
+        var isDoubtful = found is not null && ShardNote.TryRead(store, found.Id) is null && others.Exists(other => ShardNote.TryRead(store, other.Id) is { HasLeft: false });
         return found is null ? null
             : $"this cluster began at {Moment.Text(own.BegunMs)} without the data of history {found.Id} in {store.Location}, which reaches to {Moment.Text(found.UntilMs)}. "
-            + $"If a node has lost its disk, stop it and run kvnode restore with --history {found.Id}. If not, move that folder away";
+            + (isDoubtful ? "If a whole shard has lost its disks, restore the history that kvnode check lists with its slots"
+                : $"If a node has lost its disk, stop it and run kvnode restore with --history {found.Id}. If not, move that folder away");
     }
 
     private static Other Look(KeyedStore store, HistoryId id)

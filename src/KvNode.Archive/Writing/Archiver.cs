@@ -28,6 +28,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private readonly Signal _backupWake = new();
     private readonly Signal _checkWake = new();
     private Parts? _parts;
+    private FoundingWatch? _founding;
     private Task _uploading = Task.CompletedTask;
     private Task _keeping = Task.CompletedTask;
     private Task _checking = Task.CompletedTask;
@@ -57,6 +58,12 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <inheritdoc cref="IArchiveSource.VerifyState"/>
     /// <remarks>This project knows no keys, so by itself it only reads the bytes.</remarks>
     public Action<Stream, string> VerifyState { get; init; } = static (state, _) => state.CopyTo(Stream.Null);
+
+    /// <inheritdoc cref="IArchiveSource.Shard"/>
+    public Func<(ShardNote Note, bool IsSuspended)> Shard { get; init; } = static () => (ShardNote.OfWholeCluster, false);
+
+    /// <summary>The <c>--join</c> list of a node with <c>--cluster-mode</c>; null for any other node.</summary>
+    public string[]? ShardJoinList { get; init; }
 
     /// <summary>A problem that no upload shows.</summary>
     private string? Concern => Volatile.Read(ref _leadsSince) == 0 ? _parts?.Checks.Target.Problem
@@ -93,7 +100,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <param name="engine">Has started.</param>
     public void Start(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory)
     {
-        var source = new EngineSource(engine, machine, dataDirectory, VerifyState);
+        var source = new EngineSource(engine, machine, dataDirectory, VerifyState, Shard);
 
         // The uploader goes on from the last segment in clear when the cluster gets its first key.
         var lenient = new KeyedStore(_target, options.Keys) { AllowsUnencrypted = true };
@@ -114,16 +121,23 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     }
 
     /// <summary>Empty nodes beside an archive may be a cluster that has lost all its disks. They must not serve an empty database in its place.</summary>
-    /// <returns>Null: the location has no history.</returns>
+    /// <returns>Null: they may begin a cluster.</returns>
     public async Task<string?> ObjectToNewClusterAsync()
     {
-        List<HistoryId> found = [];
-        string? failure = null;
-        await RunOnThread("archive-look", () => failure = Attempt(() => found = Histories.In(_target)));
-        return failure is not null ? $"it cannot tell whether {_target.Location} has a history: {failure}"
-            : found is [var history, ..]
-                ? $"{_target.Location} has the history {history}. Restore it into one node's directory with 'kvnode restore', or give a new cluster another --backup-to"
-            : null;
+        var watch = _founding ??= new FoundingWatch(new KeyedStore(_target, options.Keys), ShardJoinList);
+        string? objection = null, failure = null;
+        await RunOnThread("archive-look", () => failure = Attempt(() => objection = watch.Objection(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())));
+        return failure is not null ? $"it cannot tell whether {_target.Location} has a history: {failure}" : objection;
+    }
+
+    /// <returns>The history of a shard that has not left its Redis Cluster; null: there is none, or the target does not answer.</returns>
+    public async Task<string?> FindShardAsync()
+    {
+        var store = new KeyedStore(_target, options.Keys);
+        string? found = null;
+        await RunOnThread("archive-look", () => _ = Attempt(() => found = Histories.In(store)
+            .Where(id => ShardNote.TryRead(store, id) is { HasLeft: false }).Select(id => $"{_target.Location}/{id}").FirstOrDefault()));
+        return found;
     }
 
     /// <summary>For the start of a node without <c>--backup-to</c>. The flag may have got lost.</summary>

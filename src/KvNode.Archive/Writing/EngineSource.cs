@@ -6,7 +6,8 @@ using KvNode.Raft.Snapshots;
 namespace KvNode.Archive.Writing;
 
 /// <param name="engine">Has started.</param>
-internal sealed class EngineSource(RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory, Action<Stream, string> verifyState) : IArchiveSource
+internal sealed class EngineSource(
+    RaftEngine engine, IReplicatedStateMachine machine, string dataDirectory, Action<Stream, string> verifyState, Func<(ShardNote, bool)> shard) : IArchiveSource
 {
     private readonly CommittedLog _log = engine.OpenLog();
 
@@ -15,6 +16,8 @@ internal sealed class EngineSource(RaftEngine engine, IReplicatedStateMachine ma
     public long TimeMs => engine.TimeMs;
 
     public EntryId BeforeFirst => _log.BeforeFirst;
+
+    public (ShardNote Note, bool IsSuspended) Shard => shard();
 
     public EntryId SyncLast()
     {

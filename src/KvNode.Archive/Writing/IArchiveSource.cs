@@ -14,6 +14,9 @@ internal interface IArchiveSource
     /// <inheritdoc cref="Raft.Engine.CommittedLog.BeforeFirst"/>
     EntryId BeforeFirst { get; }
 
+    /// <summary>The note has no id for a cluster that is no shard.</summary>
+    (ShardNote Note, bool IsSuspended) Shard { get; }
+
     /// <summary>The last applied entry. The node's disk has it when this returns, at every durability level.</summary>
     /// <exception cref="IOException">The node is installing a snapshot.</exception>
     EntryId SyncLast();

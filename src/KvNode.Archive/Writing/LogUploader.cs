@@ -36,6 +36,10 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     private byte[]? _buffer;
     private volatile SegmentRun? _run;
 
+    // The history's note, and the key with which this run has written it.
+    private ShardNote? _note;
+    private (bool IsKnown, ulong? Id) _noteKey;
+
     /// <summary>Null until the end of the archive is found, and after a failure. Any thread.</summary>
     public SegmentRun? Run => _run;
 
@@ -67,6 +71,7 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
                 _run = run = UploadSegment(run, last, isCurrent ? nowMs : 0);
             }
 
+            KeepNote(run.History);
             var end = isCurrent ? run.End with { UntilMs = Math.Max(run.End.UntilMs, nowMs) } : run.End;
             end.Write(store, run.History);
             run.End = end;
@@ -92,6 +97,16 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         }
 
         return end == run.End;
+    }
+
+    private void KeepNote(HistoryId history)
+    {
+        var key = (true, (store as KeyedStore)?.KeyId);
+        if (ShardNote.After(_note, source.Shard.Note) is { } note && (note != _note || key != _noteKey))
+        {
+            note.Write(store, history);
+            (_note, _noteKey) = (note, key);
+        }
     }
 
     /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>
@@ -147,8 +162,16 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
 
         if (HistoryLabel.TryReadSound(store, history) is null)
         {
+            // The copy may be a drill. Its history would look like the shard's next one.
+            if (source.Shard.IsSuspended && end is null)
+            {
+                throw new IOException(ArchiveStatus.Suspended);
+            }
+
             source.MakeLabel().Write(store, history);
         }
+
+        (_note, _noteKey) = (ShardNote.TryRead(store, history), default);
 
         DeleteDrafts(history);
         end ??= new LogEnd(last, Digest: 0, UntilMs: 0);

@@ -99,7 +99,10 @@ internal sealed class ClientInfo : IErrorCounter
     public long QueuedBytes { get; set; }
 
     /// <summary>Bytes received and not yet executed.</summary>
-    public long QueryBufferBytes { get; set; }
+    public long QueryBufferBytes { get => field + BacklogBytes; set; }
+
+    /// <summary>The part of <see cref="QueryBufferBytes"/> that has come while the session waits for the client.</summary>
+    public long BacklogBytes { get; set; }
 
     /// <summary>Bytes answered and not yet taken by the socket.</summary>
     public long OutputBufferBytes { get; set; }

@@ -15,6 +15,9 @@ internal sealed class ReplicaInfo(string remoteAddress)
     /// <summary>It understands that the history gets another name.</summary>
     public bool TakesNewId { get; set; }
 
+    /// <summary>It tells the keys that a shard serves from its hidden ones.</summary>
+    public bool KnowsSlots { get; set; }
+
     /// <summary>It wants the file of all keys and no stream.</summary>
     public bool WantsFileOnly { get; set; }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
@@ -39,36 +38,27 @@ internal static class ScriptCommands
 
     public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, CommandLimits.ScriptBytesMax, " bytes"u8);
 
+    /// <summary>It is EVAL, FCALL or one of their like.</summary>
+    public static bool RunsScript(CommandSpec spec) => spec.KeyCountAt > 0 && spec.Acl.HasFlag(AclCategories.Scripting);
+
     /// <summary>The same call as a read, if this node knows that the script only reads, and that all nodes keep its source.</summary>
     /// <returns>The raw command, or null.</returns>
     public static byte[]? AsRead(CommandSpec spec, CommandArgs args, ScriptRunner scripts, KeyspaceView view)
     {
-        byte[] name;
-        switch (spec.Name)
+        var known = spec.Name switch
         {
-            case "EVAL" when args[1].StartsWith("#!"u8):
-                name = Convert.FromHexString(Script.NameOf(args[1]));
-                break;
-            case "EVALSHA" when TryParseName(args[1], out name):
-                break;
-            default:
-                return null;
-        }
-
-        var script = scripts.FindScript(Convert.ToHexStringLower(name));
-        if (script?.Flags.HasFlag(ScriptFlags.NoWrites) != true || !ScriptStore.TryFind(view, name, out _))
-        {
-            return null;
-        }
-
-        return ReadForm.Rename(spec, args);
+            "EVAL" when args[1].StartsWith("#!"u8) => scripts.FindScript(ScriptName.Of(args[1]).Digits),
+            "EVALSHA" => scripts.FindScript(args[1]) ?? (ScriptName.Parse(args[1]) is { } name ? scripts.FindScript(name.Digits) : null),
+            _ => null,
+        };
+        return known?.Script?.Flags.HasFlag(ScriptFlags.NoWrites) == true && ScriptStore.TryFind(view, known.Name, out _) ? ReadForm.Rename(spec, args) : null;
     }
 
     /// <summary>Whether the script or the function of EVAL, EVALSHA or FCALL has the flag <c>no-writes</c>. Nothing is compiled for the answer.</summary>
     public static bool DeclaresNoWrites(CommandSpec spec, CommandArgs args, KeyspaceView view) => (spec.Name switch
     {
         "EVAL" => Script.FlagsOf(args[1]),
-        "EVALSHA" when TryParseName(args[1], out var name) && ScriptStore.TryFind(view, name, out var source) => Script.FlagsOf(source),
+        "EVALSHA" when TryFindSource(view, args[1], out var source) => Script.FlagsOf(source),
         "FCALL" => FunctionStore.FlagsOf(view, args[1]),
         _ => ScriptFlags.None,
     }).HasFlag(ScriptFlags.NoWrites);
@@ -162,23 +152,23 @@ internal static class ScriptCommands
 
     private static void Run(ref WriteContext cx, bool isNamed)
     {
-        if (TryFind(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Writes, cx.Reply, isNamed, out var name, out var source, out var script))
+        if (Find(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Writes, cx.Reply, isNamed) is { Script: { } script } compiled)
         {
             if (!isNamed)
             {
-                var evicted = ScriptStore.Add(cx.Db, name, source, isLoaded: false);
+                var evicted = ScriptStore.Add(cx.Db, compiled.Name.Hash, cx.Args[1], isLoaded: false);
                 cx.Stats?.EvictedScripts += evicted;
             }
 
-            cx.State.Scripts.Run(script!, cx);
+            cx.State.Scripts.Run(script, cx);
         }
     }
 
     private static void Run(ref ReadContext cx, bool isNamed)
     {
-        if (TryFind(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Reads, cx.Reply, isNamed, out _, out _, out var script))
+        if (Find(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Reads, cx.Reply, isNamed) is { Script: { } script })
         {
-            if (script!.HasHeader && !script.Flags.HasFlag(ScriptFlags.NoWrites))
+            if (script.HasHeader && !script.Flags.HasFlag(ScriptFlags.NoWrites))
             {
                 cx.Reply.Error(MayWrite);
                 return;
@@ -188,51 +178,59 @@ internal static class ScriptCommands
         }
     }
 
-    /// <summary>False after the error has been written.</summary>
-    private static bool TryFind(
-        CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply, bool isNamed,
-        out byte[] name, out ReadOnlySpan<byte> source, out Script? script)
+    /// <summary>Null after the error has been written.</summary>
+    private static CompiledScript? Find(CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply, bool isNamed)
     {
-        name = [];
-        source = args[1];
-        script = null;
-        if (!(isNamed ? KeysFit(args, reply) : SourceFits(args, reply)))
+        if (!isNamed)
         {
-            return false;
+            return SourceFits(args, reply) ? Compile(args, scripts, view, used, reply, ScriptName.Of(args[1]), args[1]) : null;
         }
 
-        if (isNamed && (!TryParseName(args[1], out name) || !ScriptStore.TryFind(view, name, out source)))
+        if (!KeysFit(args, reply))
         {
-            return reply.Refuse("NOSCRIPT No matching script. Please use EVAL."u8);
+            return null;
         }
 
-        return TryCompile(args, scripts, view, used, source, reply, ref name, out script);
+        // The store decides whether the script exists, and is asked for each call: other nodes have compiled other scripts.
+        var known = scripts.FindScript(args[1]);
+        if ((known?.Name ?? ScriptName.Parse(args[1])) is not { } name || !ScriptStore.TryFind(view, name, out var source))
+        {
+            reply.Error("NOSCRIPT No matching script. Please use EVAL."u8);
+            return null;
+        }
+
+        return Compile(args, scripts, view, used, reply, name, source, known);
     }
 
-    private static bool TryCompile(
-        CommandArgs args, ScriptRunner scripts, KeyspaceView view, ScriptUse? used, ReadOnlySpan<byte> source, RespWriter reply,
-        ref byte[] name, out Script? script)
+    /// <inheritdoc cref="Find"/>
+    /// <param name="known">The compiled source, if the caller has found it.</param>
+    private static CompiledScript? Compile(
+        CommandArgs args, ScriptRunner scripts, KeyspaceView view, ScriptUse? used, RespWriter reply, ScriptName name, ReadOnlySpan<byte> source,
+        CompiledScript? known = null)
     {
-        var digits = name.Length > 0 ? Convert.ToHexStringLower(name) : Script.NameOf(source);
-        name = name.Length > 0 ? name : Convert.FromHexString(digits);
-        var error = used?.AddSource(view, digits, source.Length);
-        script = error is null ? scripts.Compile(args, digits, source, out error) : null;
-        return script is not null || reply.Refuse(error);
+        var error = used?.AddSource(view, name.Text, source.Length) ?? (known ??= scripts.Compile(args, name, source)).Error;
+        if (error is null)
+        {
+            return known;
+        }
+
+        reply.Error(error);
+        return null;
     }
 
-    private static bool TryParseName(ReadOnlySpan<byte> digits, out byte[] name)
+    private static bool TryFindSource(KeyspaceView view, ReadOnlySpan<byte> digits, out ReadOnlySpan<byte> source)
     {
-        name = new byte[ScriptStore.NameBytes];
-        return digits.Length == 2 * ScriptStore.NameBytes
-            && Convert.FromHexString(digits, name, out _, out _) == OperationStatus.Done;
+        source = default;
+        return ScriptName.Parse(digits) is { } name && ScriptStore.TryFind(view, name, out source);
     }
 
     /// <summary>The values of KEYS and ARGV. <see cref="KeysFit"/> has checked their number.</summary>
-    public static (byte[][] Keys, byte[][] Arguments) ArgumentsOf(CommandArgs args)
+    public static ReadOnlySpan<byte[]> KeysOf(CommandArgs args, ScriptWords copies, out ReadOnlySpan<byte[]> arguments)
     {
         _ = CommandNumbers.TryParseInt(args[KeyCountAt], out var count);
-        var words = args.CopyFrom(KeyCountAt + 1);
-        return (words[..count], words[count..]);
+        var words = copies.Copy(args, KeyCountAt + 1);
+        arguments = words[count..];
+        return words[..count];
     }
 
     private static bool SourceFits(CommandArgs args, RespWriter reply) => IsShort(args[1], reply) && KeysFit(args, reply);
@@ -250,11 +248,10 @@ internal static class ScriptCommands
     private static void Load(ref WriteContext cx)
     {
         var source = cx.Args[2];
-        byte[] name = [];
-        if (IsShort(source, cx.Reply) && TryCompile(cx.Args, cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, source, cx.Reply, ref name, out _))
+        if (IsShort(source, cx.Reply) && Compile(cx.Args, cx.State.Scripts, cx.Db, cx.ScriptBudget?.Writes, cx.Reply, ScriptName.Of(source), source) is { Name: var name })
         {
-            _ = ScriptStore.Add(cx.Db, name, source, isLoaded: true);
-            cx.Reply.Bulk(Encoding.ASCII.GetBytes(Convert.ToHexStringLower(name)));
+            _ = ScriptStore.Add(cx.Db, name.Hash, source, isLoaded: true);
+            cx.Reply.Bulk(name.Digits);
         }
     }
 
@@ -263,13 +260,13 @@ internal static class ScriptCommands
         cx.Reply.ArrayHeader(cx.Args.Count - 2);
         for (var i = 2; i < cx.Args.Count; i++)
         {
-            cx.Reply.Integer(TryParseName(cx.Args[i], out var name) && ScriptStore.TryFind(cx.Db, name, out _) ? 1 : 0);
+            cx.Reply.Integer(TryFindSource(cx.Db, cx.Args[i], out _) ? 1 : 0);
         }
     }
 
     private static void Show(ref ReadContext cx)
     {
-        if (TryParseName(cx.Args[2], out var name) && ScriptStore.TryFind(cx.Db, name, out var source))
+        if (TryFindSource(cx.Db, cx.Args[2], out var source))
         {
             cx.Db.Meter.Read(source.Length);
             cx.Reply.Bulk(source);

@@ -35,6 +35,9 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     private string _user = "";
 
     private ScanCursors? _cursors;
+
+    // The table of the last logged script that has read something. Most scripts give out no cursor, so the next one can reuse it.
+    private ScanCursors? _loggedCursors;
     private SeededRandom _random;
 
     /// <inheritdoc cref="WriteContext.HasNoSpace"/>
@@ -52,11 +55,18 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     public ScriptWatch Watch { get; } = new(state);
 
+    public ScriptSlots Slots { get; } = new();
+
+    public ScriptWords Words { get; } = new();
+
     /// <summary>The script's client, if it caches what the script reads.</summary>
     public TrackingClient? Caching { get; set; }
 
     /// <summary>The script has run a command that reads.</summary>
     public bool HasRead { get; private set; }
+
+    /// <summary>The script has run a command that writes or publishes.</summary>
+    public bool HasWritten { get; private set; }
 
     /// <param name="writes">The same view, if the script may write.</param>
     /// <param name="level">See <see cref="WriteContext.Level"/>.</param>
@@ -69,7 +79,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         KeyspaceView view, WriteView? writes, int level, Channels? channels, ScanCursors? cursors, User user, long walked, ulong seed)
     {
         _random = new SeededRandom(seed);
-        HasRead = false;
+        (HasRead, HasWritten) = (false, false);
         var rights = user.Rights;
         (_user, _restricted) = (user.Name, rights.IsUnrestricted ? null : rights);
         _reply.FollowsRedis70 = level < ClusterLevel.Second;
@@ -85,7 +95,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
     /// <summary>The script is over, and the log has it: its cursors can be used at every node.</summary>
     public void KeepCursors(WriteView writes)
     {
-        if (_cursors is not null)
+        if (_cursors is { IsUnused: false })
         {
             ScriptCursors.Keep(writes, _cursors);
         }
@@ -198,7 +208,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             return blocking;
         }
 
-        if (SlotTable.In(_view) is { } slots && ShardCheck.Of(spec, args, _view.Database).RefusalInScript(slots) is { IsEmpty: false } elsewhere)
+        if (Slots.Refusal(spec, args, _view.Database, _level) is { IsEmpty: false } elsewhere)
         {
             return elsewhere;
         }
@@ -269,6 +279,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
             switch (spec)
             {
                 case WriteCommand write:
+                    HasWritten = true;
                     _writes!.BeginInnerCommand();
                     var writing = new WriteContext(args, _writes, _reply) { Level = _level, Channels = _channels!, State = state, ScriptClient = Watch.Client };
                     _reply.BeginWrite();
@@ -283,7 +294,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
                     break;
                 case ReadCommand read:
-                    var reading = new ReadContext(args, _view, _reply, _cursors ??= ScriptCursors.Begin(_view))
+                    var reading = new ReadContext(args, _view, _reply, _cursors ??= _loggedCursors = ScriptCursors.Begin(_view, _loggedCursors))
                     {
                         Seed = _random.Next() | 1,
                         State = state,

@@ -1,3 +1,4 @@
+using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Settings;
@@ -14,13 +15,15 @@ namespace KvNode.Commands.Scripting;
 internal sealed class ScriptRunner : IFeature
 {
     // Wrong sources too: to find the error again takes as long.
-    private readonly ScriptCache<Compiled> _scripts = new(CommandLimits.CompiledSourceBytesMax);
+    private readonly ScriptCache<CompiledScript> _scripts = new(CommandLimits.CompiledSourceBytesMax);
 
     // There is room for all that are stored, because to load one again may take seconds.
     private readonly ScriptCache<FunctionLibrary> _libraries = new(CommandLimits.FunctionsBytesMax);
     private ClusterState _state = null!;
     private ScriptHost? _spare;
     private volatile bool _knowsReaders;
+    private volatile IFeatureHost? _node;
+    private string? _ruleBreaker;
 
     /// <summary>The interpreter has failed. The script has changed nothing.</summary>
     public event Action<Exception>? DefectFound;
@@ -32,32 +35,37 @@ internal sealed class ScriptRunner : IFeature
 
     public ScriptTotals Totals { get; } = new();
 
+    public WalkingScripts Walkers { get; } = new();
+
     public void Attach(ClusterState state) => _state = state;
 
+    public void Start(IFeatureHost host, TimeProvider time) => _node = host;
+
+    /// <summary>The name of a script of this node's clients that has broken <see cref="ScriptSlotRule.Strict"/> since the last call; null: none has.</summary>
+    public string? TakeRuleBreaker() => Interlocked.Exchange(ref _ruleBreaker, null);
+
     /// <summary>A compiled script, if this node still has it.</summary>
-    /// <param name="name">The SHA-1 of the source, in lower case.</param>
-    public Script? FindScript(string name) => _scripts.Find(name)?.Script;
+    /// <param name="digits">The SHA-1 of the source, in lower case.</param>
+    public CompiledScript? FindScript(ReadOnlySpan<byte> digits) => _scripts.Find(digits);
 
     /// <summary>Compiles a source, or remembers that it has.</summary>
     /// <param name="args">The command that brings or names it. The next one of its kind may find it forgotten again.</param>
-    /// <param name="name">The SHA-1 of the source, in lower case.</param>
-    /// <returns>Null when the source is wrong.</returns>
-    public Script? Compile(CommandArgs args, string name, ReadOnlySpan<byte> source, out byte[]? error)
+    public CompiledScript Compile(CommandArgs args, ScriptName name, ReadOnlySpan<byte> source)
     {
-        if (_scripts.Find(name) is not { } known)
+        if (_scripts.Find(name.Digits) is not { } known)
         {
-            _ = Script.TryCompile(source, out var script, out error);
-            known = new Compiled(script, error);
-            _scripts.Add(name, known, source.Length);
+            _ = Script.TryCompile(source, out var script, out var error);
+            known = new CompiledScript(name, script, error);
+            _scripts.Add(name.Digits, known, source.Length);
             ScriptCosts.Note(args, steps: 0, (long)source.Length * ScriptCosts.CompileCost);
             _knowsReaders |= script?.Flags.HasFlag(ScriptFlags.NoWrites) == true;
         }
 
-        error = known.Error;
-        return known.Script;
+        return known;
     }
 
-    /// <inheritdoc cref="FindScript"/>
+    /// <summary>A compiled library, if this node still has it.</summary>
+    /// <param name="name">The SHA-1 of the source, in lower case.</param>
     public FunctionLibrary? FindLibrary(string name, bool followsRedis70) => _libraries.Find(CacheName(name, followsRedis70));
 
     /// <summary>Loads a new library. Whether it may take so long depends on the settings at this place of the log, so no earlier result
@@ -134,36 +142,42 @@ internal sealed class ScriptRunner : IFeature
         IRunnable script, CommandArgs args, KeyspaceView view, WriteView? writes, RespWriter reply, int level, Channels? channels,
         ScanCursors? cursors, User? user, ScriptUse? used, bool hasNoSpace)
     {
-        if (hasNoSpace && script is not Script { HasHeader: false } && (script.Flags & (ScriptFlags.NoWrites | ScriptFlags.AllowOutOfMemory)) == ScriptFlags.None)
+        var flags = script.Flags;
+        if (hasNoSpace && script is not Script { HasHeader: false } && (flags & (ScriptFlags.NoWrites | ScriptFlags.AllowOutOfMemory)) == ScriptFlags.None)
         {
             reply.Error("OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"u8);
             return;
         }
 
-        var isFirstLevel = level < ClusterLevel.Second;
-        var ofCluster = ClusterSettings.In(view);
-        var settings = ofCluster.ForScripts with { HasUnguardedMath = isFirstLevel, FindsGarbage = !isFirstLevel, FollowsRedis70 = isFirstLevel };
-        settings = (writes is null ? _state.OwnMemory : _state.EntryMemory).Limit(settings);
-        settings = used?.Limit(settings) ?? settings;
+        var (ofCluster, table, host) = (ClusterSettings.In(view), SlotTable.In(view), TakeHost());
+        var keys = ScriptCommands.KeysOf(args, host.Words, out var arguments);
+        var isClusterMode = _node?.IsClusterMode == true;
+        var slot = keys.Length > 0 && (table is not null || isClusterMode) ? ClusterSlots.Of(keys[0]) : used?.Slot;
+        if (host.Slots.Begin(script, table, ofCluster.ScriptSlots, slot, isClusterMode) is { IsEmpty: false } refusal)
+        {
+            GiveBack(host);
+            reply.Error(refusal);
+            return;
+        }
+
         var walked = used?.Walked ?? 0;
-        var host = TakeHost();
-        var mayWrite = writes is not null && !script.Flags.HasFlag(ScriptFlags.NoWrites);
+        var mayWrite = writes is not null && !flags.HasFlag(ScriptFlags.NoWrites);
 
         // Each run draws other numbers, and all nodes the same.
         var seeds = new SeededRandom(writes is null ? (ulong)Random.Shared.NextInt64() : (ulong)writes.Revision ^ ((ulong)writes.ClockMs << 20));
         host.Begin(view, mayWrite ? writes : null, level, channels, cursors, user ?? _state.Users.DefaultIn(view), walked, seeds.Next());
         host.Watch.Begin(ClientInfo.Behind(reply), user?.Name ?? User.DefaultName);
+        var settings = SettingsOf(ofCluster, writes is null ? _state.OwnMemory : _state.EntryMemory, used, level, (int)seeds.Next());
         host.ReplyBytesMax = settings.BytesMax;
         host.Renames = ofCluster.Renames;
-        host.HasNoSpace = hasNoSpace && !script.Flags.HasFlag(ScriptFlags.AllowOutOfMemory);
+        host.HasNoSpace = hasNoSpace && !flags.HasFlag(ScriptFlags.AllowOutOfMemory);
         var database = view.Database;
         var mark = writes?.Mark() ?? default;
         var messages = channels?.Mark() ?? 0;
-        var (keys, arguments) = ScriptCommands.ArgumentsOf(args);
         host.Caching = TrackedReads.CallerOf(reply);
         host.Caching?.BeginScript(view, keys);
         var (work, written) = (view.Meter.Work, view.Meter.WrittenBytes + (writes?.ConvertedBytes ?? 0));
-        var outcome = script.Run(host, keys, arguments, settings with { RandomSeed = (int)seeds.Next(), HasFullPrices = level >= ClusterLevel.Third });
+        var outcome = script.Run(host, keys, arguments, settings);
         if (writes is not null)
         {
             var counted = Math.Max((view.Meter.Work - work) / WorkMeter.StepPrice, view.Meter.WrittenBytes + writes.ConvertedBytes - written);
@@ -172,7 +186,9 @@ internal sealed class ScriptRunner : IFeature
 
         used?.Steps += outcome.Steps;
         used?.Walked = host.Walked;
-        if (outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
+        NoteSlots(script, args, host.Slots, reply);
+        var isVoid = table is not null && IsVoidInShard(host, used, level, isLogged: writes is not null, ref outcome);
+        if (isVoid || outcome.End is ScriptEnd.OutOfBudget or ScriptEnd.Defect)
         {
             writes?.UndoTo(mark);
             channels?.UndoTo(messages);
@@ -183,6 +199,26 @@ internal sealed class ScriptRunner : IFeature
             host.KeepCursors(writes);
         }
 
+        view.Database = database;
+        End(host, args, outcome, reply);
+    }
+
+    private static ScriptSettings SettingsOf(ClusterSettings ofCluster, MemoryBound memory, ScriptUse? used, int level, int seed)
+    {
+        var isFirstLevel = level < ClusterLevel.Second;
+        var settings = memory.Limit(ofCluster.ForScripts with
+        {
+            HasUnguardedMath = isFirstLevel,
+            FindsGarbage = !isFirstLevel,
+            FollowsRedis70 = isFirstLevel,
+            HasFullPrices = level >= ClusterLevel.Third,
+            RandomSeed = seed,
+        });
+        return used is null ? settings : used.Limit(settings);
+    }
+
+    private void End(ScriptHost host, CommandArgs args, in ScriptOutcome outcome, RespWriter reply)
+    {
         if (outcome.Defect is { } defect)
         {
             DefectFound?.Invoke(defect);
@@ -190,11 +226,49 @@ internal sealed class ScriptRunner : IFeature
 
         host.Caching?.EndScript(host.HasRead);
         host.Caching = null;
-        view.Database = database;
         var overBudget = host.OverBudget;
         host.Watch.End(args, overBudget is null ? outcome.Reply : default);
         GiveBack(host);
         Answer(overBudget is null ? outcome : throw overBudget, reply);
+    }
+
+    /// <summary>A script that a shard has refused a command keeps none of its writes, even if it has caught the error.</summary>
+    /// <param name="isLogged">All nodes run it. Otherwise it cannot take its transaction back.</param>
+    /// <param name="outcome">Gets the reply for the client.</param>
+    /// <returns>True when the caller must take the writes back.</returns>
+    private static bool IsVoidInShard(ScriptHost host, ScriptUse? used, int level, bool isLogged, ref ScriptOutcome outcome)
+    {
+        used?.Slot ??= host.Slots.Slot;
+        if (level >= ClusterLevel.Third && host.Slots.HasMetHandOver && (isLogged || used is null))
+        {
+            used?.HasMetHandOver = true;
+            outcome = outcome with { Reply = ShardCheck.HandingOverReply };
+            return true;
+        }
+
+        if (level >= ClusterLevel.Third && host.Slots.FirstRefusal is { } refusal && host.HasWritten)
+        {
+            outcome = outcome.End == ScriptEnd.Returned ? outcome with { Reply = [(byte)'-', .. refusal, .. "\r\n"u8] } : outcome;
+            return true;
+        }
+
+        // The node repeats a script with this reply, so a script must not give it by itself.
+        outcome = outcome.Reply.AsSpan().SequenceEqual(ShardCheck.HandingOverReply) ? outcome with { Reply = [.. "-ERR "u8, .. outcome.Reply.AsSpan(1)] } : outcome;
+        return false;
+    }
+
+    private void NoteSlots(IRunnable script, CommandArgs args, ScriptSlots slots, RespWriter reply)
+    {
+        if (slots.ReachesUnnamedKeys)
+        {
+            Walkers.Add(args);
+        }
+
+        if (slots.BreaksStrictRule && _node is { } node && ClientInfo.Behind(reply) is not null)
+        {
+            _ = Interlocked.Increment(ref node.Stats.CrossSlotCommands);
+            _ruleBreaker = script is Script source ? source.Sha1 : Encoding.Latin1.GetString(args[1]);
+        }
     }
 
     private static void Answer(in ScriptOutcome outcome, RespWriter reply)
@@ -203,7 +277,7 @@ internal sealed class ScriptRunner : IFeature
         {
             reply.CountedError(outcome.Reply.AsSpan(1, outcome.Reply.Length - 3));
         }
-        else if (reply.Protocol == 3)
+        else if (reply.Protocol == 3 || outcome.Reply[0] is (byte)':' or (byte)'$' or (byte)'+')
         {
             reply.Raw(outcome.Reply);
         }
@@ -213,13 +287,15 @@ internal sealed class ScriptRunner : IFeature
         }
     }
 
-    private static string CacheName(string sha1, bool followsRedis70) => followsRedis70 ? sha1 + "-7.0" : sha1;
+    private static byte[] CacheName(string sha1, bool followsRedis70) => Encoding.ASCII.GetBytes(followsRedis70 ? sha1 + "-7.0" : sha1);
 
     private ScriptHost TakeHost() => Interlocked.Exchange(ref _spare, null) ?? new ScriptHost(_state.Table, _state);
 
-    private void GiveBack(ScriptHost host) => Interlocked.Exchange(ref _spare, host)?.Dispose();
-
-    private sealed record Compiled(Script? Script, byte[]? Error);
+    private void GiveBack(ScriptHost host)
+    {
+        host.Words.End();
+        Interlocked.Exchange(ref _spare, host)?.Dispose();
+    }
 }
 
 internal static class ScriptRunnerAccess

@@ -56,10 +56,12 @@ internal static class ScriptStore
         return (count, bytes);
     }
 
-    public static bool TryFind(KeyspaceView view, ReadOnlySpan<byte> name, out ReadOnlySpan<byte> source)
+    public static byte[] KeyOf(ReadOnlySpan<byte> name) => [(byte)'s', .. name];
+
+    public static bool TryFind(KeyspaceView view, ScriptName name, out ReadOnlySpan<byte> source)
     {
         using var system = new SystemDatabase(view);
-        var found = view.TryGetRecord(KeyOf(name), out var stored);
+        var found = view.TryGetRecord(name.Key, out var stored);
         source = found ? stored[1..] : default;
         return found;
     }
@@ -117,8 +119,6 @@ internal static class ScriptStore
         _ = view.Remove(key);
         return stored.Length - 1 + RecordBytes;
     }
-
-    private static byte[] KeyOf(ReadOnlySpan<byte> name) => [(byte)'s', .. name];
 
     private static byte[] OrderOf(long revision)
     {

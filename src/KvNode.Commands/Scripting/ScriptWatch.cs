@@ -40,9 +40,7 @@ internal sealed class ScriptWatch(ClusterState state)
             return 0;
         }
 
-        // Only the apply thread runs writes.
-        var calls = command is WriteCommand ? ++command.Stats.Calls : Interlocked.Increment(ref command.Stats.Calls);
-        return (calls & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
+        return (command.Stats.Calls.Add() & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
     }
 
     public void EndCall(CommandSpec command, CommandArgs args, long began, int database, ReadOnlySpan<byte> reply)

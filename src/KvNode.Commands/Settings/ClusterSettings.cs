@@ -30,6 +30,9 @@ internal sealed record ClusterSettings
     /// <summary>PERSISTED. In the order of <see cref="XInfoFields"/>.</summary>
     private static string[] XInfoWords { get; } = ["used", "all", "oldest"];
 
+    /// <summary>PERSISTED. In the order of <see cref="ScriptSlotRule"/>.</summary>
+    private static string[] ScriptSlotWords { get; } = ["unset", "strict", "loose"];
+
     /// <summary>One row a setting.</summary>
     public static IReadOnlyList<ClusterSetting> Rows { get; } =
     [
@@ -43,6 +46,11 @@ internal sealed record ClusterSettings
         ClusterSetting.Memory(
             "script-memory", CommandLimits.ScriptMemoryBytes, "Bytes that one script may have in use.",
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
+        ClusterSetting.Word(
+            "script-slots", ScriptSlotWords,
+            "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. `loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
+            static settings => ScriptSlotWords[(int)settings.ScriptSlots],
+            static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Memory(
             "maxmemory", 0, long.MaxValue, "Bytes that the live keys and values may take; 0 is no limit. Beyond it, writes that need space get Redis's `-OOM`.",
             static settings => settings.MaxMemoryBytes, static (settings, value) => settings with { MaxMemoryBytes = value }),
@@ -97,6 +105,9 @@ internal sealed record ClusterSettings
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
             static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
+        ClusterSetting.YesOrNo(
+            "spread-leaders", "Whether this shard's leader hands over to a member on a host with fewer leaders.",
+            static settings => settings.SpreadsLeaders ? "yes" : "no", static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = ClusterLevel.Third },
         ClusterSetting.OfFlag(
             "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
             static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
@@ -166,7 +177,7 @@ internal sealed record ClusterSettings
         "proto-max-bulk-len", "client-query-buffer-limit", "loglevel",
         "log-dir", "consistency", "durability", "advertise", "follower", "leader-wait", "election-timeout", "log-keep",
         "client-output-buffer", "snapshots-keep", "write-buffer", "wal-segment-size", "tls-cert-file", "tls-key-file",
-        "tls-ca-cert-file", "aclfile", "protected-mode",
+        "tls-ca-cert-file", "aclfile", "protected-mode", "io-threads",
     ], ClusterSetting.Fixed);
 
     // PERSISTED: the order of the lines. Release 1.0.0 writes two of the rows among the idle settings.
@@ -192,6 +203,8 @@ internal sealed record ClusterSettings
     public KeyEventKinds KeyEvents { get; private init; }
 
     public XInfoFields XInfoFields { get; private init; }
+
+    public ScriptSlotRule ScriptSlots { get; private init; }
 
     /// <summary>The rule that gives the user <c>default</c> its password, as CONFIG SET said last; empty for none.</summary>
     public string Password { get; private init; } = "";
@@ -228,6 +241,8 @@ internal sealed record ClusterSettings
 
     /// <summary>Bytes a second; 0: no limit.</summary>
     public long SlotMoveRate { get; private init; }
+
+    public bool SpreadsLeaders { get; private init; } = true;
 
     /// <summary>0: no limit.</summary>
     public long MaxMemoryBytes { get; private init; }

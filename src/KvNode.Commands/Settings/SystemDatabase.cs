@@ -9,7 +9,7 @@ namespace KvNode.Commands.Settings;
 /// f g m n  functions        i  slot indexes                        v  moving keys
 /// p        the source       r  the stream for replicas             w  mirrors
 /// k        the slot table   h  records of shards                   j o  moves of slots, and their copies
-/// y        names for Sentinel's clients
+/// y        names for Sentinel's clients                            z  the plan of new shards, and clusters that this one has yielded to
 /// </code></remarks>
 internal readonly ref struct SystemDatabase(KeyspaceView view)
 {

@@ -18,7 +18,7 @@ internal sealed class CallHistogram
         lock (_lock)
         {
             // Two threads that count a call at once may set the counter back by one.
-            calls = Math.Max(_calls, Interlocked.Read(ref stats.Calls));
+            calls = Math.Max(_calls, stats.Calls.Value);
             if (stats.Times is { } times)
             {
                 ShareOut(times, calls);

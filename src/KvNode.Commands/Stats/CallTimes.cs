@@ -65,14 +65,21 @@ internal sealed class CallTimes
         return calls;
     }
 
-    public CallTimes Copy()
+    public static CallTimes SumOf(ReadOnlySpan<CallTimes?> parts)
     {
-        var copy = new CallTimes();
-        _buckets.CopyTo(copy._buckets, 0);
-        return copy;
+        var sum = new CallTimes();
+        foreach (var part in parts)
+        {
+            for (var i = 0; i < part?._buckets.Length; i++)
+            {
+                sum._buckets[i] += Volatile.Read(ref part._buckets[i]);
+            }
+        }
+
+        return sum;
     }
 
-    /// <summary>The calls that came after an earlier <see cref="Copy"/>.</summary>
+    /// <summary>The calls that came after an earlier <see cref="SumOf"/>.</summary>
     public CallTimes Without(CallTimes earlier)
     {
         var rest = new CallTimes();

@@ -10,11 +10,11 @@ internal sealed class CommandStats
     /// <summary>A call is timed when its number has none of these bits.</summary>
     public long UntimedMask;
 
-    /// <summary>Whether the last call that was counted is timed.</summary>
-    public bool IsTimed => (Calls & UntimedMask) == 0;
+    /// <summary>Whether the last call that this thread has counted is timed.</summary>
+    public bool IsTimed => (Calls.Own & UntimedMask) == 0;
 
     /// <summary>Executions.</summary>
-    public long Calls;
+    public LoopCounter Calls;
 
     /// <summary>Time in the handler, summed, in Stopwatch ticks.</summary>
     public long Ticks;
@@ -68,7 +68,7 @@ internal sealed class CommandStats
 
     public void Clear()
     {
-        _ = Interlocked.Exchange(ref Calls, 0);
+        Calls.Clear();
         _ = Interlocked.Exchange(ref Ticks, 0);
         _ = Interlocked.Exchange(ref Rejected, 0);
         _ = Interlocked.Exchange(ref Failed, 0);

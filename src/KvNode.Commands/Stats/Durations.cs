@@ -8,29 +8,32 @@ internal sealed class Durations
     private static readonly double[] BoundsSeconds =
         [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-    private long _ticks;
+    // As in a LoopCounter.
+    private readonly CallTimes?[] _parts = new CallTimes?[LoopCounter.Parts];
+    private LoopCounter _ticks;
 
-    public CallTimes Times { get; } = new();
+    public TimeSpan Sum => new(_ticks.Value);
 
-    public TimeSpan Sum => new(Interlocked.Read(ref _ticks));
+    /// <summary>The times so far.</summary>
+    public CallTimes CopyTimes() => CallTimes.SumOf(_parts);
 
     /// <param name="count">So many things took this time each.</param>
     public void Add(TimeSpan time, int count = 1)
     {
-        Times.Add(time.Ticks * TimeSpan.NanosecondsPerTick, count);
-        _ = Interlocked.Add(ref _ticks, Math.Max(0, time.Ticks) * count);
+        LazyInitializer.EnsureInitialized(ref _parts[LoopCounter.OwnPart], static () => new CallTimes()).Add(time.Ticks * TimeSpan.NanosecondsPerTick, count);
+        _ = _ticks.Add(Math.Max(0, time.Ticks) * count);
     }
 
     public void Clear()
     {
-        Times.Clear();
-        _ = Interlocked.Exchange(ref _ticks, 0);
+        Array.ForEach(_parts, static part => part?.Clear());
+        _ticks.Clear();
     }
 
     /// <summary>Adds its samples to the histogram that <paramref name="text"/> has begun.</summary>
     public void Write(MetricsText text, string labels)
     {
-        var times = Times.Copy();
+        var times = CopyTimes();
         foreach (var bound in BoundsSeconds)
         {
             text.Add(string.Create(CultureInfo.InvariantCulture, $"{labels},le=\"{bound:0.#####}\""), times.CountUpTo((long)(bound * 1e9)), "_bucket");

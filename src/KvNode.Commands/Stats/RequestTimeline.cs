@@ -45,7 +45,7 @@ internal sealed class RequestTimeline(RequestTimes reads, RequestTimes writes)
 
         public Figures Next()
         {
-            var (seen, sums) = (times.Total.Times.Copy(), times.Sums);
+            var (seen, sums) = (times.Total.CopyTimes(), times.Sums);
 
             // CONFIG RESETSTAT may have come between.
             var isCleared = seen.Total() < _seen.Total();

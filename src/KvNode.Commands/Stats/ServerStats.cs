@@ -11,15 +11,15 @@ internal sealed class ServerStats
 
     /// <summary>Connections that protected mode has refused, and that no log line has counted yet.</summary>
     public long ConnectionsDenied;
-    public long CommandsProcessed;
-    public long NetInputBytes;
-    public long NetOutputBytes;
+    public LoopCounter CommandsProcessed;
+    public LoopCounter NetInputBytes;
+    public LoopCounter NetOutputBytes;
 
-    /// <summary>Reads from and writes to clients. To keep requests cheap they are not interlocked, so two threads may lose a count.</summary>
-    public long NetReads;
+    /// <summary>Reads from and writes to clients.</summary>
+    public LoopCounter NetReads;
 
     /// <inheritdoc cref="NetReads"/>
-    public long NetWrites;
+    public LoopCounter NetWrites;
 
     /// <summary>Bytes from the Redis that the cluster follows.</summary>
     public long ReplicationInputBytes;
@@ -32,8 +32,8 @@ internal sealed class ServerStats
 
     /// <summary>The apply thread's.</summary>
     public long EvictedScripts;
-    public long KeyspaceHits;
-    public long KeyspaceMisses;
+    public LoopCounter KeyspaceHits;
+    public LoopCounter KeyspaceMisses;
     public long ClientsClosedByLimit;
 
     /// <summary>Clients that were disconnected because all together held too much memory.</summary>
@@ -159,7 +159,7 @@ internal sealed class ServerStats
     {
         _ = MeasureHeap();
         var now = new Sample(
-            Stopwatch.GetTimestamp(), Interlocked.Read(ref CommandsProcessed), Interlocked.Read(ref NetInputBytes), Interlocked.Read(ref NetOutputBytes),
+            Stopwatch.GetTimestamp(), CommandsProcessed.Value, NetInputBytes.Value, NetOutputBytes.Value,
             Interlocked.Read(ref ReplicationInputBytes), Interlocked.Read(ref ReplicationOutputBytes));
         var seconds = Math.Max(0.001, Stopwatch.GetElapsedTime(_sample.Time, now.Time).TotalSeconds);
 
@@ -221,17 +221,19 @@ internal sealed class ServerStats
         _ = Interlocked.Exchange(ref PartialSyncsRefused, 0);
         _ = Interlocked.Exchange(ref ConnectionsReceived, 0);
         _ = Interlocked.Exchange(ref ConnectionsRejected, 0);
-        _ = Interlocked.Exchange(ref CommandsProcessed, 0);
-        _ = Interlocked.Exchange(ref NetInputBytes, 0);
-        _ = Interlocked.Exchange(ref NetOutputBytes, 0);
-        _ = Interlocked.Exchange(ref KeyspaceHits, 0);
-        _ = Interlocked.Exchange(ref KeyspaceMisses, 0);
+        CommandsProcessed.Clear();
+        NetInputBytes.Clear();
+        NetOutputBytes.Clear();
+        KeyspaceHits.Clear();
+        KeyspaceMisses.Clear();
         _ = Interlocked.Exchange(ref ClientsClosedByLimit, 0);
         _ = Interlocked.Exchange(ref ClientsEvicted, 0);
         _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
         _ = Interlocked.Exchange(ref ReplicationInputBytes, 0);
         _ = Interlocked.Exchange(ref ReplicationOutputBytes, 0);
-        (NetReads, NetWrites, ExpiredFields, EvictedScripts, Saves, LogRewrites, OverLimit) = (0, 0, 0, 0, 0, 0, default);
+        NetReads.Clear();
+        NetWrites.Clear();
+        (ExpiredFields, EvictedScripts, Saves, LogRewrites, OverLimit) = (0, 0, 0, 0, default);
         HeapPeakBytes = 0;
         Errors.Clear();
         Reads.Clear();

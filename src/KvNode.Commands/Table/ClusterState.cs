@@ -75,6 +75,9 @@ internal sealed class ClusterState
     /// <summary>Null: no feature has one. A feature sets it in <see cref="IFeature.Attach"/>.</summary>
     public IChangeFilter? Filter { get; set; }
 
+    /// <summary>Of this node alone. Null without <c>--meet</c>, and once the cluster serves keys.</summary>
+    public INewShard? NewShard { get; set; }
+
     /// <summary>The present entry's time in the log. It goes on while the state's clock is held. The apply thread's.</summary>
     public long EntryTimeMs { get; set; }
 

@@ -174,7 +174,7 @@ internal sealed class CommandTable
         using var nobody = new RespWriter();
         if (FitsLimits(spec, args, nobody, valueBytesMax))
         {
-            Interlocked.Increment(ref spec.Stats.Calls);
+            _ = spec.Stats.Calls.Add();
             Interlocked.Increment(ref spec.Stats.Failed);
         }
         else

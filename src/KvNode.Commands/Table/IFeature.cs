@@ -58,10 +58,20 @@ internal interface IFeature
     {
     }
 
+    /// <summary>Read once after <see cref="Start"/>. Clients wait until it completes, and other nodes do not. It never fails, and takes a few seconds at most.</summary>
+    Task Admission => Task.CompletedTask;
+
+    /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
+    string? FoundingObjection => null;
+
     /// <summary>Once a second after <see cref="Start"/>, on every node.</summary>
     void Poll(IFeatureHost host)
     {
     }
+
+    /// <summary>Answers a short question of another member. Any thread.</summary>
+    /// <returns>Null: the question is not for this feature.</returns>
+    byte[]? AnswerMember(ReadOnlySpan<byte> question) => null;
 
     /// <summary>Adds to the answer of <c>/metrics</c>. Any thread.</summary>
     void WriteMetrics(MetricsText text, IFeatureHost host)

@@ -84,6 +84,9 @@ internal interface IFeatureHost
     /// <param name="takePart">Takes the earlier parts of a long reply, on the apply thread. Null: the result is the whole reply.</param>
     Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null);
 
+    /// <summary>The same for a rare, short write that the leader takes as long as its log has room, also while the store refuses all others.</summary>
+    Task<byte[]> ProposeUrgentAsync(ReadOnlySpan<byte> write) => ProposeAsync(write, isLong: true);
+
     /// <summary>Gives short writes to the log, each with its database. No other write comes between them.</summary>
     /// <returns>The replies of those that were applied last.</returns>
     Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes);

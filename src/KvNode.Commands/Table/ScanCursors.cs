@@ -31,6 +31,12 @@ internal sealed class ScanCursors(ulong? first = null)
     /// <summary>The id of the node that gives them out.</summary>
     public ulong Node { get; set; }
 
+    /// <summary>No cursor was given out or adopted. Only for a table that one thread has for itself.</summary>
+    public bool IsUnused => _positions.Count == 0;
+
+    /// <summary>Makes an unused table count from another number on.</summary>
+    public void Restart(ulong counter) => _counter = counter;
+
     /// <param name="next">The first key or field that the walk has not seen.</param>
     /// <returns>False when this node does not know the cursor.</returns>
     public bool TryFind(ulong cursor, out byte[] next)

@@ -70,7 +70,13 @@ internal static class ScriptCosts
         var known = Volatile.Read(ref slot);
         var before = known >> 32 == hash ? (uint)known : 0L;
         var cost = Math.Min(Long, Math.Max((steps * StepCost) + walked, before - (before / ForgottenShare)));
-        Volatile.Write(ref slot, ((long)hash << 32) | cost);
+        var noted = ((long)hash << 32) | cost;
+        if (noted != known)
+        {
+            // Every socket loop reads this cache line for each call.
+            Volatile.Write(ref slot, noted);
+        }
+
         if (cost >= CommandLimits.LargeCommandBytes)
         {
             s_tried[hash % Slots] = 0;
@@ -82,9 +88,7 @@ internal static class ScriptCosts
     {
         const int ArgumentsOfAs = 2;
         var command = args[0].SequenceEqual("AS"u8) ? ArgumentsOfAs : 0;
-        var hash = new HashCode();
-        hash.AddBytes(args[command]);
-        hash.AddBytes(args[command + 1]);
-        return hash.ToHashCode() & int.MaxValue;
+        var hashes = KeyComparer.Instance;
+        return ((hashes.GetHashCode(args[command]) * 31) + hashes.GetHashCode(args[command + 1])) & int.MaxValue;
     }
 }

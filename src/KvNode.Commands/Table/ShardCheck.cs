@@ -32,12 +32,20 @@ internal struct ShardCheck
     private bool _hasSlot;
     private string? _unsupported;
 
+    // From cluster level 3 on the slots are checked first, as in Redis.
+    private bool _isUnsupportedFirst;
+
     /// <summary><see cref="HandingOver"/> as a whole reply.</summary>
     public static byte[] HandingOverReply { get; } = Encoding.ASCII.GetBytes($"-{HandingOver}\r\n");
 
+    public static ReadOnlySpan<byte> CrossSlotInScript => "ERR Script attempted to access keys that do not hash to the same slot"u8;
+
+    /// <summary>Of the last key; null: there is none.</summary>
+    public readonly int? Slot => _hasSlot ? _slot : null;
+
     public bool IsCrossSlot { get; private set; }
 
-    public bool ReachesUnnamedKeys { get; private set; }
+    public bool ReachesUnnamedKeys { get; set; }
 
     /// <summary>The short cut of GET, SET and their like.</summary>
     /// <returns>False: the whole check must decide.</returns>
@@ -46,26 +54,49 @@ internal struct ShardCheck
         spec.NamesOneKey && database == 0 && table.ServesKey(args[spec.Keys.First]);
 
     /// <param name="spec">As the client has sent it. Its arity fits.</param>
-    public static ShardCheck Of(CommandSpec spec, CommandArgs args, int database)
+    /// <param name="level">The cluster level of its entry.</param>
+    public static ShardCheck Of(CommandSpec spec, CommandArgs args, int database, int level)
     {
         var check = default(ShardCheck);
-        check.Add(spec, args, database);
+        check.Add(spec, args, database, level);
         return check;
     }
 
     /// <summary>Checks one command on a view.</summary>
     /// <returns>False after the error has been written.</returns>
-    public static bool Admits(KeyspaceView view, CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        SlotTable.In(view) is not { } table || PassesAtOnce(table, spec, args, view.Database) || Of(spec, args, view.Database).Admits(table, reply);
+    public static bool Admits(KeyspaceView view, CommandSpec spec, CommandArgs args, RespWriter reply, int level = ClusterLevel.OfThisProgram) =>
+        SlotTable.In(view) is not { } table || PassesAtOnce(table, spec, args, view.Database) || Of(spec, args, view.Database, level).Admits(table, reply);
+
+    /// <summary>The command reaches another database than 0. Some clients add <c>DB 0</c> to each COPY.</summary>
+    public static bool LeavesFirstDatabase(CommandSpec spec, CommandArgs args)
+    {
+        if (spec.LeavesDatabase?.Invoke(args) != true)
+        {
+            return false;
+        }
+
+        var leaves = spec.Name != "COPY";
+        for (var at = 3; at + 1 < args.Count; at++)
+        {
+            leaves |= Ascii.EqualsIgnoreCase(args[at], "DB"u8) && !args[at + 1].SequenceEqual("0"u8);
+        }
+
+        return leaves;
+    }
 
     /// <inheritdoc cref="Of"/>
-    public void Add(CommandSpec spec, CommandArgs args, int database)
+    public void Add(CommandSpec spec, CommandArgs args, int database, int level)
     {
+        _isUnsupportedFirst = level < ClusterLevel.Third;
         ReachesUnnamedKeys |= spec.ReachesUnnamedKeys;
         _unsupported ??= spec.ShardRefusal?.Invoke(args);
-        if ((database != 0 && (spec.HasKeys || spec.ReachesUnnamedKeys)) || spec.LeavesDatabase?.Invoke(args) == true)
+        if ((database != 0 && (spec.HasKeys || spec.ReachesUnnamedKeys)) || (level < ClusterLevel.Third && spec.LeavesDatabase?.Invoke(args) == true))
         {
             _unsupported ??= "ERR A shard has database 0 only";
+        }
+        else if (LeavesFirstDatabase(spec, args))
+        {
+            _unsupported ??= RespError.NotInClusterMode(spec.Name);
         }
 
         foreach (var at in new KeyPositions(spec, args))
@@ -80,9 +111,10 @@ internal struct ShardCheck
     }
 
     public readonly SlotRefusal RefusalBy(SlotTable table) =>
-        _unsupported is not null ? SlotRefusal.Unsupported
+        _unsupported is not null && _isUnsupportedFirst ? SlotRefusal.Unsupported
         : IsCrossSlot ? SlotRefusal.CrossSlot
         : (_hasSlot && !table.Serves(_slot)) || (ReachesUnnamedKeys && table.IsSuspended) ? SlotRefusal.NotServed
+        : _unsupported is not null ? SlotRefusal.Unsupported
         : ReachesUnnamedKeys && table.HasSealed ? SlotRefusal.Sealed
         : SlotRefusal.None;
 
@@ -114,13 +146,13 @@ internal struct ShardCheck
         return refusal == SlotRefusal.None;
     }
 
-    /// <summary>The error for a script; empty when the command may run. It is never MOVED or TRYAGAIN: the script may have written, and a
-    /// client would run it again.</summary>
+    /// <summary>The error for a script; empty when the command may run. It is never MOVED or TRYAGAIN: below cluster level 3 the
+    /// script keeps its earlier writes, and a client would run it again.</summary>
     public readonly ReadOnlySpan<byte> RefusalInScript(SlotTable table) => RefusalBy(table) switch
     {
         SlotRefusal.None => default,
         SlotRefusal.Unsupported => Encoding.ASCII.GetBytes(_unsupported!),
-        SlotRefusal.CrossSlot => "ERR Script attempted to access keys that do not hash to the same slot"u8,
+        SlotRefusal.CrossSlot => CrossSlotInScript,
         SlotRefusal.Sealed => "ERR Script attempted to access all keys while slots are being handed over"u8,
         _ => "ERR Script attempted to access a non local key in a cluster node"u8,
     };

@@ -14,10 +14,11 @@ internal sealed class SharedScriptBudget
     public ScriptUse Reads { get; } = new();
 
     /// <summary>A transaction begins.</summary>
-    public void Reset()
+    /// <param name="slot">Of its keys, in a shard.</param>
+    public void Reset(int? slot)
     {
-        Writes.Reset();
-        Reads.Reset();
+        Writes.Reset(slot);
+        Reads.Reset(slot);
     }
 }
 
@@ -33,10 +34,16 @@ internal sealed class ScriptUse
     /// <summary>Bytes of stored values that their commands went through.</summary>
     public long Walked { get; set; }
 
-    public void Reset()
+    /// <summary>The transaction's slot, which a script without declared keys has too; null: none yet.</summary>
+    public int? Slot { get; set; }
+
+    /// <summary>A script must wait for a hand-over of slots, so the whole transaction is taken back.</summary>
+    public bool HasMetHandOver { get; set; }
+
+    public void Reset(int? slot)
     {
         _sources.Clear();
-        (_sourceBytes, Steps, Walked) = (0, 0, 0);
+        (_sourceBytes, Steps, Walked, Slot, HasMetHandOver) = (0, 0, 0, slot, false);
     }
 
     /// <summary>The limits of the next script.</summary>

@@ -68,6 +68,9 @@ internal sealed class SlotTable
 
     public bool HasClosing { get; }
 
+    /// <summary>This shard is the source or the target of a hand-over that is under way.</summary>
+    public bool IsHandingOver => HasSealed || HasClosing;
+
     public SlotState this[int slot] => _states[slot];
 
     /// <summary>The table at the view's moment, without a lookup. The write view has its own changes.</summary>

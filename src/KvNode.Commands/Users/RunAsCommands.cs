@@ -109,7 +109,7 @@ internal static class RunAsCommands
 
     private static void Run(ref WriteContext cx, WriteCommand command, CommandArgs args, Caller? user, bool hasNoSpace)
     {
-        command.Stats.Calls++;
+        _ = command.Stats.Calls.Add();
         var inner = cx.ForInner(args) with { Stats = cx.Stats, User = user, HasNoSpace = hasNoSpace };
         command.RunMetered(ref inner);
     }
@@ -118,7 +118,7 @@ internal static class RunAsCommands
     {
         var args = cx.Args.From(CommandAt);
         var command = FindRead(args);
-        _ = Interlocked.Increment(ref command.Stats.Calls);
+        _ = command.Stats.Calls.Add();
         var inner = new ReadContext(args, cx.Db, cx.Reply, cx.Cursors)
         {
             ClusterMs = cx.ClusterMs,

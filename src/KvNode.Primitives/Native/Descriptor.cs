@@ -1,4 +1,4 @@
-using Microsoft.Win32.SafeHandles;
+using System.Runtime.InteropServices;
 
 namespace KvNode.Native;
 
@@ -6,9 +6,9 @@ namespace KvNode.Native;
 /// <exception cref="ObjectDisposedException">The handle is closed.</exception>
 internal readonly ref struct Descriptor
 {
-    private readonly SafeFileHandle _file;
+    private readonly SafeHandle _file;
 
-    public Descriptor(SafeFileHandle file)
+    public Descriptor(SafeHandle file)
     {
         var isAdded = false;
         file.DangerousAddRef(ref isAdded);

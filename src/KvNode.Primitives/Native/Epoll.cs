@@ -7,6 +7,9 @@ namespace KvNode.Native;
 /// <summary>Events of file descriptors, each told once when it happens: epoll(7), edge triggered. Any thread.</summary>
 internal sealed unsafe class Epoll
 {
+    /// <summary>The key of the event that <see cref="Wake"/> causes.</summary>
+    public const long WakeKey = 0;
+
     private const int EventsMax = 256;
 
     private static readonly int DataOffset = LinuxAbi.Current.offsetof_epoll_event__data;
@@ -20,7 +23,17 @@ internal sealed unsafe class Epoll
     private static readonly delegate* unmanaged<int, byte*, int, int, int> WaitPointer =
         (delegate* unmanaged<int, byte*, int, int, int>)Libc.Export("epoll_wait");
 
+    private static readonly delegate* unmanaged<uint, int, int> CreateEventPointer = (delegate* unmanaged<uint, int, int>)Libc.Export("eventfd");
+
+    private static readonly delegate* unmanaged<int, ulong, int> WriteEventPointer = (delegate* unmanaged<int, ulong, int>)Libc.Export("eventfd_write");
+
     private readonly int _file = CreatePointer(EPOLL_CLOEXEC);
+
+    // Each write is an edge, so nobody reads it.
+    private readonly int _wakeUp = CreateEventPointer(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+    /// <exception cref="IOException">The kernel has no room for it.</exception>
+    public Epoll() => Add(_wakeUp, WakeKey);
 
     [Flags]
     public enum Events : uint
@@ -46,6 +59,9 @@ internal sealed unsafe class Epoll
             throw new IOException("the socket cannot be polled", new Win32Exception(Marshal.GetLastSystemError()));
         }
     }
+
+    /// <summary>Ends one <see cref="Wait"/>, the present one or the next.</summary>
+    public void Wake() => _ = WriteEventPointer(_wakeUp, 1);
 
     /// <summary>Room for what one thread waits for.</summary>
     public static byte[] NewBuffer() => new byte[EventsMax * EventBytes];

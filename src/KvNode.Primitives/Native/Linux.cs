@@ -13,6 +13,7 @@ public static class Linux
     public const int ENOENT = 2;
     public const int EINTR = 4;
     public const int EIO = 5;
+    public const int EAGAIN = 11;
     public const int ENOMEM = 12;
     public const int EACCES = 13;
     public const int EBUSY = 16;
@@ -95,6 +96,10 @@ public static class Linux
     public const uint EPOLLRDHUP = 0x2000;
     public const uint EPOLLET = 1u << 31;
 
+    public const int EFD_CLOEXEC = 0x80000;
+    public const int EFD_NONBLOCK = 0x800;
+
+    public const int MSG_NOSIGNAL = 0x4000;
     public const int IPPROTO_TCP = 6;
     public const int TCP_USER_TIMEOUT = 18;
 }

@@ -5,7 +5,8 @@ namespace KvNode.Native;
 
 /// <summary>The bound of a <see cref="SpillingMemory"/>, and the place of its file.</summary>
 /// <param name="FromBytes">It takes at most so much memory of the process, as long as the disk has room.</param>
-public sealed record MemorySpill(string Directory, long FromBytes);
+/// <param name="Spares">The source of the process's own memory; null: the kernel.</param>
+public sealed record MemorySpill(string Directory, long FromBytes, SpareMemory? Spares = null);
 
 /// <summary>Memory that is given back as a whole: the process's own up to a bound, and beyond it a mapped file without a name.</summary>
 /// <remarks>The kernel can write the file's pages out and take them back, so a small node can hold far more than its limit. Nobody syncs the file.
@@ -16,7 +17,7 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
     private static readonly delegate* unmanaged<int, long, long, int> AllocatePointer =
         (delegate* unmanaged<int, long, long, int>)Libc.Export("posix_fallocate");
 
-    private readonly List<(nint Memory, nuint Bytes)> _mappings = [];
+    private readonly List<(nint Memory, long Bytes, bool IsOwn)> _mappings = [];
     private SafeFileHandle? _file;
     private long _ownBytes;
     private long _spilledBytes;
@@ -29,21 +30,32 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
     public byte* Map(long bytes)
     {
         var memory = _ownBytes + bytes > spill?.FromBytes ? TrySpill(bytes) : null;
+        var isOwn = memory is null;
         try
         {
-            _ownBytes += memory is null ? bytes : 0;
-            memory = memory is null ? Libc.MapMemory((nuint)bytes) : memory;
+            _ownBytes += isOwn ? bytes : 0;
+            memory = !isOwn ? memory : spill?.Spares is { } spares ? spares.Take(bytes) : Libc.MapMemory((nuint)bytes);
         }
         catch (InsufficientMemoryException)
         {
+            isOwn = false;
             if ((memory = TrySpill(bytes)) is null)
             {
                 throw;
             }
         }
 
-        _mappings.Add(((nint)memory, (nuint)bytes));
+        _mappings.Add(((nint)memory, bytes, isOwn));
         return memory;
+    }
+
+    /// <summary>A <see cref="Map"/> of this size may follow soon, and shall not wait for page faults.</summary>
+    public void Prepare(long bytes)
+    {
+        if (_ownBytes + bytes <= spill?.FromBytes)
+        {
+            spill.Spares?.Prepare(bytes);
+        }
     }
 
     /// <summary>Any thread, also one that serves clients: a file's blocks are freed on the thread pool.</summary>
@@ -65,9 +77,16 @@ public sealed unsafe class SpillingMemory(MemorySpill? spill) : IDisposable
 
     private void Unmap()
     {
-        foreach (var (memory, bytes) in _mappings)
+        foreach (var (memory, bytes, isOwn) in _mappings)
         {
-            Libc.UnmapMemory((byte*)memory, bytes);
+            if (isOwn && spill?.Spares is { } spares)
+            {
+                spares.Return((byte*)memory, bytes);
+            }
+            else
+            {
+                Libc.UnmapMemory((byte*)memory, (nuint)bytes);
+            }
         }
 
         _mappings.Clear();

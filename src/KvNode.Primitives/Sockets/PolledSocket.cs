@@ -4,76 +4,87 @@ using KvNode.Native;
 
 namespace KvNode.Sockets;
 
+/// <summary>Hears of a socket's events in place of a task that waits for them. The methods must not block, and may be called without a cause.</summary>
+public interface ISocketEvents
+{
+    /// <summary>Bytes have arrived, or the connection has ended.</summary>
+    void OnReadable();
+
+    /// <summary>The socket has room, or the connection has ended.</summary>
+    void OnWritable();
+}
+
 /// <summary>
-/// A connected socket that never blocks. It takes and gives what it can at once, and says when it can again: on the thread of
-/// <see cref="SocketLoop"/>, or through .NET where there is none.
+/// A connected socket that never blocks. It takes and gives what it can at once, and says when it can again, on the thread of its
+/// <see cref="SocketLoop"/>.
 /// </summary>
 /// <remarks>One thread at a time receives, one at a time sends, any thread closes. When the connection is broken or closed, every
 /// call throws an <see cref="IOException"/>.</remarks>
 public sealed class PolledSocket
 {
     private readonly Socket _socket;
-    private readonly SocketLoop? _loop = SocketLoop.Shared;
-    private readonly long _key;
+    private readonly SafeSocketHandle _handle;
     private readonly Readiness _readable = new();
     private readonly Readiness _writable = new();
+    private ISocketEvents? _events;
+    private long _key;
     private long _resumedSends;
-    private bool _hasMore;
+    private bool _wasFull;
     private volatile bool _isEnding;
     private int _isClosed;
 
-    /// <summary>Owns the socket from here on.</summary>
+    /// <summary>Owns the socket from here on, and polls it on the first loop.</summary>
     /// <exception cref="IOException">It cannot be polled; it is closed.</exception>
     public PolledSocket(Socket socket)
+        : this(socket, SocketLoop.At(0)) => Start(events: null);
+
+    /// <summary>Owns the socket from here on. <see cref="Start"/> must follow.</summary>
+    public PolledSocket(Socket socket, SocketLoop loop)
     {
-        _socket = socket;
+        (_socket, _handle, Loop) = (socket, socket.SafeHandle, loop);
         socket.Blocking = false;
-        try
-        {
-            _key = _loop?.Add(this, (int)socket.Handle) ?? 0;
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
     }
 
-    /// <summary>Whether .NET's poller must not see a socket that will be polled here: it would be woken for each message.</summary>
-    public static bool HasLoop => SocketLoop.Shared is not null;
+    public SocketLoop Loop { get; }
 
     /// <summary>The other end sends nothing more, although what it has sent may not have been received yet.</summary>
     public bool HasPeerEnded => _isEnding;
 
+    public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
+
+    /// <summary>The last <see cref="TryReceive"/> may have left something, of which no event will tell.</summary>
+    public bool HasMore { get; private set; }
+
     /// <summary>Grows while the other end takes what the socket had no room for. Any thread.</summary>
     public long ResumedSends => Volatile.Read(ref _resumedSends);
 
+    /// <summary>Begins the polling.</summary>
+    /// <param name="events">Null: only tasks wait for the socket.</param>
+    /// <exception cref="IOException">It cannot be polled; it is closed.</exception>
+    public void Start(ISocketEvents? events)
+    {
+        (_events, _key) = (events, Loop.NewKey());
+        try
+        {
+            Loop.Add(_key, this, (int)_socket.Handle);
+        }
+        catch
+        {
+            _socket.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>Completes when <see cref="TryReceive"/> may find something.</summary>
-    public ValueTask WhenReadableAsync(CancellationToken cancellation = default) =>
-        _hasMore ? default : _loop is null ? WaitByDotNetAsync(cancellation) : _readable.WaitAsync(cancellation);
+    public ValueTask WhenReadableAsync(CancellationToken cancellation = default) => HasMore ? default : _readable.WaitAsync(cancellation);
 
     /// <returns>0: the other end has finished. -1: nothing is there.</returns>
     public int TryReceive(Span<byte> bytes)
     {
-        int received;
-        SocketError error;
-        try
-        {
-            received = _socket.Receive(bytes, SocketFlags.None, out error);
-        }
-        catch (ObjectDisposedException e)
-        {
-            throw Closed(e);
-        }
-
-        if (IsForLater(error))
-        {
-            _hasMore = false;
-            return -1;
-        }
+        var received = SocketCalls.Receive(_handle, bytes);
 
         // Less than there was room for is all that there was: what comes later is told. The end was told already.
-        _hasMore = received == bytes.Length || _isEnding;
+        HasMore = received >= 0 && (received == bytes.Length || _isEnding);
         return received;
     }
 
@@ -95,15 +106,14 @@ public sealed class PolledSocket
     /// <returns>Bytes taken; 0 when the socket has no room.</returns>
     public int TrySend(ReadOnlySpan<byte> bytes)
     {
-        try
+        var sent = SocketCalls.Send(_handle, bytes);
+        if (_wasFull && sent > 0)
         {
-            var sent = _socket.Send(bytes, SocketFlags.None, out var error);
-            return IsForLater(error) ? 0 : sent;
+            Volatile.Write(ref _resumedSends, _resumedSends + 1);
         }
-        catch (ObjectDisposedException e)
-        {
-            throw Closed(e);
-        }
+
+        _wasFull = sent < bytes.Length;
+        return sent;
     }
 
     /// <summary>Sends all of it.</summary>
@@ -121,7 +131,7 @@ public sealed class PolledSocket
             return;
         }
 
-        _loop?.Remove(_key);
+        Loop.Remove(_key);
         try
         {
             _socket.Shutdown(SocketShutdown.Both);
@@ -134,7 +144,7 @@ public sealed class PolledSocket
         _socket.Dispose();
 
         // Not here: the caller may hold what the waiting code needs.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(static socket => socket.Wake(), this, preferLocal: false);
+        _ = ThreadPool.UnsafeQueueUserWorkItem(static socket => socket.Tell(isWritable: true, isReadable: true), this, preferLocal: false);
     }
 
     internal void OnEvents(Epoll.Events events)
@@ -146,14 +156,25 @@ public sealed class PolledSocket
             _isEnding = true;
         }
 
-        if ((events & Epoll.Events.Writable) != Epoll.Events.None || _isEnding)
+        Tell((events & Epoll.Events.Writable) != Epoll.Events.None || _isEnding, (events & Epoll.Events.Readable) != Epoll.Events.None || _isEnding);
+    }
+
+    private void Tell(bool isWritable, bool isReadable)
+    {
+        if (isWritable)
         {
+            // Another node's connection sends past its pipe.
             _writable.Set();
+            _events?.OnWritable();
         }
 
-        if ((events & Epoll.Events.Readable) != Epoll.Events.None || _isEnding)
+        if (isReadable && _events is null)
         {
             _readable.Set();
+        }
+        else if (isReadable)
+        {
+            _events!.OnReadable();
         }
     }
 
@@ -161,58 +182,8 @@ public sealed class PolledSocket
     {
         while (!bytes.IsEmpty)
         {
-            if (_loop is not null)
-            {
-                await _writable.WaitAsync(cancellation);
-                bytes = bytes[TrySend(bytes.Span)..];
-            }
-            else
-            {
-                bytes = bytes[await SendByDotNetAsync(bytes, cancellation)..];
-            }
-
-            Volatile.Write(ref _resumedSends, _resumedSends + 1);
+            await _writable.WaitAsync(cancellation);
+            bytes = bytes[TrySend(bytes.Span)..];
         }
     }
-
-    private async ValueTask<int> SendByDotNetAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellation)
-    {
-        try
-        {
-            return await _socket.SendAsync(bytes, SocketFlags.None, cancellation);
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            throw Closed(e);
-        }
-    }
-
-    /// <summary>.NET waits for data when there is room for none.</summary>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    private async ValueTask WaitByDotNetAsync(CancellationToken cancellation)
-    {
-        try
-        {
-            _ = await _socket.ReceiveAsync(Memory<byte>.Empty, SocketFlags.None, cancellation);
-        }
-        catch (Exception e) when (e is SocketException or ObjectDisposedException)
-        {
-            throw Closed(e);
-        }
-    }
-
-    private void Wake()
-    {
-        _readable.Set();
-        _writable.Set();
-    }
-
-    private static bool IsForLater(SocketError error) => error switch
-    {
-        SocketError.Success => false,
-        SocketError.WouldBlock or SocketError.IOPending => true,
-        _ => throw Closed(new SocketException((int)error)),
-    };
-
-    private static IOException Closed(Exception e) => new(e is ObjectDisposedException ? "the connection was closed" : e.Message, e);
 }

@@ -1,58 +1,71 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvNode.Native;
 
 namespace KvNode.Sockets;
 
-/// <summary>The thread of a <see cref="SocketLoop"/>: passes over the sockets on which something has happened, and the work after
-/// each pass.</summary>
-internal sealed class Poller
+/// <summary>The thread of a <see cref="SocketLoop"/>. A pass deals with the sockets on which something has happened and with posted work, and then
+/// sends the replies. The work after the pass follows.</summary>
+internal sealed class Poller(SocketLoop loop)
 {
     /// <summary>A pass that takes longer is held up by something.</summary>
     private const int StuckMilliseconds = 50;
 
-    // Only on a poller's thread.
-    [ThreadStatic]
-    private static Queue<Action>? t_afterPass;
+    // A reply waits a quarter of a millisecond for the rest of its pass, and for the command that runs then.
+    private static readonly long SendWaitTicksMax = Stopwatch.Frequency / 4000;
 
     [ThreadStatic]
-    private static long t_passBegan;
+    private static Poller? t_current;
 
-    private readonly Epoll _epoll;
-    private readonly ConcurrentDictionary<long, PolledSocket> _sockets;
     private readonly byte[] _events = Epoll.NewBuffer();
+    private readonly Queue<Action> _afterPass = new();
+    private readonly Queue<LoopWork> _sends = new();
+    private List<LoopWork> _posted = [];
+    private bool _gathersSends;
+    private long _sentAt;
 
     // When the pass under way began. 0: the thread sleeps.
     private long _passBegan;
     private int _isEnded;
 
-    public Poller(Epoll epoll, ConcurrentDictionary<long, PolledSocket> sockets)
-    {
-        _epoll = epoll;
-        _sockets = sockets;
-        new Thread(Run) { Name = "sockets", IsBackground = true }.Start();
-    }
+    /// <summary>Null: the caller is on no poller's thread.</summary>
+    public static Poller? Current => t_current;
 
-    /// <summary>The caller is on a poller's thread.</summary>
-    public static bool IsCurrent => t_afterPass is not null;
+    public SocketLoop Loop => loop;
+
+    public int Index { get; } = loop.Index;
 
     /// <inheritdoc cref="SocketLoop.PassBegan"/>
-    public static long PassBegan => t_passBegan;
+    public long PassBegan => _passBegan;
 
-    /// <inheritdoc cref="SocketLoop.TryRunAfterPass"/>
-    public static bool TryRunAfterPass(Action work)
+    public void Start() => new Thread(Run) { Name = "sockets", IsBackground = true }.Start();
+
+    public void RunAfterPass(Action work)
     {
-        if (t_afterPass is not { } afterPass)
+        if (!_afterPass.Contains(work))
         {
-            return false;
+            _afterPass.Enqueue(work);
+        }
+    }
+
+    /// <inheritdoc cref="SocketLoop.TrySendWithPass"/>
+    public bool TrySendWithPass(LoopWork send)
+    {
+        if (_gathersSends)
+        {
+            _sends.Enqueue(send);
         }
 
-        if (!afterPass.Contains(work))
-        {
-            afterPass.Enqueue(work);
-        }
+        return _gathersSends;
+    }
 
-        return true;
+    /// <inheritdoc cref="SocketLoop.SendIfLate"/>
+    public void SendIfLate()
+    {
+        if (_sends.Count > 0 && Stopwatch.GetTimestamp() - _sentAt > SendWaitTicksMax)
+        {
+            Send();
+            _sentAt = Stopwatch.GetTimestamp();
+        }
     }
 
     /// <summary>Ends the thread after its present pass, if that takes too long.</summary>
@@ -62,13 +75,18 @@ internal sealed class Poller
 
     private void Run()
     {
-        var afterPass = t_afterPass = new Queue<Action>();
+        t_current = this;
         while (Volatile.Read(ref _isEnded) == 0)
         {
-            var count = _epoll.Wait(_events);
-            Volatile.Write(ref _passBegan, t_passBegan = Stopwatch.GetTimestamp());
+            var count = loop.Epoll.Wait(_events);
+            Volatile.Write(ref _passBegan, _sentAt = Stopwatch.GetTimestamp());
+            _gathersSends = true;
             RunPass(count);
-            while (afterPass.TryDequeue(out var work))
+
+            // The work after the pass may wait for a disk, so its replies leave at once.
+            _gathersSends = false;
+            Send();
+            while (_afterPass.TryDequeue(out var work))
             {
                 work();
             }
@@ -82,10 +100,35 @@ internal sealed class Poller
         for (var i = 0; i < count; i++)
         {
             var (key, events) = Epoll.Read(_events, i);
-            if (_sockets.TryGetValue(key, out var socket))
+            if (key == Epoll.WakeKey)
             {
-                socket.OnEvents(events);
+                RunPosted();
             }
+            else
+            {
+                SendIfLate();
+                loop.Find(key)?.OnEvents(events);
+            }
+        }
+    }
+
+    private void RunPosted()
+    {
+        loop.TakePosted(ref _posted);
+        foreach (var work in _posted)
+        {
+            SendIfLate();
+            work.Run();
+        }
+
+        _posted.Clear();
+    }
+
+    private void Send()
+    {
+        while (_sends.TryDequeue(out var send))
+        {
+            send.Run();
         }
     }
 }

@@ -3,7 +3,7 @@ using System.Threading.Tasks.Sources;
 namespace KvNode.Sockets;
 
 /// <summary>An event that resets itself, for one waiter at a time, who goes on within <see cref="Set"/>. Allocates nothing.</summary>
-internal sealed class Readiness : IValueTaskSource
+public sealed class Readiness : IValueTaskSource
 {
     private const int Unset = 0;
     private const int IsSet = 1;

@@ -4,58 +4,148 @@ using KvNode.Native;
 namespace KvNode.Sockets;
 
 /// <summary>
-/// One thread polls all sockets and runs, in place, the code that waits for them: no hand-over between a byte's arrival and its
-/// command. .NET's own poller does the same, but tries to receive before each wait.
+/// One thread polls its sockets and runs, in place, the code that waits for them: no hand-over between a byte's arrival and its
+/// command. A socket stays with its loop. The loops belong to the process, and begin when they are first asked for.
 /// </summary>
 /// <remarks>Code that waits for a socket must not block. Only the work after a pass may be held up by a disk now and then: see
 /// <see cref="ReplaceIfStuck"/>.</remarks>
 public sealed class SocketLoop
 {
-    /// <summary>Set to <c>dotnet</c>, it leaves the sockets to .NET, for tests of that way.</summary>
-    private const string Switch = "KVNODE_POLLER";
+    public const int CountMax = 64;
 
-    private readonly Epoll _epoll = new();
+    private static readonly Lock Starting = new();
+    private static volatile SocketLoop[] s_loops = [];
+    private static uint s_chosen;
+
     private readonly ConcurrentDictionary<long, PolledSocket> _sockets = new();
+    private readonly Lock _posting = new();
+    private List<LoopWork> _posted = [];
     private Poller _poller;
-    private long _lastKey;
+    private long _lastKey = Epoll.WakeKey;
+    private int _socketCount;
 
-    private SocketLoop() => _poller = new Poller(_epoll, _sockets);
+    private SocketLoop(int index)
+    {
+        Index = index;
+        _poller = new Poller(this);
+    }
 
-    /// <summary>The process's loop. Null where .NET polls the sockets.</summary>
-    internal static SocketLoop? Shared { get; } =
-        OperatingSystem.IsLinux() && Environment.GetEnvironmentVariable(Switch) != "dotnet" ? new SocketLoop() : null;
+    /// <summary>The <see cref="Index"/> of the caller's loop; -1 on any other thread.</summary>
+    public static int CurrentIndex => Poller.Current?.Index ?? -1;
 
-    /// <summary>Stopwatch's time when the loop learned of the bytes that it deals with now. 0: the caller is not on the loop's thread.</summary>
-    public static long PassBegan => Poller.PassBegan;
+    /// <summary>Stopwatch's time when the loop learned of the bytes that it deals with now. 0: the caller is not on a loop's thread.</summary>
+    public static long PassBegan => Poller.Current?.PassBegan ?? 0;
 
-    /// <summary>Runs work once, as soon as all that has arrived by now is dealt with.</summary>
-    /// <returns>False: the caller is not on the loop's thread.</returns>
-    public static bool TryRunAfterPass(Action work) => Poller.TryRunAfterPass(work);
+    public int Index { get; }
 
-    /// <summary>Before work that takes long: goes on with a thread of the pool, if the caller is on the loop's.</summary>
-    public static ValueTask LeaveAsync() => Poller.IsCurrent ? YieldAsync() : default;
+    /// <summary>The caller is on this loop's thread.</summary>
+    public bool IsCurrent => Poller.Current?.Loop == this;
 
-    /// <summary>Another thread goes on with the polling when the present one is held up. To be called now and then, by one thread
+    internal Epoll Epoll { get; } = new();
+
+    /// <exception cref="IOException">The kernel has no room for another loop.</exception>
+    public static SocketLoop At(int index)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(index, CountMax);
+        if (index >= s_loops.Length)
+        {
+            lock (Starting)
+            {
+                while (index >= s_loops.Length)
+                {
+                    var loop = new SocketLoop(s_loops.Length);
+                    loop._poller.Start();
+                    s_loops = [.. s_loops, loop];
+                }
+            }
+        }
+
+        return s_loops[index];
+    }
+
+    /// <summary>Of the first <paramref name="count"/> loops, the one with the fewest sockets. Loops with as many take turns.</summary>
+    public static SocketLoop LeastBusy(int count)
+    {
+        var first = (int)(Interlocked.Increment(ref s_chosen) % (uint)count);
+        var least = At(first);
+        for (var i = 1; i < count; i++)
+        {
+            var loop = At((first + i) % count);
+            least = Volatile.Read(ref loop._socketCount) < Volatile.Read(ref least._socketCount) ? loop : least;
+        }
+
+        return least;
+    }
+
+    /// <summary>Runs work once, as soon as all that has arrived by now is dealt with, and its replies are sent.</summary>
+    /// <returns>False: the caller is not on a loop's thread.</returns>
+    public static bool TryRunAfterPass(Action work)
+    {
+        var poller = Poller.Current;
+        poller?.RunAfterPass(work);
+        return poller is not null;
+    }
+
+    /// <summary>Runs a send together with the others of this pass. A client that is woken by the first one then finds several replies.</summary>
+    /// <returns>False: the caller is not within a pass.</returns>
+    public static bool TrySendWithPass(LoopWork send) => Poller.Current?.TrySendWithPass(send) == true;
+
+    /// <summary>Between two connections of a pass: runs the sends that have gathered, if the pass takes long.</summary>
+    public static void SendIfLate() => Poller.Current?.SendIfLate();
+
+    /// <summary>Before work that takes long: goes on with a thread of the pool, if the caller is on a loop's.</summary>
+    public static ValueTask LeaveAsync() => Poller.Current is null ? default : YieldAsync();
+
+    /// <summary>Another thread goes on with the polling of each loop whose present one is held up. To be called now and then, by one thread
     /// or by several.</summary>
     public static void ReplaceIfStuck()
     {
-        if (Shared is { } loop && Volatile.Read(ref loop._poller).TryEndIfStuck())
+        foreach (var loop in s_loops)
         {
-            Volatile.Write(ref loop._poller, new Poller(loop._epoll, loop._sockets));
+            if (Volatile.Read(ref loop._poller).TryEndIfStuck())
+            {
+                var next = new Poller(loop);
+                Volatile.Write(ref loop._poller, next);
+                next.Start();
+            }
         }
     }
 
-    /// <returns>The key for <see cref="Remove"/>.</returns>
-    /// <exception cref="IOException">The kernel has no memory for it.</exception>
-    internal long Add(PolledSocket socket, int file)
+    /// <summary>Runs work within a later pass, in the order of the calls. Any thread; never on the caller's stack.</summary>
+    public void Post(LoopWork work)
     {
-        // A descriptor's number is used again, and an event of the one before may still be on its way.
-        var key = Interlocked.Increment(ref _lastKey);
+        lock (_posting)
+        {
+            _posted.Add(work);
+            if (_posted.Count > 1)
+            {
+                return;
+            }
+        }
+
+        Epoll.Wake();
+    }
+
+    /// <summary>Exchanges the posted work for an empty list.</summary>
+    internal void TakePosted(ref List<LoopWork> empty)
+    {
+        lock (_posting)
+        {
+            (_posted, empty) = (empty, _posted);
+        }
+    }
+
+    /// <summary>A descriptor's number is used again, and an event of the socket before may still be on its way. So events name a key.</summary>
+    internal long NewKey() => Interlocked.Increment(ref _lastKey);
+
+    /// <exception cref="IOException">The kernel has no memory for it.</exception>
+    internal void Add(long key, PolledSocket socket, int file)
+    {
         _sockets[key] = socket;
+        _ = Interlocked.Increment(ref _socketCount);
         try
         {
-            _epoll.Add(file, key);
-            return key;
+            Epoll.Add(file, key);
         }
         catch
         {
@@ -64,7 +154,22 @@ public sealed class SocketLoop
         }
     }
 
-    internal void Remove(long key) => _ = _sockets.TryRemove(key, out _);
+    internal void Remove(long key)
+    {
+        if (_sockets.TryRemove(key, out _))
+        {
+            _ = Interlocked.Decrement(ref _socketCount);
+        }
+    }
+
+    /// <returns>Null: it is closed.</returns>
+    internal PolledSocket? Find(long key) => _sockets.TryGetValue(key, out var socket) ? socket : null;
 
     private static async ValueTask YieldAsync() => await Task.Yield();
+}
+
+/// <summary>Work for a loop's thread, without a closure.</summary>
+public readonly record struct LoopWork(Action<object?> Action, object? State)
+{
+    public void Run() => Action(State);
 }

@@ -11,9 +11,9 @@ namespace KvNode.Protocol.Resp;
 internal static class RespError
 {
     /// <summary>There is only one database then.</summary>
-    public static void NotInClusterMode(RespWriter reply, string command) => reply.Error(command == "COPY"
-        ? "ERR Copying to another database is not allowed in cluster mode"u8
-        : Encoding.ASCII.GetBytes($"ERR {command} is not allowed in cluster mode"));
+    public static void NotInClusterMode(RespWriter reply, string command) => reply.Error(Encoding.ASCII.GetBytes(NotInClusterMode(command)));
+
+    public static string NotInClusterMode(string command) => $"ERR {(command == "COPY" ? "Copying to another database" : command)} is not allowed in cluster mode";
 
     /// <summary>Redis cuts what it repeats of a client's own words here.</summary>
     private const int EchoBytesMax = 128;

@@ -3,10 +3,12 @@ using KvNode.Sockets;
 namespace KvNode.Raft.Engine;
 
 // Threads take turns with the driver. The raft thread owns it: it alone waits for the clock. But the thread that brings an
-// event handles it itself, if no other has the turn: a hop costs more than the turn. The thread that polls the sockets takes
-// one turn for all that a pass over them has brought, clients' proposals and peers' messages.
+// event handles it itself, if no other has the turn: a hop costs more than the turn. A node's only socket loop takes
+// one turn for all that a pass has brought, clients' proposals and peers' messages. Several loops leave the turns to the raft thread.
 public sealed partial class RaftEngine
 {
+    private const int WatchMilliseconds = 2000;
+
     private readonly Worker _turns;
     private Action _turn = static () => { };
     private Action _turnHere = static () => { };
@@ -17,7 +19,10 @@ public sealed partial class RaftEngine
     private readonly Func<bool> _isStopping;
     private readonly Action _turnsAfterPass;
 
-    // Alone, the raft thread writes within the turn and waits for nobody.
+    // Until then the raft thread wakes for each tick, and so replaces a loop that a sync holds up.
+    private long _watchesUntil;
+
+    // Alone, the log is written within the turn, so not any thread may take it.
     private bool MayTakeTurns => !_stopping && Volatile.Read(ref _driver) is { IsAlone: false };
 
     private void Loop()
@@ -85,12 +90,18 @@ public sealed partial class RaftEngine
     /// <param name="mustLeave">As for <see cref="Worker.Run"/>.</param>
     private void TakeTurnsHere(Action turn, Func<bool> mustLeave)
     {
-        if (!MayTakeTurns)
+        if (MayTakeTurns)
+        {
+            RunTurns(turn, mustLeave);
+        }
+        else
         {
             _turns.Wake();
-            return;
         }
+    }
 
+    private void RunTurns(Action turn, Func<bool> mustLeave)
+    {
         try
         {
             _turns.Run(turn, mustLeave);
@@ -101,7 +112,44 @@ public sealed partial class RaftEngine
         }
     }
 
-    private bool TryTurnAfterPass() => MayTakeTurns && SocketLoop.TryRunAfterPass(_turnsAfterPass);
+    /// <summary>A socket loop sees to a turn when its pass is over, so that the writes of one pass share an entry.</summary>
+    /// <returns>False: the caller is on no loop.</returns>
+    private bool TryTurnAfterPass() => SocketLoop.TryRunAfterPass(_turnsAfterPass);
+
+    private void SeeToTurnAfterPass()
+    {
+        if (MayTakeTurns && _options.TakesTurnsOnLoop)
+        {
+            TakeTurnsAfterPass();
+        }
+        else if (MayWriteAloneOnLoop())
+        {
+            RunTurns(_turn, mustLeave: static () => true);
+        }
+        else if (_mailbox.HasWork(_wantsProposals()))
+        {
+            _turns.Wake();
+        }
+    }
+
+    /// <summary>A cluster of one logs, syncs, applies and answers on its only loop, as Redis does, while that is soon done. An event may be a large
+    /// write, or tell of a busy applier.</summary>
+    private bool MayWriteAloneOnLoop()
+    {
+        if (!_options.TakesTurnsOnLoop || _stopping || Volatile.Read(ref _driver) is not { IsAlone: true } || !_started.Task.IsCompleted
+            || !_persist!.AreSyncsShort || _mailbox.HasWork(wantsProposals: false))
+        {
+            return false;
+        }
+
+        // After a quiet time the raft thread may sleep without a limit. It takes this turn, and then stays awake.
+        var now = Environment.TickCount64;
+        return Interlocked.Exchange(ref _watchesUntil, now + WatchMilliseconds) > now + (WatchMilliseconds / 2);
+    }
+
+    /// <summary>How long the raft thread may sleep.</summary>
+    private int WaitMilliseconds() =>
+        _driver!.WaitMilliseconds(Now(), isUnderWay: _turns.IsTaken || Environment.TickCount64 < Volatile.Read(ref _watchesUntil));
 
     /// <summary>A turn, and then the log, if that is soon done: nobody else has to be woken. The messages of the turn have left
     /// before.</summary>

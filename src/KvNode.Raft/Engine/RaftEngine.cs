@@ -82,7 +82,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _connect = connect;
         _fatal = fatal;
         _end = _ending.Token;
-        _turnsAfterPass = TakeTurnsAfterPass;
+        _turnsAfterPass = SeeToTurnAfterPass;
         _isStopping = () => _stopping;
         _mailbox = new Mailbox(WakeForTurn);
         _turns = new Worker(() => _stopping || _mailbox.HasWork(_wantsProposals()));
@@ -296,7 +296,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         CheckNotRemoved(known);
         var disk = _disks?.Log ?? FileDisk.OpenOrCreate(WalFormat.Folder(_options.LogDirectory));
         var wal = _disks?.Wal ?? new WalOptions { SegmentBytes = _options.SegmentBytes };
-        var log = EngineStart.OpenOwnLog(disk, wal, machine, known, _disks?.NewNodeId ?? NodeIdentity.RandomId());
+        var log = EngineStart.OpenOwnLog(disk, wal, machine, known, _disks?.NewNodeId ?? _options.NewNodeId ?? NodeIdentity.RandomId());
         Volatile.Write(ref _log, log);
         identity = _identity = NodeIdentity.OpenOrCreate(data, log.LogId, (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         return log;
@@ -362,7 +362,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         _turnHere = () => driver.Turn(Now(), LogWriter.Thread);
         _turnBeforeWrite = () => driver.Turn(Now(), LogWriter.Caller);
         _wantsProposals = () => driver.WantsProposals;
-        _waitMilliseconds = () => driver.WaitMilliseconds(Now(), isUnderWay: _turns.IsTaken);
+        _waitMilliseconds = WaitMilliseconds;
         _mustWrite = () => _stopping || persist.HasWork;
         // Last: who sees it may use the rest.
         Volatile.Write(ref _driver, driver);

@@ -32,6 +32,15 @@ public sealed record RaftOptions
     /// <summary>Tells why this empty node must not help to begin a cluster; null: it may. Asked again while it objects.</summary>
     public Func<Task<string?>>? FoundingObjection { get; init; }
 
+    /// <summary>A leader answers a node that asks to join only when this has completed.</summary>
+    public Func<Task> WhenOpenToMembers { get; init; } = static () => Task.CompletedTask;
+
+    /// <summary>Null: the host asks nothing of members.</summary>
+    public MemberCondition? Condition { get; init; }
+
+    /// <summary>The id of a node that starts on an empty directory; null: a random one. The cluster that it joins must never have had this id.</summary>
+    public ulong? NewNodeId { get; init; }
+
     /// <summary>In the place of a member to join: an empty node waits until a leader takes it in.</summary>
     public const string WaitToBeAdded = "wait";
 
@@ -61,6 +70,10 @@ public sealed record RaftOptions
     /// <summary>When the log is synced under <see cref="Durability.Medium"/>.</summary>
     public TimeSpan SyncInterval { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>A socket loop takes turns, and with them may write the log and apply, which spares hand-overs. False: it only wakes the raft thread,
+    /// so that all loops do equal work.</summary>
+    public bool TakesTurnsOnLoop { get; init; } = true;
+
     /// <summary>Applies within the turn when nothing else waits for it.</summary>
     internal bool ApplyInline { get; init; } = true;
 
@@ -74,3 +87,9 @@ public sealed record RaftOptions
     /// <summary>How often a full disk is tried again.</summary>
     public TimeSpan ResumeInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 }
+
+/// <summary>A demand of the host on all members. A node that does not meet it refuses the invitation, so no quorum ever counts on it.</summary>
+/// <param name="IsInForce">Any thread.</param>
+/// <param name="Reason">A sentence that says why it is in force.</param>
+/// <param name="Unmet">The rest of a sentence about this node, which says how it fails the demand; null: it meets it.</param>
+public sealed record MemberCondition(Func<bool> IsInForce, string Reason, string? Unmet);

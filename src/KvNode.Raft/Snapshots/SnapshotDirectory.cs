@@ -186,7 +186,7 @@ public sealed class SnapshotDirectory
             Crc = crc,
             Count = reader.Meta.Count,
             Members = reader.Meta.Members,
-            Shard = reader.Meta.Shard,
+            Labels = reader.Meta.Labels,
             Format = SnapshotMetaFile.FormatVersion,
         };
 

@@ -24,8 +24,8 @@ public sealed record SnapshotInfo
     /// <summary>Addresses of the cluster's members.</summary>
     public required IReadOnlyList<string> Members { get; init; }
 
-    /// <summary>Null: the cluster was no shard.</summary>
-    public ShardClaim? Shard { get; init; }
+    /// <inheritdoc cref="SnapshotMeta.Labels"/>
+    public IReadOnlyList<SnapshotLabel> Labels { get; init; } = [];
 
     /// <summary>Version of the files' format; 0 when the original kvnode wrote them.</summary>
     public required int Format { get; init; }

@@ -12,7 +12,7 @@ namespace KvNode.Raft.Snapshots;
 /// The first six fields are the original's, in its order and meaning: <c>ID</c>, <c>Index</c>, <c>Term</c>,
 /// <c>Peers</c> (base64 of a MessagePack array of raw strings), <c>Size</c>, <c>CRC</c> (base64 of the big-endian
 /// CRC-64/XZ of <c>state.bin</c> as stored). Then ours: <c>Format</c> (1), <c>Count</c>, <c>Members</c> (the peers
-/// again, readable), of a shard <c>Slots</c> and <c>Epoch</c>, and last <c>MetaCRC</c>: the same kind of CRC, over all bytes of this file before the comma in
+/// again, readable), the state machine's labels, and last <c>MetaCRC</c>: the same kind of CRC, over all bytes of this file before the comma in
 /// front of its own name. A file without <c>Format</c> is read as the original's, which had no checksum of its own:
 /// exactly those six fields, in any order. Everything else is refused.
 /// </remarks>
@@ -46,8 +46,6 @@ internal static class SnapshotMetaFile
         Members = 256,
         MetaCrc = 512,
         Ours = Original | Format | Count | Members | MetaCrc,
-        Slots = 1024,
-        Epoch = 2048,
     }
 
     public static byte[] Encode(SnapshotInfo info)
@@ -71,10 +69,16 @@ internal static class SnapshotMetaFile
             }
 
             json.WriteEndArray();
-            if (info.Shard is { } shard)
+            foreach (var label in info.Labels)
             {
-                json.WriteString("Slots"u8, shard.Slots);
-                json.WriteNumber("Epoch"u8, shard.Epoch);
+                if (label.Text is null)
+                {
+                    json.WriteNumber(label.Name, label.Number);
+                }
+                else
+                {
+                    json.WriteString(label.Name, label.Text);
+                }
             }
 
             json.Flush();
@@ -89,7 +93,7 @@ internal static class SnapshotMetaFile
     /// <exception cref="SnapshotInvalidException">Not a meta.json of ours or of the original's, or damaged.</exception>
     public static SnapshotInfo Decode(ReadOnlySpan<byte> bytes)
     {
-        var draft = new Draft();
+        var draft = new Draft { Labels = [] };
         try
         {
             Parse(bytes, ref draft);
@@ -100,7 +104,7 @@ internal static class SnapshotMetaFile
         }
 
         var ours = draft.Seen.HasFlag(Fields.Format);
-        if (ours ? draft.Seen is not (Fields.Ours or (Fields.Ours | Fields.Slots | Fields.Epoch)) : draft.Seen != Fields.Original)
+        if (ours ? draft.Seen != Fields.Ours : draft.Seen != Fields.Original || draft.Labels.Count > 0)
         {
             throw new SnapshotInvalidException($"{FileName} is incomplete or has fields of both formats");
         }
@@ -148,7 +152,7 @@ internal static class SnapshotMetaFile
             Crc = draft.Crc,
             Count = ours ? draft.Count : null,
             Members = peers,
-            Shard = draft.Slots is null ? null : new ShardClaim(draft.Slots, draft.Epoch),
+            Labels = draft.Labels,
             Format = ours ? draft.Format : 0,
         };
     }
@@ -216,20 +220,13 @@ internal static class SnapshotMetaFile
                 field = Fields.Members;
                 json.Skip();
                 break;
-            case "Slots":
-                field = Fields.Slots;
-                draft.Slots = json.GetString();
-                break;
-            case "Epoch":
-                field = Fields.Epoch;
-                draft.Epoch = json.GetUInt64();
-                break;
             case "MetaCRC":
                 field = Fields.MetaCrc;
                 _ = ReadCrc(ref json);
                 break;
             default:
-                throw new JsonException("unknown field");
+                draft.Labels.Add(json.TokenType == JsonTokenType.String ? new(name!, json.GetString()) : new(name!, Text: null, json.GetUInt64()));
+                return;
         }
 
         if (draft.Seen.HasFlag(field))
@@ -267,7 +264,6 @@ internal static class SnapshotMetaFile
         public ulong Crc;
         public int Format;
         public long Count;
-        public string? Slots;
-        public ulong Epoch;
+        public List<SnapshotLabel> Labels;
     }
 }

@@ -65,15 +65,25 @@ internal sealed class CommandBuffer
             Array.Resize(ref _bytes, checked((int)Math.Max(needed, Math.Min(_bytes.Length * 2L, Array.MaxLength))));
         }
 
-        _bytes[_length++] = type;
-        _ = Utf8Formatter.TryFormat(number, _bytes.AsSpan(_length), out var digits);
-        _length += digits;
+        var line = _bytes.AsSpan(_length);
+        line[0] = type;
+        var digits = 1;
+        if (number < 10)
+        {
+            line[1] = (byte)('0' + number);
+        }
+        else
+        {
+            _ = Utf8Formatter.TryFormat(number, line[1..], out digits);
+        }
+
+        _length += 1 + digits;
         EndLine();
     }
 
     private void EndLine()
     {
-        _bytes[_length++] = (byte)'\r';
-        _bytes[_length++] = (byte)'\n';
+        "\r\n"u8.CopyTo(_bytes.AsSpan(_length));
+        _length += 2;
     }
 }

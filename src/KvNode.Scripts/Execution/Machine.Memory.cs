@@ -83,8 +83,12 @@ internal sealed partial class Machine
 
     private void ForgetHeld()
     {
-        _held = _held.Length > HeldSlots ? new HeldValue[HeldSlots] : _held;
-        Array.Clear(_held);
+        if (_held.Length > HeldSlots)
+        {
+            _held = new HeldValue[HeldSlots];
+        }
+
+        _held.AsSpan().Clear();
     }
 
     /// <summary>A count costs by what is alive, so as much may be allocated until the next one. But half of the room stays for a library

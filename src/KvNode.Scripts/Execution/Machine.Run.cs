@@ -9,6 +9,14 @@ internal sealed partial class Machine
     private static readonly LuaString ArgvName = LuaString.Of("ARGV"u8);
     private static readonly LuaString GlobalsName = LuaString.Of("_G"u8);
 
+    // KEYS and ARGV while a library's source runs. No script reaches it, but a count of the memory does.
+    private static readonly LuaTable NoArguments = new() { IsReadOnly = true };
+
+    private readonly ArgumentList _keyList = new();
+    private readonly ArgumentList _argumentList = new();
+    private LuaTable? _keys;
+    private LuaTable? _argv;
+    private JsonSettings? _json;
     private LuaTable? _globals;
     private Dictionary<object, int>? _addresses;
     private bool _hasUnguardedMath;
@@ -21,9 +29,12 @@ internal sealed partial class Machine
     /// <summary>Buffer for the script's commands.</summary>
     public CommandBuffer Commands { get; } = new();
 
+    /// <summary>The first buffer of the script's reply.</summary>
+    public byte[] ReplyStart { get; } = new byte[64];
+
     public RandomSequence Random { get; } = new();
 
-    public JsonSettings Json { get; private set; } = new();
+    public JsonSettings Json => _json ??= new JsonSettings();
 
     /// <summary>Functions that a library has registered in this run.</summary>
     public List<RegisteredFunction> Functions { get; } = [];
@@ -52,9 +63,9 @@ internal sealed partial class Machine
     /// <summary>The host is at work. An exception that comes now is the server's and no defect of this interpreter.</summary>
     public bool IsInHost { get; private set; }
 
-    public LuaTable Keys { get; private set; } = new();
+    public LuaTable Keys => _keys ?? NoArguments;
 
-    public LuaTable Argv { get; private set; } = new();
+    public LuaTable Argv => _argv ?? NoArguments;
 
     /// <summary><c>_G</c>: the libraries together with what each run has for itself.</summary>
     public LuaTable Globals => _globals ??= MakeGlobals();
@@ -97,8 +108,8 @@ internal sealed partial class Machine
     /// <summary>Gives the script its <c>KEYS</c> and <c>ARGV</c>.</summary>
     public void SetArguments(ReadOnlySpan<byte[]> keys, ReadOnlySpan<byte[]> arguments)
     {
-        Keys = MakeList(keys);
-        Argv = MakeList(arguments);
+        _keys = _keyList.Fill(this, keys);
+        _argv = _argumentList.Fill(this, arguments);
     }
 
     /// <summary>Pays for the way to the host: a fiber has to change to another thread.</summary>
@@ -134,39 +145,33 @@ internal sealed partial class Machine
         _callBacks = 0;
         _globals = null;
         _addresses = null;
-        Keys = Argv = new LuaTable();
-        Json = new JsonSettings();
+        _keyList.Forget();
+        _argumentList.Forget();
+        (_keys, _argv, _json) = (null, null, null);
         Host = null!;
         Functions.Clear();
         (IsLoading, IsReloading) = (false, false);
         Commands.Trim();
-        Results = Emptied(Results);
-        _tailArguments = Emptied(_tailArguments);
+        Empty(ref _results);
+        if (TailTarget is not null)
+        {
+            Empty(ref _tailArguments);
+        }
+
         (Returned, TailTarget, Site) = (default, null, null);
     }
 
     /// <summary>Each run begins with the same room, because it pays for more.</summary>
-    private static LuaValue[] Emptied(LuaValue[] values)
+    private static void Empty(ref LuaValue[] values)
     {
-        if (values.Length != ResultSlots)
+        if (values.Length == ResultSlots)
         {
-            return new LuaValue[ResultSlots];
+            values.AsSpan().Clear();
         }
-
-        Array.Clear(values);
-        return values;
-    }
-
-    private LuaTable MakeList(ReadOnlySpan<byte[]> items)
-    {
-        var table = LuaTable.WithArray(this, items.Length);
-        for (var i = 0; i < items.Length; i++)
+        else
         {
-            Allocate(LuaString.OverheadBytes + items[i].Length);
-            table.Array[i] = new LuaString(items[i]);
+            values = new LuaValue[ResultSlots];
         }
-
-        return table;
     }
 
     private LuaTable MakeGlobals()

@@ -13,6 +13,7 @@ internal sealed partial class Machine(ScriptEnvironment environment) : Budget
 
     private ScriptEnvironment _environment = environment;
     private LuaValue[] _stack = new LuaValue[StackSlots];
+    private LuaValue[] _results = new LuaValue[ResultSlots];
 
     // The run has written no slot from here on.
     private int _topMax;
@@ -38,7 +39,7 @@ internal sealed partial class Machine(ScriptEnvironment environment) : Budget
     public int ResultCount { get; set; }
 
     /// <summary>All results of the last call, if there is more than one.</summary>
-    public LuaValue[] Results { get; private set; } = new LuaValue[ResultSlots];
+    public LuaValue[] Results => _results;
 
     /// <summary>Set with <see cref="Signal.TailCall"/>.</summary>
     public Closure? TailTarget { get; private set; }
@@ -142,7 +143,7 @@ internal sealed partial class Machine(ScriptEnvironment environment) : Budget
             Allocate((long)size * 16);
             var larger = new LuaValue[size];
             Results.CopyTo(larger, 0);
-            Results = larger;
+            _results = larger;
         }
     }
 

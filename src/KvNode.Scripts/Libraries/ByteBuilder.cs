@@ -3,7 +3,9 @@ using KvNode.Scripts.Values;
 namespace KvNode.Scripts.Libraries;
 
 /// <summary>Gathers the bytes of a string that a script makes, within its budget.</summary>
-internal struct ByteBuilder(Budget budget)
+/// <param name="budget">Pays for each buffer.</param>
+/// <param name="spare">Takes the place of a new first buffer of its length, at the same price.</param>
+internal struct ByteBuilder(Budget budget, byte[]? spare = null)
 {
     private const int InitialBytes = 64;
 
@@ -50,7 +52,14 @@ internal struct ByteBuilder(Budget budget)
             budget.Allocate(size);
             budget.SpendOnScan(size);
             budget.Free(_buffer.Length);
-            Array.Resize(ref _buffer, checked((int)size));
+            if (_buffer.Length == 0 && size == spare?.Length)
+            {
+                _buffer = spare;
+            }
+            else
+            {
+                Array.Resize(ref _buffer, checked((int)size));
+            }
         }
 
         return _buffer.AsSpan(Length);

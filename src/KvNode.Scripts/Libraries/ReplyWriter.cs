@@ -19,7 +19,7 @@ internal ref struct ReplyWriter(Machine machine, int protocol)
     public static readonly LuaString Format = LuaString.Of("format"u8);
     public static readonly LuaString Text = LuaString.Of("string"u8);
 
-    private ByteBuilder _reply = new(machine);
+    private ByteBuilder _reply = new(machine, machine.ReplyStart);
 
     public readonly byte[] ToArray() => _reply.Written.ToArray();
 

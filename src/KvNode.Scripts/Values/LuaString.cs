@@ -4,11 +4,14 @@ using System.Text;
 
 namespace KvNode.Scripts.Values;
 
-/// <summary>A string of a script: bytes, in no encoding. Nobody changes them.</summary>
+/// <summary>A string of a script: bytes, in no encoding. Nobody changes them during a run.</summary>
 internal sealed class LuaString(byte[] content) : IEquatable<LuaString>
 {
     /// <summary>Bytes that the garbage collector keeps for a string beside its text.</summary>
     public const int OverheadBytes = 56;
+
+    /// <summary>A string of up to so many bytes never gives its array to another string, which might outlive the run.</summary>
+    public const int UnsharedBytesMax = 64;
 
     private byte[] _bytes = content;
     private int _hash;
@@ -30,6 +33,13 @@ internal sealed class LuaString(byte[] content) : IEquatable<LuaString>
     /// <summary>Each char becomes one byte.</summary>
     public static LuaString Of(string text) => new(Encoding.Latin1.GetBytes(text));
 
+    /// <summary>Makes another string of one whose run has ended.</summary>
+    public LuaString Renew(byte[] bytes)
+    {
+        (_bytes, _hash) = (bytes, 0);
+        return this;
+    }
+
     public bool Equals(LuaString? other) =>
         ReferenceEquals(this, other) ||
         (other is not null && _bytes.Length == other._bytes.Length && Hash == other.Hash && HasSameBytes(other));
@@ -42,7 +52,7 @@ internal sealed class LuaString(byte[] content) : IEquatable<LuaString>
     public override string ToString() => Encoding.Latin1.GetString(Bytes);
 
     /// <summary>
-    /// Equal strings share their bytes afterwards, so that nobody can compare the same long strings again and again: it would take
+    /// Equal long strings share their bytes afterwards, so that nobody can compare them again and again: it would take
     /// time that costs no steps. All threads may do this at once; the bytes are the same ones either way.
     /// </summary>
     private bool HasSameBytes(LuaString other)
@@ -56,6 +66,11 @@ internal sealed class LuaString(byte[] content) : IEquatable<LuaString>
         if (!mine.AsSpan().SequenceEqual(others))
         {
             return false;
+        }
+
+        if (mine.Length <= UnsharedBytesMax)
+        {
+            return true;
         }
 
         // One order for all arrays: otherwise three strings could exchange theirs for ever.

@@ -86,8 +86,7 @@ internal sealed class LuaTable
     /// <summary>An empty table with room for <paramref name="size"/> elements in its array.</summary>
     public static LuaTable WithArray(Budget budget, int size)
     {
-        budget.Allocate(OverheadBytes + ((long)size * ValueBytes));
-        budget.SpendOnScan((long)size * ValueBytes);
+        PayForArray(budget, size);
         return new LuaTable { _array = size == 0 ? [] : new LuaValue[size] };
     }
 
@@ -97,6 +96,34 @@ internal sealed class LuaTable
         var table = WithArray(budget, 0);
         table.ReserveEntries(budget, (int)BitOperations.RoundUpToPowerOf2((uint)count));
         return table;
+    }
+
+    /// <summary>Makes a forgotten table what <see cref="WithArray"/> returns, at the same price.</summary>
+    public void Renew(Budget budget, int size)
+    {
+        PayForArray(budget, size);
+        if (_array.Length != size)
+        {
+            _array = size == 0 ? [] : new LuaValue[size];
+        }
+    }
+
+    /// <summary>Empties a table whose run has ended.</summary>
+    /// <param name="keptMax">An array of up to so many elements stays for <see cref="Renew"/>.</param>
+    public void Forget(int keptMax)
+    {
+        if (_array.Length > keptMax)
+        {
+            _array = [];
+        }
+
+        if (_entries.Length > 0)
+        {
+            (_entries, _buckets, _count) = ([], [], 0);
+        }
+
+        Array.Clear();
+        Metatable = null;
     }
 
     /// <summary>Lua's <c>#</c>: some n for which [n] is there and [n + 1] is not, or 0.</summary>
@@ -186,6 +213,12 @@ internal sealed class LuaTable
 
         var found = Find(key);
         return found < 0 ? -1 : _array.Length + found + 1;
+    }
+
+    private static void PayForArray(Budget budget, int size)
+    {
+        budget.Allocate(OverheadBytes + ((long)size * ValueBytes));
+        budget.SpendOnScan((long)size * ValueBytes);
     }
 
     /// <summary>For all other keys the index is 0.</summary>

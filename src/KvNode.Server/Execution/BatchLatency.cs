@@ -38,16 +38,23 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
         var split = batch.Times.Split(runs[oldest].ArrivedAt, now);
         var isWrite = runs[oldest].Writes > 0;
         (isWrite ? stats.Writes : stats.Reads).Offer(split);
-        if (split.Total.TotalMilliseconds >= Limits.SlowBatchMillisecondsMin && stats.SlowLog.Takes((long)split.Total.TotalMicroseconds)
-            && TryPassRateLimit(split, isWrite, now))
+        if (TryNoteSlow(split, isWrite, now))
         {
-            stats.Latency.Offer(new LatencyEvents.SlowBatch(DateTimeOffset.UtcNow, split, isWrite));
             while (isWrite && batch.IsRead(operation))
             {
                 operation++;
             }
 
             Log(batch, operation, runs[oldest].Sink, split);
+        }
+    }
+
+    /// <summary>The same for a read that has waited for its loop's read barrier. Any thread.</summary>
+    public void NoteIfSlow(CommandSpec read, CommandArgs args, IReplySink sink, in RequestSplit split)
+    {
+        if (TryNoteSlow(split, isWrite: false, Stopwatch.GetTimestamp()))
+        {
+            Log(read, args, sink, split, isWrite: false);
         }
     }
 
@@ -81,6 +88,26 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
     private static bool IsWorse(in CommandBatch.Run run, in CommandBatch.Run other) =>
         run.Writes > 0 == other.Writes > 0 ? run.ArrivedAt < other.ArrivedAt : run.Writes > 0;
 
+    /// <returns>True: SLOWLOG shall get it.</returns>
+    private bool TryNoteSlow(in RequestSplit split, bool isWrite, long now)
+    {
+        if (split.Total.TotalMilliseconds < Limits.SlowBatchMillisecondsMin || !stats.SlowLog.Takes((long)split.Total.TotalMicroseconds))
+        {
+            return false;
+        }
+
+        lock (_logged)
+        {
+            if (!TryPassRateLimit(split, isWrite, now))
+            {
+                return false;
+            }
+        }
+
+        stats.Latency.Offer(new LatencyEvents.SlowBatch(DateTimeOffset.UtcNow, split, isWrite));
+        return true;
+    }
+
     // Rate limit: by cause, unless the batch took twice as long as the last one, or SLOWLOG is empty.
     private bool TryPassRateLimit(in RequestSplit split, bool isWrite, long now)
     {
@@ -109,8 +136,13 @@ internal sealed class BatchLatency(CommandTable table, ServerStats stats)
         }
 
         var command = _commands.Parse(ref rest, ref ranges, out var args)!;
+        Log(command, args, sink, split, isWrite: !isRead);
+    }
+
+    private void Log(CommandSpec command, CommandArgs args, IReplySink sink, in RequestSplit split, bool isWrite)
+    {
         var sent = RunAsCommands.SentBy(command, ref args);
-        var note = Encoding.ASCII.GetBytes($"({split.Describe(isWrite: !isRead)})");
+        var note = Encoding.ASCII.GetBytes($"({split.Describe(isWrite)})");
         stats.SlowLog.Offer(
             command is TransactionCommand ? CommandReader.Parse("*1\r\n$4\r\nEXEC\r\n"u8.ToArray()) : args,
             sent.IsSecret, (long)split.Total.TotalMicroseconds, sink.Waiter?.RemoteAddress ?? "", sink.Waiter?.Name ?? "", note);

@@ -6,16 +6,17 @@ using KvNode.Storage;
 namespace KvNode.Server.Execution;
 
 /// <summary>
-/// One log entry in the making: the writes of all connections in the order they came, and the reads that stand between
+/// One log entry in the making: the writes of a lane's connections in the order they came, and the reads that stand between
 /// them, which are not logged but run at their place when the entry is applied.
 /// </summary>
 /// <remarks>
-/// <para>Filled under the proposer's lock until <see cref="Seal"/>; after that the engine and then the apply thread own
+/// <para>Filled under its lane's lock until <see cref="Seal"/>; after that the engine and then the apply thread own
 /// it, until <see cref="Complete"/> hands the replies to the connections and the batch back to the proposer.</para>
 /// <para>A run is a stretch of consecutive operations of one connection. Replies of the whole batch are written into one
 /// buffer, run after run, so a connection gets its replies as one span and is flushed once.</para>
 /// </remarks>
-internal sealed class CommandBatch(Proposer owner) : Proposal
+/// <param name="lane">The index of its <see cref="ProposerLane"/>.</param>
+internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 {
     private static readonly byte[] HeaderRoom = new byte[EntryHeader.Bytes];
 
@@ -34,6 +35,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     private bool _isLong;
     private long _size;
     private bool _mayBeOvertaken;
+    private bool _isUrgent;
     private BatchTimes _times;
 
     // The databases that the writes and the reads speak of at their ends. Both begin in database 0.
@@ -73,7 +75,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
     /// <summary>The SELECT before a command whose database differs from the one before.</summary>
     public static ReadOnlySpan<byte> SelectOf(int database) => Selects[database];
 
-    /// <summary>Adds a write to the entry. Under the proposer's lock.</summary>
+    /// <summary>Adds a write to the entry. Under its lane's lock.</summary>
     public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
     {
         _isLong |= cost.IsLong;
@@ -94,7 +96,14 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         AddWrite(sink, raw, cost);
     }
 
-    /// <summary>Adds a read to run after the writes added so far. Under the proposer's lock.</summary>
+    /// <summary>The batch's only write.</summary>
+    public void AddUrgentWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
+    {
+        _isUrgent = true;
+        AddWrite(sink, raw, cost);
+    }
+
+    /// <summary>Adds a read to run after the writes added so far. Under its lane's lock.</summary>
     /// <param name="needsClock">It must see what has expired until now: the batch becomes an entry, which moves the state's
     /// clock.</param>
     public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
@@ -109,7 +118,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         AddOperation(sink, sink.ArrivedAt, read: true);
     }
 
-    /// <summary>Adds reads that have run before, and becomes an entry. Under the proposer's lock.</summary>
+    /// <summary>Adds reads that have run before, and becomes an entry. Under its lane's lock.</summary>
     public void AddAgain(IReplySink sink, OldReads reads)
     {
         MakeRoomForHeader();
@@ -145,16 +154,18 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         runs.Add(reads with { ArrivedAt = _runs[reads.Run].ArrivedAt });
     }
 
-    public override ReadOnlyMemory<byte> Seal() => owner.Seal(this);
+    public override ReadOnlyMemory<byte> Seal() => owner.Lane(lane).Seal(this);
 
     public override void OnStep(ProposalStep reached) => _times.Note(reached);
 
     /// <summary>It holds one large write, whose client waits for the answer.</summary>
     public override bool MayBeOvertaken => _mayBeOvertaken;
 
+    public override bool IsUrgent => _isUrgent;
+
     public override bool ReadsAreLong => _readsLength > Limits.LongReadsBytes;
 
-    /// <summary>Closes the batch. Under the proposer's lock.</summary>
+    /// <summary>Closes the batch. Under its lane's lock.</summary>
     /// <param name="level">Of the cluster.</param>
     public ReadOnlyMemory<byte> Close(int level = ClusterLevel.First)
     {
@@ -279,7 +290,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
 
         _held.Clear();
         owner.Latency?.Count(this);
-        owner.Return(this);
+        owner.Lane(lane).Return(this);
     }
 
     /// <summary>Makes the batch as new, keeping buffers of ordinary size.</summary>
@@ -295,6 +306,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
         _isLong = false;
         _size = 0;
         _mayBeOvertaken = false;
+        _isUrgent = false;
         _times = default;
         _writesDatabase = 0;
         _readsDatabase = 0;
@@ -329,7 +341,7 @@ internal sealed class CommandBatch(Proposer owner) : Proposal
             return false;
         }
 
-        if (run > runs[0].Run || (!HasHeld(sink, run) && owner.TryRepeat(sink, runs)))
+        if (run > runs[0].Run || (!HasHeld(sink, run) && owner.Lane(lane).TryRepeat(sink, runs)))
         {
             return true;
         }

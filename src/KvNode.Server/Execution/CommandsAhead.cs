@@ -120,7 +120,10 @@ internal sealed class CommandsAhead(CommandTable table)
             _ahead[_count++] = new Parsed(command, ranges, args.Count, consumed);
             ranges += args.Count;
             rest = rest[consumed..];
-            if (command.Keys.First is > 0 and var first && first < args.Count)
+
+            // A script's keys follow their count.
+            var first = command is { Keys.First: 0, KeyCountAt: > 0 } ? command.KeyCountAt + 1 : command.Keys.First;
+            if (first > 0 && first < args.Count)
             {
                 view.Expect(args[first]);
             }

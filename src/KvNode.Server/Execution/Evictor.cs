@@ -25,7 +25,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private long _keyBytes = 256;
     private (EvictionChoice Choice, string Policy, KeyUses? Uses, ulong Term)? _chosen;
 
-    private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.Bytes > settings.MaxMemoryBytes
+    private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.BytesUnder(settings.MaxMemoryBytes) > settings.MaxMemoryBytes
         && EvictableBytes(store.Size, settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
 
     /// <summary>The bytes of the keys that the policy may evict.</summary>
@@ -64,7 +64,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private async Task<bool> EvictAsync(ClusterSettings settings)
     {
         store.Size.Expire(engine.TimeMs, settings.MaxMemoryBytes);
-        var excess = store.Size.Bytes - settings.MaxMemoryBytes;
+        var excess = store.Size.BytesUnder(settings.MaxMemoryBytes) - settings.MaxMemoryBytes;
         if (excess <= 0 || settings is not { MaxMemoryBytes: > 0, Evicts: true })
         {
             return true;
@@ -121,7 +121,8 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
         public void Propose(Proposer proposer, IReadOnlyList<ExpiringKey> keys)
         {
             using var command = new RespWriter();
-            proposer.BeginTurn();
+            var lane = proposer.Lane();
+            lane.BeginTurn();
             try
             {
                 for (var i = 0; i < count; i++)
@@ -129,12 +130,12 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
                     command.Truncate(0);
                     EvictionCommands.Write(command, keys[i]);
                     _database = keys[i].Database;
-                    proposer.AddWrite(this, command.Written);
+                    lane.AddWrite(this, command.Written);
                 }
             }
             finally
             {
-                proposer.EndTurn();
+                lane.EndTurn();
             }
         }
 

@@ -40,12 +40,14 @@ internal sealed partial class Executor
         }
 
         var database = commands.Database;
-        if (SlotTable.In(view) is { } slots && !commands.Slots.AdmitsTransaction(slots, rest, count, database, replies.Writer))
+        int? slot = null;
+        if (SlotTable.In(view) is { } slots && !commands.Slots.AdmitsTransaction(slots, rest, count, database, level, replies.Writer, out slot))
         {
             SkipCommands(commands, count, ref rest, view);
             return;
         }
 
+        commands.ScriptBudget.Reset(slot);
         var hasRefused = level >= ClusterLevel.Second
             ? RunWithinBudget(commands, count, ref rest, (WriteView)view, replies, level)
             : RunCommands(commands, ref count, ref rest, view, replies, level, budget: default, out _);
@@ -92,7 +94,6 @@ internal sealed partial class Executor
         var monitored = ClientInfo.Behind(replies.Writer) is { Monitors.Any: true } client ? client : null;
         WorkBudget? ofReads = null;
         refusal = null;
-        commands.ScriptBudget.Reset();
         replies.Writer.ArrayHeader(count);
         for (; count > 0 && refusal is null; count--)
         {
@@ -129,7 +130,7 @@ internal sealed partial class Executor
         return hasRefused;
     }
 
-    /// <returns>The error if the meter has ended it; else null.</returns>
+    /// <returns>The error if the meter has ended it, or if it is a script that must wait for a hand-over; else null.</returns>
     private byte[]? TryWrite(
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget scriptBudget, WorkBudget budget)
     {
@@ -148,7 +149,7 @@ internal sealed partial class Executor
         try
         {
             Write(command, args, view, replies, level, scriptBudget);
-            return null;
+            return scriptBudget.Writes.HasMetHandOver ? Encoding.ASCII.GetBytes(ShardCheck.HandingOver) : null;
         }
         catch (OverBudgetException) when (State.IsReplaying)
         {

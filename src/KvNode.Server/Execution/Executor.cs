@@ -53,7 +53,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             return;
         }
 
-        var began = (Volatile.Read(ref command.Stats.Calls) & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
+        var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var replyAt = reply.Length;
         var cx = new ReadContext(args, view, reply, Cursors) { ClusterMs = clusterMs, State = State, ScriptBudget = scriptBudget };
@@ -219,12 +219,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         if (hits > 0)
         {
-            Interlocked.Add(ref Stats.KeyspaceHits, hits);
+            _ = Stats.KeyspaceHits.Add(hits);
         }
 
         if (misses > 0)
         {
-            Interlocked.Add(ref Stats.KeyspaceMisses, misses);
+            _ = Stats.KeyspaceMisses.Add(misses);
         }
     }
 
@@ -234,7 +234,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         // A client that waits has counted its call, however often the command runs.
         if (command.Wait is null || cx.Reply.Client is not null)
         {
-            Interlocked.Increment(ref command.Stats.Calls);
+            _ = command.Stats.Calls.Add();
         }
 
         CountLookups(cx.Hits, cx.Misses);
@@ -323,7 +323,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
-        else if (WriteOf(spec, args) is var command && !LoggedSlots.Admits(command, args, view, replies.Writer))
+        else if (WriteOf(spec, args) is var command && !LoggedSlots.Admits(command, args, view, replies.Writer, level))
         {
             // Nothing is executed, and no revision is taken.
         }
@@ -367,14 +367,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget? scriptBudget = null)
     {
         var reply = replies.Writer;
-        if (command.Wait is null)
+
+        // A client of this node that waits counts its call itself.
+        if (command.Wait is null || reply.Client is not null || replies.Batch is null)
         {
-            command.Stats.Calls++;
-        }
-        else if (reply.Client is not null || replies.Batch is null)
-        {
-            // A client of this node that waits counts its call itself.
-            _ = Interlocked.Increment(ref command.Stats.Calls);
+            _ = command.Stats.Calls.Add();
         }
 
         var began = command.Stats.IsTimed ? Stopwatch.GetTimestamp() : 0;
@@ -469,7 +466,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             }
             else
             {
-                _ = Interlocked.Increment(ref spec.Stats.Calls);
+                _ = spec.Stats.Calls.Add();
                 ((ChunkedCommand)spec).RunWithinStep(args, view, replies.Writer);
             }
 

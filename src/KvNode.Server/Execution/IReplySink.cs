@@ -12,6 +12,9 @@ internal interface IReplySink
     /// <summary>The database that the operations speak of which are added next.</summary>
     int Database { get; }
 
+    /// <summary>The <see cref="ProposerLane"/> of its operations, whose order is kept only within a lane. It never changes.</summary>
+    int Lane => 0;
+
     /// <summary>The client, for statistics.</summary>
     ClientInfo? Info => null;
 
@@ -31,7 +34,7 @@ internal interface IReplySink
     bool HasKept { get; }
 
     /// <summary>Its next reads have found an expired key. They may run again later if nothing else is outstanding behind them. The caller holds
-    /// the proposer's lock.</summary>
+    /// its lane's lock.</summary>
     bool MayRepeat(int reads) => false;
 
     /// <summary>Ends the connection at once: the client has gone past a limit. Any thread.</summary>

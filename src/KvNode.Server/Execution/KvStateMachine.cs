@@ -196,8 +196,22 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         : Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)
+        : AnswerOfFeature(question) is { } answer ? answer
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
         : executor.Cursors.Answer(question);
+
+    private byte[]? AnswerOfFeature(ReadOnlySpan<byte> question)
+    {
+        foreach (var feature in executor.State.Features)
+        {
+            if (feature.AnswerMember(question) is { } answer)
+            {
+                return answer;
+            }
+        }
+
+        return null;
+    }
 
     public void Dispose() => _discard.Dispose();
 

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
@@ -15,14 +16,16 @@ internal sealed class LoggedSlots(CommandTable table)
 
     /// <returns>False after the error has been written.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static bool Admits(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply) =>
-        SlotTable.In(view) is not { } slots || ShardCheck.PassesAtOnce(slots, command, args, view.Database) || AdmitsWhole(command, args, view, reply);
+    public static bool Admits(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply, int level = ClusterLevel.OfThisProgram) =>
+        SlotTable.In(view) is not { } slots || ShardCheck.PassesAtOnce(slots, command, args, view.Database) || AdmitsWhole(command, args, view, reply, level);
 
     /// <param name="commands">Begins with the transaction's commands. The executor finds out whether they are malformed.</param>
+    /// <param name="slot">Of its keys; null: it names none.</param>
     /// <inheritdoc cref="Admits"/>
-    public bool AdmitsTransaction(SlotTable slots, ReadOnlySpan<byte> commands, uint count, int database, RespWriter reply)
+    public bool AdmitsTransaction(SlotTable slots, ReadOnlySpan<byte> commands, uint count, int database, int level, RespWriter reply, out int? slot)
     {
         var check = default(ShardCheck);
+        slot = null;
         for (var done = 0; done < count && CommandReader.TryParse(commands, ref _ranges, out var args, out var consumed); commands = commands[consumed..])
         {
             if (!table.TryFindRow(args, out var command) || !command.ArityFits(args.Count))
@@ -42,16 +45,17 @@ internal sealed class LoggedSlots(CommandTable table)
                 return true;
             }
 
-            check.Add(sent, args, database);
+            check.Add(sent, args, database, level);
         }
 
+        slot = check.Slot;
         return check.Admits(slots, reply);
     }
 
-    private static bool AdmitsWhole(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply)
+    private static bool AdmitsWhole(CommandSpec command, CommandArgs args, KeyspaceView view, RespWriter reply, int level)
     {
         var sent = command.IsOfNodes ? RunAsCommands.SentBy(command, ref args) : command;
-        if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply))
+        if (sent.IsOfNodes || ShardCheck.Admits(view, sent, args, reply, level))
         {
             return true;
         }

@@ -9,21 +9,22 @@ internal abstract class OwnReplies : IReplySink
 {
     private readonly ArrayBufferWriter<byte> _kept = new();
 
-    /// <summary>Gives writes to the log, each with its database. No other write comes between them.</summary>
+    /// <summary>Gives writes to the log, each with its database. They keep their order.</summary>
     public void Propose(Proposer proposer, List<(int Database, byte[] Raw)> writes)
     {
-        proposer.BeginTurn();
+        var lane = proposer.Lane();
+        lane.BeginTurn();
         try
         {
             foreach (var (database, raw) in writes)
             {
                 Database = database;
-                proposer.AddWrite(this, raw);
+                lane.AddWrite(this, raw);
             }
         }
         finally
         {
-            proposer.EndTurn();
+            lane.EndTurn();
         }
     }
 
@@ -79,6 +80,14 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
     {
         var reply = new OwnReply(count: 1, takePart);
         proposer.AddLoneWrite(reply, write, WriteCost.Of(0, isLong));
+        return reply._reply.Task;
+    }
+
+    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeUrgentAsync"/>
+    public static Task<byte[]> ToUrgentAsync(Proposer proposer, ReadOnlySpan<byte> write)
+    {
+        var reply = new OwnReply();
+        proposer.AddUrgentWrite(reply, write, WriteCost.Of(0, isLong: true));
         return reply._reply.Task;
     }
 

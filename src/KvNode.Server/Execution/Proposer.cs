@@ -3,24 +3,18 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Execution;
 
 /// <summary>
 /// Gathers the writes of all connections into log entries.
 /// </summary>
-/// <remarks>
-/// There is at most one open batch. It is offered to the engine with its first write and stays open until the engine
-/// takes it, so whatever arrives while the previous entry is being synced shares the next one: group commit without a
-/// timer. A connection holds the lock for one turn (all commands of one received buffer), not per command.
-/// </remarks>
+/// <remarks>The batches are filled in lanes. This class has what all lanes share: the limits on what is in flight, and the writes that need a
+/// batch of their own.</remarks>
 internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
 {
-    private const int PooledBatchesMax = 16;
-
-    private readonly Lock _lock = new();
-    private readonly Stack<CommandBatch> _pool = new();
-    private CommandBatch? _open;
+    private readonly ProposerLane?[] _lanes = new ProposerLane?[SocketLoop.CountMax];
     private long _bytesInFlight;
     private long _largeBytesInFlight;
     private volatile bool _wasRefused;
@@ -53,10 +47,16 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <inheritdoc cref="IConsensusEngine.TimeMs"/>
     public long TimeMs => engine.TimeMs;
 
-    /// <summary>Begins a connection's turn: no other connection's operations come between. Pair with <see cref="EndTurn"/>.</summary>
-    public void BeginTurn() => _lock.Enter();
+    /// <param name="index">As <see cref="IReplySink.Lane"/>.</param>
+    public ProposerLane Lane(int index = 0)
+    {
+        if (Volatile.Read(ref _lanes[index]) is null)
+        {
+            _ = Interlocked.CompareExchange(ref _lanes[index], new ProposerLane(this, engine, index), null);
+        }
 
-    public void EndTurn() => _lock.Exit();
+        return _lanes[index]!;
+    }
 
     /// <summary>Adds a write that has a batch of its own, and may pass others. So the connection has nothing outstanding, and adds
     /// nothing more until it is answered. Not within a turn: others need not wait while the bytes are copied.</summary>
@@ -86,100 +86,30 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
             return;
         }
 
-        BeginTurn();
-        AddWrite(sink, raw, cost);
-        EndTurn();
+        var lane = Lane(sink.Lane);
+        lane.BeginTurn();
+        lane.AddWrite(sink, raw, cost);
+        lane.EndTurn();
     }
 
-    /// <summary>Adds a write. Within a turn.</summary>
-    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
+    /// <summary>Adds a short write of the node itself, in a batch of its own that is <see cref="Proposal.IsUrgent"/>. Not within a turn.</summary>
+    public void AddUrgentWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
-        var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
-        var batch = isOpen ? _open! : Open();
-        var before = batch.HeldBytes;
-        batch.AddWrite(sink, raw, cost);
+        var batch = new CommandBatch(this);
+        batch.AddUrgentWrite(sink, raw, cost);
         NoteCost(batch, raw, cost);
-        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
-        if (!isOpen)
-        {
-            engine.Propose(batch);
-        }
-    }
-
-    /// <summary>
-    /// Lets a read ride behind the operations before it: with writes, or in a batch of reads alone, which is no log entry but
-    /// waits its turn among them. Within a turn.
-    /// </summary>
-    /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
-    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
-    {
-        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft;
-        var batch = isOpen ? _open! : Open();
-        var before = batch.HeldBytes;
-        batch.AddRead(sink, raw, needsClock);
-        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
-        if (!isOpen)
-        {
-            engine.Propose(batch);
-        }
-    }
-
-    /// <summary>Runs reads again, behind an entry that moves the state's clock.</summary>
-    /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
-    public bool TryRepeat(IReplySink sink, List<OldReads> runs)
-    {
-        var count = 0;
-        foreach (var reads in runs)
-        {
-            count += reads.Count;
-        }
-
-        lock (_lock)
-        {
-            if (ExpectsRefusal || !sink.MayRepeat(count))
-            {
-                return false;
-            }
-
-            var isOpen = IsOpen(makesEntry: true);
-            var batch = isOpen ? _open! : Open();
-            var before = batch.HeldBytes;
-            foreach (var reads in runs)
-            {
-                batch.AddAgain(sink, reads);
-            }
-
-            Interlocked.Add(ref _bytesInFlight, batch.HeldBytes - before);
-            if (!isOpen)
-            {
-                engine.Propose(batch);
-            }
-
-            return true;
-        }
-    }
-
-    /// <summary>The engine takes the batch: nothing is added any more.</summary>
-    public ReadOnlyMemory<byte> Seal(CommandBatch batch)
-    {
-        lock (_lock)
-        {
-            if (ReferenceEquals(_open, batch))
-            {
-                _open = null;
-            }
-
-            return batch.Close(engine.ClusterLevel);
-        }
+        Interlocked.Add(ref _bytesInFlight, batch.HeldBytes);
+        engine.Propose(batch);
     }
 
     /// <summary>Adds one read. Not within a turn.</summary>
-    /// <inheritdoc cref="AddRead"/>
+    /// <inheritdoc cref="ProposerLane.AddRead"/>
     public void AddLoneRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
     {
-        BeginTurn();
-        AddRead(sink, raw, needsClock);
-        EndTurn();
+        var lane = Lane(sink.Lane);
+        lane.BeginTurn();
+        lane.AddRead(sink, raw, needsClock);
+        lane.EndTurn();
     }
 
     /// <summary>Moves the state's clock to the present time.</summary>
@@ -189,9 +119,10 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <summary>The batch costs nothing more: it is over. Before its clients hear of it, so that their next commands find room.</summary>
     public void End(CommandBatch batch, ProposalOutcome outcome)
     {
-        if (batch.PayloadBytes > 0)
+        // Each loop reads it for each write, so it is written only when it changes.
+        if (batch.PayloadBytes > 0 && _wasRefused != (outcome.Status == ProposalStatus.Dropped))
         {
-            _wasRefused = outcome.Status == ProposalStatus.Dropped;
+            _wasRefused = !_wasRefused;
         }
 
         if (batch.PendingSlots.Count > 0)
@@ -205,32 +136,11 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         }
     }
 
-    public void Return(CommandBatch batch)
-    {
-        ref var inFlight = ref batch.MayBeOvertaken ? ref _largeBytesInFlight : ref _bytesInFlight;
-        Interlocked.Add(ref inFlight, -batch.HeldBytes);
-        batch.Reset();
-        lock (_lock)
-        {
-            if (_pool.Count < PooledBatchesMax)
-            {
-                _pool.Push(batch);
-            }
-        }
-    }
+    /// <summary>A batch has gained or given up so many bytes.</summary>
+    public void NoteBytes(long bytes, bool isLarge = false) => Interlocked.Add(ref isLarge ? ref _largeBytesInFlight : ref _bytesInFlight, bytes);
 
-    /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
-    private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)
-    {
-        using var reply = new RespWriter { Client = sink.Counter };
-        reply.Error(Encoding.ASCII.GetBytes(
-            $"ERR a write of {bytes} bytes is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; {MemoryBound.Remedy}"));
-
-        // Not here: the session may go on within the call.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(static to => to.Sink.Deliver(to.Reply, operations: 1, isPart: false), (Sink: sink, Reply: reply.Written.ToArray()), preferLocal: false);
-    }
-
-    private void NoteCost(CommandBatch batch, ReadOnlySpan<byte> raw, in WriteCost cost)
+    /// <summary>Counts a write that has been added to a batch.</summary>
+    public void NoteCost(CommandBatch batch, ReadOnlySpan<byte> raw, in WriteCost cost)
     {
         if (cost.Work > 0)
         {
@@ -244,9 +154,14 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
         }
     }
 
-    /// <param name="makesEntry">The one who asks is about to make it an entry.</param>
-    private bool IsOpen(bool makesEntry) =>
-        _open is { Sealed: false } && (_open.PayloadBytes > 0 == makesEntry || !ExpectsRefusal);
+    /// <summary>Each member would have to hold these bytes before any budget could refuse them.</summary>
+    private static void RefuseLarge(IReplySink sink, int bytes, long bytesMax)
+    {
+        using var reply = new RespWriter { Client = sink.Counter };
+        reply.Error(Encoding.ASCII.GetBytes(
+            $"ERR a write of {bytes} bytes is longer than {MemoryBound.Describe(bytesMax)}, so nothing was changed; {MemoryBound.Remedy}"));
 
-    private CommandBatch Open() => _open = _pool.Count > 0 ? _pool.Pop() : new CommandBatch(this);
+        // Not here: the session may go on within the call.
+        _ = ThreadPool.UnsafeQueueUserWorkItem(static to => to.Sink.Deliver(to.Reply, operations: 1, isPart: false), (Sink: sink, Reply: reply.Written.ToArray()), preferLocal: false);
+    }
 }

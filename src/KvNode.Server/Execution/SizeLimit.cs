@@ -60,7 +60,7 @@ internal sealed class SizeLimit
     public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue
         : Math.Max(settings.MaxMemoryBytes - Bytes, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
 
-    private long Bytes => _size.Bytes - _verified.AboveLeader;
+    private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
 
     // The limit does not hold while the data of an earlier release is counted. That may take minutes.
     private bool IsAboutToCount => _size.IsCounted && _store.FlushError is null;

@@ -20,7 +20,7 @@ internal sealed class StoreSnapshot : ISnapshotReader
         _isForPeer = isForPeer;
         _meta = new SnapshotMeta(new EntryId(view.Term, view.Index), Count: 0, members, engineState)
         {
-            Shard = SlotTable.In(view) is { } table ? new ShardClaim(table.SlotsIn(SlotState.Served).ToString(), table.Epoch) : null,
+            Labels = SlotTable.In(view) is { } table ? [new("Slots", table.SlotsIn(SlotState.Served).ToString()), new("Epoch", Text: null, table.Epoch)] : [],
         };
         _view = view;
         _header = new SnapshotHeader(view.Index, view.Term, view.ClockMs, view.Revision, members) { EngineState = engineState };

@@ -10,7 +10,7 @@ internal static class Application
         try
         {
             var line = new CommandLine(Environment.GetEnvironmentVariable);
-            return await RunAsync(line.Parse(arguments), line);
+            return await RunAsync(arguments is [ShardsCommand.Name, .. var words] ? ShardsCommand.Parse(line, words) : line.Parse(arguments), line);
         }
         catch (Exception failure) when (Failure.Of(failure) is { } known)
         {

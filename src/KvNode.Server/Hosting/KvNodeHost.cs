@@ -38,12 +38,13 @@ internal static class KvNodeHost
         var stop = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
-        Node? node = null;
+        Node? node = null, earlier = null;
         using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Renew);
         while (true)
         {
             await using (node = await Node.StartAsync(options, log, () => stop.TrySetResult("SHUTDOWN")))
             {
+                node.Succeed(earlier);
                 Log.Stopping(log, await Task.WhenAny(stop.Task, node.Stranded) == stop.Task ? await stop.Task : "to start again as a new node");
             }
 
@@ -52,7 +53,8 @@ internal static class KvNodeHost
                 break;
             }
 
-            Interlocked.Exchange(ref node, null)!.ForgetIfUnused();
+            earlier = Interlocked.Exchange(ref node, null)!;
+            earlier.ForgetIfUnused();
         }
 
         Log.Stopped(log);

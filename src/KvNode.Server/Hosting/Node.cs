@@ -40,6 +40,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly SettingsWatch _settings;
     private readonly SnapshotFolder _snapshots;
     private readonly Archiver? _archiver;
+    private readonly MemberCondition _condition;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
     private readonly MemberAddresses _addresses;
@@ -52,11 +53,13 @@ internal sealed class Node : IAsyncDisposable
     private readonly TroubleWatch _troubles;
     private readonly MemberProbes _probes;
     private readonly Listeners _listeners;
+    private readonly Rejoin _rejoin;
     private readonly TaskCompletionSource _stranded = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // A node that starts hears of the leader and of its announced address at the same moment.
     private readonly Lock _leaderNews = new();
     private Task _founding = Task.CompletedTask;
+    private Task _admission = Task.CompletedTask;
     private NodeControl? _control;
     private SizeLimit? _sizeLimit;
     private ExpiryAlarm? _alarm;
@@ -91,7 +94,12 @@ internal sealed class Node : IAsyncDisposable
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
-        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log) { VerifyState = VerifiedBackup.Verify };
+        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log)
+        {
+            VerifyState = VerifiedBackup.Verify,
+            Shard = () => ArchivedShard.Of(_executor.State, _store),
+            ShardJoinList = options.IsClusterMode ? options.JoinList : null,
+        };
         _machine = new KvStateMachine(_store, _executor) { Archive = _archiver, SkippedEntry = options.SkippedEntry };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(log, client.User, client.RemoteAddress, what, _machine.PresentIndex);
         _machine.LoadState();
@@ -104,8 +112,8 @@ internal sealed class Node : IAsyncDisposable
         _users = new UserWatch(_executor.State.Users, _clients, users, _store, log);
         _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
+        _condition = new MemberCondition(() => SlotTable.Of(_store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
         _engine = new RaftEngine(RaftOptionsOf(options, users, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
-        (_engine.IsShard, _engine.ShardRefusal) = (() => SlotTable.Of(_store) is not null, NodeSettings.ShardRefusal(options));
         _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
         _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
         _addresses = new MemberAddresses(_engine, options.Announce) { SentinelFound = _sentinel.OnSentinel, AnnouncedChanged = OnAnnouncedChanged };
@@ -119,6 +127,7 @@ internal sealed class Node : IAsyncDisposable
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
         (_machine.Disk, _machine.Addresses) = (() => _probes.OwnDisk, _addresses.Answer);
         _listeners = new Listeners(options, _clients, log);
+        _rejoin = new Rejoin(options.DataDirectory, _engine, () => _stranded.TrySetResult());
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
         _memory = new MemoryWatch(options.Memory, options.MemoryBoundBytes, _clients, () => _machine.PresentNeed, log);
     }
@@ -136,6 +145,11 @@ internal sealed class Node : IAsyncDisposable
         Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
         Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
         Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);
+        if (options.Threads > 1)
+        {
+            Log.Threads(log, options.Threads, Environment.ProcessorCount);
+        }
+
         if (options.Archive.Keys is { } keys)
         {
             Log.BackupKeys(log, keys.Ids);
@@ -153,6 +167,7 @@ internal sealed class Node : IAsyncDisposable
         NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
         RestoreTarget.RefuseUnfinished(options.DataDirectory);
         ConvertEarlierFiles(options, log);
+        options = Rejoin.Apply(options, log);
         if (options.Archive.Location == "")
         {
             Archiver.WarnIfGivenUp(options.DataDirectory, log);
@@ -173,7 +188,7 @@ internal sealed class Node : IAsyncDisposable
         }
 
         options.DeleteState();
-        return await StartAsync(options, options.Security.Load(), users, log, requestStop);
+        return await StartAsync(options with { NewNodeId = null }, options.Security.Load(), users, log, requestStop);
     }
 
     private static async Task<Node> StartAsync(NodeOptions options, TransportSecurity security, FirstUsers users, ILogger log, Action requestStop)
@@ -192,17 +207,22 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private static RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users, Archiver? archiver) => new()
+    private RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users, Archiver? archiver) => new()
     {
         LogDirectory = options.LogDirectory,
         DataDirectory = options.DataDirectory,
         Address = options.Advertise,
         Level = ClusterLevel.OfThisProgram,
         Memory = new WriteMemory(options.Memory.WriteMiB),
+        NewNodeId = options.NewNodeId,
         Join = options.Join,
         JoinList = options.JoinList,
-        FoundingObjection = async () => users.Objection ?? (archiver is null ? null : await archiver.ObjectToNewClusterAsync()),
+        Condition = _condition,
+        WhenOpenToMembers = WhenOpenToMembersAsync,
+        FoundingObjection = async () => users.Objection ?? (archiver is null ? null : await archiver.ObjectToNewClusterAsync())
+            ?? _executor.State.Features.Select(static feature => feature.FoundingObjection).FirstOrDefault(static objection => objection is not null),
         Durability = options.Durability,
+        TakesTurnsOnLoop = options.Threads == 1,
         Follower = options.Follower switch
         {
             FollowerReply.Try => FollowerMode.Refuse,
@@ -257,6 +277,9 @@ internal sealed class Node : IAsyncDisposable
             _options.DeleteState();
         }
     }
+
+    /// <summary>Takes the connections that the process's earlier node has left open.</summary>
+    public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners);
 
     public async ValueTask DisposeAsync()
     {
@@ -317,7 +340,7 @@ internal sealed class Node : IAsyncDisposable
 
     private async Task ListenAsync(Action requestStop)
     {
-        var allowed = OpenFiles.ClientsAllowed(_options.MaxClients, OpenFiles.Max());
+        var allowed = OpenFiles.ClientsAllowed(_options.MaxClients, OpenFiles.Max(), _options.Threads);
         if (allowed < _options.MaxClients)
         {
             Log.ClientsLowered(_log, allowed, _options.MaxClients, OpenFiles.Max());
@@ -343,7 +366,8 @@ internal sealed class Node : IAsyncDisposable
             ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _archiver, _probes, _addresses, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
+            Parts = [_log, _archiver, _probes, _addresses, _condition, _rejoin, _archiver is null ? null : new SharedArchive(_archiver.FindShardAsync),
+                _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
         };
         var services = new SessionServices(
             CommandTable.Default,
@@ -358,6 +382,7 @@ internal sealed class Node : IAsyncDisposable
                 _options.OutputBufferBytes, _options.Consistency, allowed, TimeSpan.FromSeconds(_options.KeepAliveSeconds),
                 _options.Security.IsProtected, _options.HangsUp)
             {
+                Loops = _options.Threads,
                 HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),
             },
             _answers);
@@ -365,6 +390,7 @@ internal sealed class Node : IAsyncDisposable
         await _settings.BeginAsync(_engine, proposer);
         _founding = EndFoundingAsync();
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
+        services = services with { Admission = _admission = Task.WhenAll(_executor.State.Features.Select(static feature => feature.Admission)) };
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _archiver?.Start(_engine, _machine, _options.DataDirectory);
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
@@ -384,6 +410,13 @@ internal sealed class Node : IAsyncDisposable
         {
             _engine.Fail(e);
         }
+    }
+
+    /// <summary>A node that joins would forward its clients' writes. It must not enter a cluster that is about to be deleted either.</summary>
+    private async Task WhenOpenToMembersAsync()
+    {
+        await _admission;
+        await (_stranded.Task.IsCompleted ? new TaskCompletionSource().Task : Task.CompletedTask);
     }
 
     private void OnStranded()
@@ -443,6 +476,7 @@ internal sealed class Node : IAsyncDisposable
         _addresses.Poll(status, _engine);
         _executor.Channels.Others?.Notify();
         _troubles.Poll(status);
+        _rejoin.EndIfJoined();
         _probes.Poll(status, _store.Status.FileBytes);
         _outages.Poll(status);
         _staleRoles.Poll(status);

@@ -23,7 +23,7 @@ internal sealed class NodeControl(
     SnapshotFolder snapshots,
     IReadOnlyList<KeyValuePair<string, string>> settings,
     bool isClusterMode,
-    Action shutdown) : INodeControl
+    Action shutdown) : INodeControl, IMeasuredNode
 {
     private readonly long _startedAt = Stopwatch.GetTimestamp();
 
@@ -92,6 +92,8 @@ internal sealed class NodeControl(
     public Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null) =>
         OwnReply.ToAsync(proposer, write, isLong, takePart);
 
+    public Task<byte[]> ProposeUrgentAsync(ReadOnlySpan<byte> write) => OwnReply.ToUrgentAsync(proposer, write);
+
     public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => OwnReply.ToAsync(proposer, writes);
 
     public MemoryBound WriteMemory => new(engine.WriteMemory.MiB);
@@ -120,7 +122,14 @@ internal sealed class NodeControl(
     public ValueTask<AdminOutcome> ReplaceMemberAsync(string member, string address) =>
         engine.ReplaceMemberAsync(member, address);
 
-    public ValueTask<AdminOutcome> TransferLeadershipAsync(string? target) => engine.TransferLeadershipAsync(target);
+    public async ValueTask<AdminOutcome> TransferLeadershipAsync(string? target)
+    {
+        var outcome = await engine.TransferLeadershipAsync(target);
+        await Task.WhenAll(outcome.Ok ? State.Features.OfType<IChosenLeaders>().Select(feature => feature.KeepLeaderAsync(this)) : []);
+        return outcome;
+    }
+
+    public NodeFigures Measure() => NodeMeasures.Of(this);
 
     public void RequestShutdown() => shutdown();
 

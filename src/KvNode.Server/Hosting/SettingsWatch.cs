@@ -200,7 +200,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
             not null when !_state.Table.TryFindFull("RAFT|FOLLOW"u8, out _) => "this program has no feature for the setting replicaof",
 
             // Following replaces all keys. A line that somebody forgot must not do that to keys that clients have written here.
-            { } source when !_notes.Has(Source, source.Address) && (_state.Primary is not null || _store.CountKeys() == 0) =>
+            { } source when !_notes.Has(Source, source.Address) && (_state.Primary is not null || !_store.HasKeys()) =>
                 await RunAsync(proposer, "RAFT", "FOLLOW", source.Host, $"{source.Port}"),
             null when IsGone(Source) && _state.Primary is { } followed && _notes.Has(Source, followed) => await RunAsync(proposer, "RAFT", "UNFOLLOW"),
             _ => null,

@@ -1,11 +1,17 @@
 using KvNode.Commands.Table;
+using KvNode.Protocol.Client;
 #if !WITHOUT_TRANSFER
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
+using KvNode.Transfer.Shards;
 using KvNode.Transfer.Shards.Copy;
+using KvNode.Transfer.Shards.Founding;
+using KvNode.Transfer.Shards.Leaders;
+using KvNode.Transfer.Shards.Members;
 using KvNode.Transfer.Shards.Moves;
+using KvNode.Transfer.Shards.Overview;
 using KvNode.Transfer.Shards.Records;
 using KvNode.Transfer.Sync;
 using KvNode.Transfer.Sync.Tools;
@@ -28,9 +34,16 @@ internal static class TransferFeatures
         Feature.Of<ReplicasFeature>(),
         Feature.Of<MirrorsFeature>(),
         Feature.Of<RecordsFeature>(),
+        Feature.Of<MembersFeature>(),
         Feature.Of<MovesFeature>(),
         Feature.Of<CopyFeature>(),
+        Feature.Of<ScriptRuleFeature>(),
+        Feature.Of<NewShardFeature>(),
+        Feature.Of<LeadersFeature>(),
+        Feature.Of<OverviewFeature>(),
     ];
+
+    public static int PrintShards(ServerReply overview) => ShardsTool.Print(overview, Console.Out);
 
     public static Invocation Compare(string first, string second, bool isOneMaster) =>
         new Invocation.Tool(() => CompareTool.Run(first, second, isOneMaster, Console.Out, Console.Error));
@@ -55,11 +68,13 @@ internal sealed class TransferFeatures : IFeature
 
     public static Invocation Sync(string[] words, Func<string, string?> environment) => new Invocation.Refuse(Missing);
 
+    public static int PrintShards(ServerReply overview) => throw new IOException(Missing);
+
     /// <summary>The letters are those of Transfer in the <see cref="SystemDatabase"/>. Other nodes would update these records at each write.</summary>
     public void Load(Storage.KeyspaceView view)
     {
         using var system = new SystemDatabase(view);
-        foreach (var letter in "hijkoprvw"u8)
+        foreach (var letter in "hijkoprvwz"u8)
         {
             using var keys = view.Scan(new Storage.KeyRange { Start = [letter], End = [(byte)(letter + 1)], HasEnd = true });
             if (keys.MoveNext())

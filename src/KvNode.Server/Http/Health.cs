@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Raft;
+using KvNode.Server.Admin;
 
 namespace KvNode.Server.Http;
 
@@ -7,7 +8,16 @@ namespace KvNode.Server.Http;
 internal static class Health
 {
     /// <summary>The reason why clients should go elsewhere; null when the node is ready.</summary>
-    public static string? Problem(NodeStatus status) =>
+    /// <remarks>The first cluster of <c>--meet</c> may be an empty one that gets the flag node by node. Nobody can meet it before that restart has ended.</remarks>
+    public static string? Problem(INodeControl node) => Problem(node.Status) ?? (node.State.NewShard is { IsFirst: false } cluster ? cluster.Waiting : null);
+
+    public static Task AnswerAsync(HttpResponse response, string? problem)
+    {
+        response.StatusCode = problem is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
+        return HttpBody.WriteAsync(response, "text/plain", Encoding.UTF8.GetBytes((problem ?? "ok") + "\n"));
+    }
+
+    private static string? Problem(NodeStatus status) =>
         status.IsRemoved ? "the cluster has removed this node"
         : status.ClusterId == 0 ? "the node is in no cluster yet" + (status.Waiting is { } why ? $": {why}" : "")
         : status.Waiting is { } reason ? $"the node is on its way into its cluster: {reason}"
@@ -17,10 +27,4 @@ internal static class Health
             ? $"the node has {behind} entries to apply before it knows the present state"
         : status.WriteRefusal is { } refusal ? "writes are refused: " + refusal
         : null;
-
-    public static Task AnswerAsync(HttpResponse response, string? problem)
-    {
-        response.StatusCode = problem is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        return HttpBody.WriteAsync(response, "text/plain", Encoding.UTF8.GetBytes((problem ?? "ok") + "\n"));
-    }
 }

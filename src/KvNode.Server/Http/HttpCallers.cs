@@ -13,6 +13,9 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
     /// <summary>The longest body of a request.</summary>
     public long RequestBytesMax { get; init; } = services.RespLimits.CommandBytesMax;
 
+    /// <inheritdoc cref="SessionSettings.Loops"/>
+    public int Loops => services.Options.Loops;
+
     /// <summary>Runs <paramref name="next"/> with an <see cref="HttpCaller"/> among the connection's features. It is missing if the
     /// node has too many clients.</summary>
     public async Task OnConnectedAsync(ConnectionContext connection, ConnectionDelegate next)

@@ -37,7 +37,7 @@ internal static class Metrics
         WriteClients(text, node);
         LatencyMetrics.WriteRequests(text, node.Stats);
         WriteProcess(text);
-        WriteRaft(text, node.Status);
+        WriteRaft(text, node.Status, isReady: Health.Problem(node) is null);
         WriteMembers(text, node.Status);
         if (node.Part<MemberProbes>() is { } probes)
         {
@@ -67,10 +67,10 @@ internal static class Metrics
         text.Gauge("kvnode_pubsub_channels", "Channels with a subscriber on this node.", node.Channels.Count(TopicKind.Channel));
         text.Counter("kvnode_connections_received_total", "Connections accepted.", Interlocked.Read(ref stats.ConnectionsReceived));
         text.Counter("kvnode_connections_rejected_total", "Connections refused.", Interlocked.Read(ref stats.ConnectionsRejected));
-        text.Counter("kvnode_commands_processed_total", "Commands of clients.", Interlocked.Read(ref stats.CommandsProcessed));
+        text.Counter("kvnode_commands_processed_total", "Commands of clients.", stats.CommandsProcessed.Value);
         text.Counter("kvnode_error_replies_total", "Replies that were errors.", stats.Errors.Total);
-        text.Counter("kvnode_net_input_bytes_total", "Bytes received from clients.", Interlocked.Read(ref stats.NetInputBytes));
-        text.Counter("kvnode_net_output_bytes_total", "Bytes sent to clients.", Interlocked.Read(ref stats.NetOutputBytes));
+        text.Counter("kvnode_net_input_bytes_total", "Bytes received from clients.", stats.NetInputBytes.Value);
+        text.Counter("kvnode_net_output_bytes_total", "Bytes sent to clients.", stats.NetOutputBytes.Value);
     }
 
     private static void WriteProcess(MetricsText text)
@@ -82,9 +82,9 @@ internal static class Metrics
         text.Counter("process_cpu_seconds_total", "Processor time of the process.", Environment.CpuUsage.TotalTime.TotalSeconds);
     }
 
-    private static void WriteRaft(MetricsText text, NodeStatus status)
+    private static void WriteRaft(MetricsText text, NodeStatus status, bool isReady)
     {
-        text.Gauge("kvnode_ready", "1 while clients should be sent to this node.", Health.Problem(status) is null ? 1 : 0);
+        text.Gauge("kvnode_ready", "1 while clients should be sent to this node.", isReady ? 1 : 0);
         text.Gauge("kvnode_raft_is_leader", "1 on the leader.", status.Role == RaftRole.Leader ? 1 : 0);
         text.Gauge("kvnode_raft_has_leader", "1 while this node knows a leader.", status.LeaderAddress is null ? 0 : 1);
         text.Gauge("kvnode_raft_term", "The term. Each election raises it.", status.Term);
@@ -185,8 +185,8 @@ internal static class Metrics
         var stats = node.Stats;
         text.Counter("kvnode_expired_keys_total", "Keys removed because their time was over.", node.StoreStatus.ExpiredKeys);
         text.Counter("kvnode_evicted_keys_total", "Keys removed to make room.", Interlocked.Read(ref stats.EvictedKeys));
-        text.Counter("kvnode_keyspace_hits_total", "Reads that found their key.", Interlocked.Read(ref stats.KeyspaceHits));
-        text.Counter("kvnode_keyspace_misses_total", "Reads that did not.", Interlocked.Read(ref stats.KeyspaceMisses));
+        text.Counter("kvnode_keyspace_hits_total", "Reads that found their key.", stats.KeyspaceHits.Value);
+        text.Counter("kvnode_keyspace_misses_total", "Reads that did not.", stats.KeyspaceMisses.Value);
         var (keys, expiring) = (new List<(int, long)>(), new List<(int, long)>());
         using (var view = node.OpenPresentView())
         {
@@ -217,7 +217,7 @@ internal static class Metrics
 
     private static void WriteCommands(MetricsText text)
     {
-        var called = CommandTable.Default.All.Where(static spec => Interlocked.Read(ref spec.Stats.Calls) > 0).ToArray();
+        var called = CommandTable.Default.All.Where(static spec => spec.Stats.Calls.Value > 0).ToArray();
         text.Begin("kvnode_command_failures_total", "counter", "Calls that answered an error, or were refused.");
         foreach (var command in called)
         {

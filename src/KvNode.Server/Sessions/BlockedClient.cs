@@ -85,7 +85,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         // A refusal of the user is counted where it is made.
         if (!reply.AsSpan().StartsWith("-NOPERM "u8))
         {
-            _ = Interlocked.Add(ref command.Stats.Calls, hasRun ? 0 : 1);
+            _ = command.Stats.Calls.Add(hasRun ? 0 : 1);
             invoker.CountIfError(command, reply);
         }
     }

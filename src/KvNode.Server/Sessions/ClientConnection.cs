@@ -57,8 +57,13 @@ internal sealed class ClientConnection : IDisposable
 
     public RequestTimer Timer { get; }
 
-    /// <summary>Null where .NET polls the sockets.</summary>
+    /// <summary>Null: the connection is in memory.</summary>
     public PolledSocket? Socket { get; init; }
+
+    /// <inheritdoc cref="Socket"/>
+    public IBackloggedInput? Backlog { get; init; }
+
+    public long BacklogBytes => Backlog?.Room?.Bytes ?? 0;
 
     /// <summary>Such a client gets every error: the status 503 sends it to another node.</summary>
     public bool IsOverHttp { get; init; }
@@ -68,6 +73,9 @@ internal sealed class ClientConnection : IDisposable
 
     /// <summary>It was stopped or cut off.</summary>
     public bool IsEnding => _stopping || Output.Closed;
+
+    /// <summary>The session ends, and the connection goes on at the process's next node.</summary>
+    public bool IsCarried { get; set; }
 
     public bool ClosesAfterReply { get; private set; }
 

@@ -8,6 +8,9 @@ namespace KvNode.Server.Sessions;
 /// <summary>All connected clients, and the once-a-second look after the idle ones.</summary>
 internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
 {
+    /// <summary>The sum of all <see cref="BacklogRoom"/>s.</summary>
+    public long BacklogBytes;
+
     private readonly ConcurrentDictionary<long, Session> _sessions = new();
     private long _lastId;
     private int _count;
@@ -26,6 +29,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             foreach (var (_, session) in _sessions)
             {
                 session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
+                session.Info.BacklogBytes = session.Connection.BacklogBytes;
                 session.Info.HeldBytes = session.HeldBytes;
                 session.Info.WatchedKeys = session.Client.Queued.WatchedKeys;
                 infos.Add(session.Info);

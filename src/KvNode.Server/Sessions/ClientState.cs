@@ -146,6 +146,28 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         CloseAfterReply();
     }
 
+    /// <summary>Ends the session without its connection. See <see cref="CarriedConnections"/>.</summary>
+    public bool TryCarry()
+    {
+        if (!_connection.IsOverHttp)
+        {
+            _connection.IsCarried = true;
+            CloseAfterReply();
+        }
+
+        return _connection.IsCarried;
+    }
+
+    /// <summary>Takes the user and the protocol of a carried client.</summary>
+    public void Resume(ClientState? earlier)
+    {
+        if (earlier is not null)
+        {
+            SetProtocol(earlier.Protocol);
+            Become(Users.Find(Encoding.Latin1.GetBytes(earlier.Login.Name)) is { } user && !Users.IsPending && user.Rights.IsSameAs(earlier.Login.Rights) ? user : Login);
+        }
+    }
+
     public void Push(ReadOnlySpan<Delivery> deliveries) => _connection.Replies.Push(deliveries, Protocol);
 
     public void Push(ReadOnlySpan<byte> message) => _connection.Replies.Push(message);

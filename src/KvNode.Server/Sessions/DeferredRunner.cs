@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands;
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
@@ -16,19 +17,31 @@ internal sealed class DeferredRunner(
     public ValueTask RunAsync(PendingCommand command) =>
         gate.MayMeetHandOver(command.Spec) ? RunOrHoldAsync(command) : RunAsync(command, mayRepeat: false);
 
-    /// <summary>A command that is refused for a hand-over has had no effect. The client does not get that error: the gate takes the command again.</summary>
+    /// <summary>A command that is refused for a hand-over has had no effect. The client does not get that error: the command waits, and runs again.</summary>
     private async ValueTask RunOrHoldAsync(PendingCommand command)
     {
         connection.Replies.Withhold(ShardCheck.HandingOverReply);
         await RunAsync(command, mayRepeat: true);
         await connection.WhenDrainedAsync();
-        if (connection.Replies.EndWithholding())
+        if (!connection.Replies.EndWithholding())
+        {
+            if (command.Spec is TransactionCommand)
+            {
+                transaction.End();
+            }
+
+            return;
+        }
+
+        await gate.WaitForScriptAsync(command.Spec);
+        if (ScriptCommands.RunsScript(command.Spec))
+        {
+            // It may be the read form of the client's command, which the gate would judge by other rights.
+            await RunAsync(command);
+        }
+        else
         {
             held.Hold(command.Args, HoldReason.Pause);
-        }
-        else if (command.Spec is TransactionCommand)
-        {
-            transaction.End();
         }
     }
 
@@ -125,7 +138,7 @@ internal sealed class DeferredRunner(
         var spec = command.Spec;
         if (spec is not (ReadCommand or LocalCommand))
         {
-            Interlocked.Increment(ref spec.Stats.Calls);
+            _ = spec.Stats.Calls.Add();
         }
 
         using var reply = connection.NewReply();

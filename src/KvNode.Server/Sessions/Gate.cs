@@ -81,10 +81,16 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <inheritdoc cref="SlotGate.MayMeetHandOver"/>
     public bool MayMeetHandOver(CommandSpec spec) => _slots.MayMeetHandOver(spec);
 
+    /// <inheritdoc cref="SlotGate.MustRunAlone"/>
+    public bool MustRunAlone(CommandSpec spec, CommandArgs args) => _slots.MustRunAlone(spec, args);
+
+    /// <inheritdoc cref="SlotGate.WaitForScriptAsync"/>
+    public ValueTask WaitForScriptAsync(CommandSpec spec) => _slots.WaitForScriptAsync(spec);
+
     /// <summary>Clients of Redis Cluster have one database.</summary>
     public bool AdmitsDatabase(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (spec.LeavesDatabase is { } leaves && services.Node.IsClusterMode && leaves(args))
+        if (spec.LeavesDatabase is not null && services.Node.IsClusterMode && ShardCheck.LeavesFirstDatabase(spec, args))
         {
             RespError.NotInClusterMode(reply, spec.Name);
             return false;
@@ -230,6 +236,11 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     private bool AdmitsSlots(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
+        if (services.Executor.State.NewShard is { } cluster && !AdmitsBeforeMeeting(cluster, spec, args, reply))
+        {
+            return false;
+        }
+
         if (_slots.Passes(spec, args, out var table))
         {
             return true;
@@ -247,6 +258,12 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
         return false;
     }
+
+    /// <summary>A cluster that is to become a shard has no slot table yet, and so would serve all slots. Tools ask it for its functions and its size.</summary>
+    private bool AdmitsBeforeMeeting(INewShard cluster, CommandSpec spec, CommandArgs args, RespWriter reply) =>
+        spec is LocalCommand or AsyncCommand or TransactionCommand or { Name: "DBSIZE" } || (spec.Keys.First == 0 && spec.Name.Contains('|', StringComparison.Ordinal))
+        || cluster.Waiting is not { } reason
+        || (!TryHoldRefused(args) && Reject(spec, reply, Encoding.UTF8.GetBytes($"CLUSTERDOWN {reason.ReplaceLineEndings(" ")}")));
 
     /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>

@@ -1,3 +1,4 @@
+using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -19,9 +20,12 @@ internal enum HoldReason
 
     /// <summary>The replies before it, and the moves of waiting clients that earlier writes have set off: see <see cref="WaitingMoves"/>.</summary>
     Moves,
+
+    /// <summary>It is an admitted read, and waits for its loop's read barrier: see <see cref="ReadRounds"/>.</summary>
+    Round,
 }
 
-/// <summary>A command that has been read and not admitted yet. The next pass begins with it, as if it had just come.</summary>
+/// <summary>A command that has been read and has not run. The next pass begins with it: as if it had just come, unless it is admitted.</summary>
 internal sealed class HeldCommand
 {
     private ArgRange[] _ranges = [];
@@ -29,6 +33,15 @@ internal sealed class HeldCommand
     private int _length;
 
     public HoldReason Reason { get; private set; }
+
+    /// <summary>The row of a command that is held with <see cref="HoldReason.Round"/>.</summary>
+    public ReadCommand? Admitted { get; private set; }
+
+    public void HoldForRound(ReadCommand command, CommandArgs args)
+    {
+        Hold(args, HoldReason.Round);
+        Admitted = command;
+    }
 
     public void Hold(CommandArgs args, HoldReason reason)
     {

@@ -11,7 +11,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 {
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
-        var calls = Interlocked.Increment(ref command.Stats.Calls);
+        var calls = command.Stats.Calls.Add();
         var began = (calls & command.Stats.UntimedMask) == 0 ? Stopwatch.GetTimestamp() : 0;
         var errors = reply.Errors;
         var cx = new LocalContext(args, reply, services.Node, client);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Sockets;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -13,6 +14,21 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     // The leader, whose disk is full, has just said so to the command that runs.
     private bool _isClockRefused;
 
+    // The wait for a round, and the loop's rounds. Made when they are first needed.
+    private Readiness? _roundEnded;
+    private ReadRounds? _rounds;
+
+    /// <summary>The outcome of the read barrier that the received commands have passed together; null: there was none. The session clears it
+    /// before it takes more bytes, or waits for anything else.</summary>
+    public ProposalOutcome? Round { get; set; }
+
+    /// <summary>The client's last pipeline had reads and writes. A round would only delay such writes, and the reads behind them ride in their batch anyway.</summary>
+    public bool MixesWrites { private get; set; }
+
+    /// <summary>A read that needs a barrier waits for <see cref="WhenRoundEndsAsync"/>. False: it rides in a batch, which costs a single loop
+    /// less: that loop applies the batch itself, and touches each session only once more.</summary>
+    public bool WaitsForRounds => services.Options.Loops > 1 && connection.Socket is not null && !MixesWrites;
+
     /// <summary>The client has said READONLY.</summary>
     public bool IsReadOnly { private get; set; }
 
@@ -22,7 +38,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
         IsReadOnly && !(services.Node.IsClusterMode && services.Engine.IsLastLeader) ? ReadLevel.Local : services.Options.ReadLevel;
 
     /// <summary>This node's state is new enough for the client without a read barrier.</summary>
-    public bool CanReadLocally => services.Engine.CanReadLocally(Level);
+    public bool CanReadLocally => Round is { Status: ProposalStatus.Committed } || services.Engine.CanReadLocally(Level);
 
     /// <summary>No entry can move the state's clock for this client: a full disk takes none, or there is no leader and its reads need none. So
     /// its views show no key whose time has come. An entry must move it while one can: a renewal that is not applied here yet comes before it.</summary>
@@ -51,6 +67,21 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
     {
         using var view = OpenView();
         return DueReads.MayFind(command.Spec, command.Args, view, services.Engine.TimeMs);
+    }
+
+    /// <summary>The read barrier of all clients of this one's loop. The caller goes on there, and <see cref="Round"/> has the outcome.</summary>
+    public ValueTask WhenRoundEndsAsync()
+    {
+        _roundEnded ??= new Readiness();
+        (_rounds ??= RoundsOf(connection.Socket!.Loop)).Join(this);
+        return _roundEnded.WaitAsync(CancellationToken.None);
+    }
+
+    /// <summary>For <see cref="ReadRounds"/>.</summary>
+    public void EndRound(ProposalOutcome outcome)
+    {
+        Round = outcome;
+        _roundEnded!.Set();
     }
 
     /// <summary>The read barrier, whose time counts for the command.</summary>
@@ -130,6 +161,9 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
 
     /// <summary>A leader's refusal to move the clock holds for one command.</summary>
     public void EndCommand() => _isClockRefused = false;
+
+    private ReadRounds RoundsOf(SocketLoop loop) =>
+        LazyInitializer.EnsureInitialized(ref services.Rounds[loop.Index], () => new ReadRounds(services.Engine, loop));
 
     // False: there is no reply, for it would be old.
     private bool TryRead(Action<StoreReadView> read, Action<StoreReadView>? accept, RespWriter reply, bool mayBeOld)

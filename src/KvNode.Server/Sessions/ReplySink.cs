@@ -11,6 +11,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
 
     public ClientInfo Info { get; } = connection.Info;
 
+    public int Lane { get; } = connection.Socket?.Loop.Index ?? 0;
+
     public int Protocol => Info.Protocol;
 
     public int Database => Info.Database;

@@ -27,6 +27,12 @@ internal sealed class RequestTimer(ServerStats stats)
     /// <summary>A pass or a deferred command begins. The time until now was in the queue.</summary>
     public void Begin(long now) => (_beganAt, _barrier) = (now, TimeSpan.Zero);
 
+    /// <summary>A pass goes on after a read barrier, for which it has waited since its begin.</summary>
+    public void BeginAfterRound(long now) => _barrier = Stopwatch.GetElapsedTime(_beganAt, now);
+
+    /// <summary>The stages of the present commands until they began to run.</summary>
+    public RequestSplit Waits => new(Stopwatch.GetElapsedTime(ArrivedAt, _beganAt), TimeSpan.Zero, _barrier, TimeSpan.Zero);
+
     public void EndBarrier(long beganAt) => _barrier += Stopwatch.GetElapsedTime(beganAt);
 
     /// <summary>So many reads have got their replies since <see cref="Begin"/>.</summary>

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Raft.Transport;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -24,7 +25,17 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     // A peer that meets a defect comes back at once, and meets it again.
     private readonly LogRateLimiter _defects = new(TimeSpan.FromSeconds(10), TimeProvider.System);
 
-    public override async Task OnConnectedAsync(ConnectionContext connection)
+    public CarriedConnections Carried { get; } = new();
+
+    public IConsensusEngine Engine => services.Engine;
+
+    /// <inheritdoc cref="SessionSettings.Loops"/>
+    public int Loops => services.Options.Loops;
+
+    public override Task OnConnectedAsync(ConnectionContext connection) => ServeAsync(connection, earlier: null);
+
+    /// <param name="earlier">The client at the process's earlier node; null for a new connection.</param>
+    private async Task ServeAsync(ConnectionContext connection, ClientState? earlier)
     {
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
         var isLockedOut = IsLockedOut(connection);
@@ -38,9 +49,11 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         var isPeer = false;
         try
         {
-            isPeer = (peers is not null || services.IsSentinelPort) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
+            session.Client.Resume(earlier);
+            isPeer = earlier is null && (peers is not null || services.IsSentinelPort) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
             if (!isPeer)
             {
+                session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits.CommandBytesMax, clients);
                 await session.RunAsync();
             }
         }
@@ -62,6 +75,10 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         if (isPeer)
         {
             await (services.IsSentinelPort ? RefusePeerAsync(connection) : ServePeerAsync(connection));
+        }
+        else if (session.Connection.IsCarried)
+        {
+            await (await Carried.CarryAsync(connection)).ServeAsync(connection, session.Client);
         }
     }
 
@@ -170,6 +187,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         }, connection.ConnectionClosed)
         {
             Socket = connection.Features.Get<PolledSocket>(),
+            Backlog = connection.Features.Get<IBackloggedInput>(),
             IsOverHttp = transport != connection.Transport,
         };
         var session = new Session(services, client);

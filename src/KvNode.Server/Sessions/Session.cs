@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
+using KvNode.Server.Execution;
 using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
@@ -31,6 +32,7 @@ internal sealed class Session : IDisposable
         Connection = connection;
         Reader = new Reader(services, connection);
         Sink = new ReplySink(connection, Reader);
+        Lane = services.Proposer.Lane(Sink.Lane);
         Client = new ClientState(services, connection, Reader);
         Gate = new Gate(services, Client, Reader, Held);
         Invoker = new Invoker(services, connection, Client, Reader, Gate);
@@ -46,6 +48,8 @@ internal sealed class Session : IDisposable
     public Reader Reader { get; }
 
     public ReplySink Sink { get; }
+
+    public ProposerLane Lane { get; }
 
     public ClientState Client { get; }
 
@@ -67,7 +71,7 @@ internal sealed class Session : IDisposable
     /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
     /// Any thread; about.</summary>
     public long HeldBytes => Connection.Parser.HeldBytes + Client.Queued.HeldBytes + Connection.Output.UnsentBytes + (Info.Subscriptions?.Bytes ?? 0)
-        + Blocked.HeldBytes + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
+        + Connection.BacklogBytes + Blocked.HeldBytes + (sizeof(char) * ((long)Info.Name.Length + Info.LibraryName.Length + Info.LibraryVersion.Length));
 
     // The network brings late what a client sent while this node was away. The client has given up, and may have written a newer value
     // through another node. A connection may have waited for a moment until it was accepted.
@@ -79,6 +83,7 @@ internal sealed class Session : IDisposable
     {
         try
         {
+            await Services.Admission;
             await ServeAsync();
             await Connection.WhenDrainedAsync();
             if (Client.NextOwner is { } serve && !Connection.IsEnding)
@@ -90,7 +95,7 @@ internal sealed class Session : IDisposable
         {
             Client.EndMonitor();
             Info.EndTracking();
-            Connection.Output.Complete();
+            Connection.Output.Complete(keepsWriter: Connection.IsCarried);
             if (Info.Subscriptions is { } subscriptions)
             {
                 // There may be many.
@@ -155,11 +160,19 @@ internal sealed class Session : IDisposable
             Connection.Timer.NoteInput(hasWaited && SocketLoop.PassBegan is not 0 and var found ? found : now);
             _received = result.Buffer;
             Gate.NoteInput();
-            Interlocked.Add(ref Services.Stats.NetInputBytes, _received.Length - carried);
-            Services.Stats.NetReads++;
+            _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
+            _ = Services.Stats.NetReads.Add();
             var turn = IsTooLate ? Turn.Close : RunPass(now);
             while (turn is not (Turn.NeedMore or Turn.Close))
             {
+                if (turn == Turn.Round)
+                {
+                    await Reader.WhenRoundEndsAsync();
+                    Connection.Timer.BeginAfterRound(Connection.BeginTurn());
+                    turn = output.Closed ? Turn.Close : ContinuePass();
+                    continue;
+                }
+
                 if (turn == Turn.Cold)
                 {
                     await ColdGate.FetchAsync();
@@ -198,13 +211,21 @@ internal sealed class Session : IDisposable
     private Turn RunPass(long now)
     {
         Connection.Timer.Begin(now);
+        return ContinuePass();
+    }
+
+    private Turn ContinuePass()
+    {
         var dispatcher = new Dispatcher(this, ref _received);
+        var turn = Turn.Close;
         try
         {
-            return dispatcher.Run();
+            return turn = dispatcher.Run();
         }
         finally
         {
+            // A round holds for the bytes that came before it. A command that waits may take any time, and those behind it expect what is new then.
+            Reader.Round = turn is Turn.Pause or Turn.Cold ? Reader.Round : null;
             _pending = dispatcher.Pending;
             dispatcher.End();
         }
@@ -245,7 +266,9 @@ internal sealed class Session : IDisposable
 
         if (turn == Turn.Deferred)
         {
+            Connection.Backlog?.NoteBlocked(_pending!.Spec.Wait is not null);
             await _deferred.RunAsync(_pending!);
+            Connection.Backlog?.NoteBlocked(false);
             _pending = null;
             Reader.EndCommand();
             await WhenDrainedAsync();

@@ -132,15 +132,17 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
     }
 
     /// <summary>No more will be sent; what was sent still goes out.</summary>
-    public void Complete()
+    /// <param name="keepsWriter">Another session will send on it.</param>
+    public void Complete(bool keepsWriter = false)
     {
         lock (_lock)
         {
-            if (!_completed)
+            if (!_completed && !keepsWriter)
             {
-                _completed = true;
                 writer.Complete();
             }
+
+            _completed = true;
         }
     }
 
@@ -153,8 +155,8 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
                 return;
             }
 
-            Interlocked.Add(ref stats.NetOutputBytes, bytes.Length);
-            stats.NetWrites++;
+            _ = stats.NetOutputBytes.Add(bytes.Length);
+            _ = stats.NetWrites.Add();
             UnsentBytes += bytes.Length;
             CheckLimit(bytesMax);
             if (Closed)

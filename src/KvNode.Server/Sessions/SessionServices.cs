@@ -4,6 +4,7 @@ using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
+using KvNode.Sockets;
 using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
@@ -30,6 +31,12 @@ internal sealed record SessionServices(
     /// <inheritdoc cref="SlowCommandPool"/>
     public WaitingClients Waiting { get; } = new(Store, Proposer, Executor);
 
+    /// <summary>For each socket loop, by its index; made when a client of the loop first needs them.</summary>
+    public ReadRounds?[] Rounds { get; } = new ReadRounds?[SocketLoop.CountMax];
+
+    /// <inheritdoc cref="IFeature.Admission"/>
+    public Task Admission { get; init; } = Task.CompletedTask;
+
     public bool IsSentinelPort { get; private init; }
 
     /// <summary>The same for the sessions of <c>--sentinel-addr</c>. Protected mode does not concern them, because they reach no data.</summary>
@@ -51,6 +58,9 @@ internal sealed record SessionServices(
 internal sealed record SessionSettings(
     long OutputBufferBytesMax, ReadLevel ReadLevel, int ClientsMax, TimeSpan KeepAlive, bool IsProtected = false, bool HangsUp = false)
 {
+    /// <summary>So many socket loops share the connections: <c>--threads</c>.</summary>
+    public int Loops { get; init; } = 1;
+
     /// <summary>So long a command waits for the hand-over of slots.</summary>
     public TimeSpan HandOverWait { get; init; } = TimeSpan.FromMilliseconds(Limits.LeaderWaitMilliseconds.Default);
 }

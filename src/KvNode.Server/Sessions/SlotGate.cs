@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -13,6 +14,12 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
 
     // The commands since MULTI.
     private ShardCheck _queued;
+
+    // One of them runs a script.
+    private bool _hasQueuedScript;
+
+    // One of them runs a script that has reached keys without naming them.
+    private bool _hasQueuedWalker;
 
     // The command that was not admitted; null: none since the last wait.
     private ShardCheck? _stopped;
@@ -42,22 +49,26 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         }
 
         // SUNSUBSCRIBE may name the channels of any slot.
-        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database);
+        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
         var isCrossSlot = check.IsCrossSlot;
         if (spec is TransactionCommand { Step: TransactionStep.Begin } && !client.Queued.IsOpen)
         {
-            _queued = default;
+            (_queued, _hasQueuedScript, _hasQueuedWalker) = (default, false, false);
         }
         else if (spec is TransactionCommand { Step: TransactionStep.Execute })
         {
             isCrossSlot = client.Queued.IsOpen && _queued.IsCrossSlot;
 
             // EXEC only waits here. The executor refuses it, because the gate's refusal would be EXECABORT.
-            check = table is not null && MayMeetHandOver(spec) && _queued.WaitsIn(table) ? _queued : check;
+            // A script that only reads cannot take its transaction back, so a known one waits before it runs.
+            var queued = _queued with { ReachesUnnamedKeys = _queued.ReachesUnnamedKeys || _hasQueuedWalker };
+            check = table is not null && MayMeetHandOver(spec) && queued.WaitsIn(table) ? queued : check;
         }
         else if (client.Queued.IsOpen && !isCrossSlot)
         {
-            _queued.Add(spec, args, database);
+            _queued.Add(spec, args, database, services.Engine.ClusterLevel);
+            _hasQueuedScript |= ScriptCommands.RunsScript(spec);
+            _hasQueuedWalker |= IsWalker(spec, args);
         }
 
         if (isCrossSlot)
@@ -69,9 +80,18 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         return _stopped is null;
     }
 
-    /// <summary>The command reaches keys without naming them. If slots are sealed after it has passed, it must come back to the gate and wait.</summary>
-    public bool MayMeetHandOver(CommandSpec spec) => !_hasGivenUp && client.WantsReplies && SlotTable.Of(services.Store) is not null
-        && (client.Queued.IsOpen ? spec is TransactionCommand { Step: TransactionStep.Execute } && _queued.ReachesUnnamedKeys : spec.ReachesUnnamedKeys);
+    /// <summary>The command may reach keys without naming them. If it meets a hand-over after it has passed, it must wait and run again.</summary>
+    public bool MayMeetHandOver(CommandSpec spec) => !_hasGivenUp && client.WantsReplies && SlotTable.Of(services.Store) is { } table
+        && (!client.Queued.IsOpen ? spec.ReachesUnnamedKeys || ScriptCommands.RunsScript(spec)
+            : spec is TransactionCommand { Step: TransactionStep.Execute } && (_queued.ReachesUnnamedKeys || _hasQueuedWalker || (_hasQueuedScript && table.IsHandingOver)));
+
+    /// <summary>The script is likely to meet a hand-over. Only a command that runs alone can be repeated, and other scripts keep their pipeline.</summary>
+    public bool MustRunAlone(CommandSpec spec, CommandArgs args) =>
+        SlotTable.Of(services.Store) is { } table && MayMeetHandOver(spec) && (table.IsHandingOver || IsWalker(spec, args));
+
+    /// <summary>The command has met a hand-over. A script waits here, because <see cref="Passes"/> cannot know its keys.</summary>
+    public ValueTask WaitForScriptAsync(CommandSpec spec) =>
+        (client.Queued.IsOpen ? _hasQueuedScript : ScriptCommands.RunsScript(spec)) ? WaitWhileAsync(static table => table?.IsHandingOver == true) : default;
 
     /// <summary>The command that has not passed waits in <see cref="WaitAsync"/>.</summary>
     public bool MustWait(SlotTable? table) => !_hasGivenUp && client.WantsReplies && table is not null && _stopped?.WaitsIn(table) == true;
@@ -98,17 +118,23 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
     /// <summary>Waits for the end of the hand-over that holds up the command, if there is one.</summary>
     public async ValueTask WaitAsync()
     {
+        await WaitWhileAsync(MustWait);
+        _stopped = null;
+    }
+
+    public void NoteInput() => (_hasGivenUp, _unseenLeft) = (false, 0);
+
+    private bool IsWalker(CommandSpec spec, CommandArgs args) => ScriptCommands.RunsScript(spec) && services.Executor.State.Scripts.Walkers.Contains(args);
+
+    private async ValueTask WaitWhileAsync(Func<SlotTable?, bool> waits)
+    {
         var began = Stopwatch.GetTimestamp();
-        for (var changed = services.Executor.Slots.Changed; MustWait(SlotTable.Of(services.Store)); changed = services.Executor.Slots.Changed)
+        for (var changed = services.Executor.Slots.Changed; !_hasGivenUp && waits(SlotTable.Of(services.Store)); changed = services.Executor.Slots.Changed)
         {
             var left = services.Options.HandOverWait - Stopwatch.GetElapsedTime(began);
             await changed.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, client.Info.Ended).ConfigureAwait(
                 ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
             _hasGivenUp = !changed.IsCompleted;
         }
-
-        _stopped = null;
     }
-
-    public void NoteInput() => (_hasGivenUp, _unseenLeft) = (false, 0);
 }

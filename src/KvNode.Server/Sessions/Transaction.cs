@@ -28,7 +28,7 @@ internal sealed class Transaction(
     /// <returns>False: it is a WATCH or an EXEC that has to run.</returns>
     public bool TryAnswer(TransactionCommand command, RespWriter reply)
     {
-        Interlocked.Increment(ref command.Stats.Calls);
+        _ = command.Stats.Calls.Add();
         switch (command.Step)
         {
             case TransactionStep.Watch when !_queued.IsOpen:
@@ -300,7 +300,7 @@ internal sealed class Transaction(
         services.Node.Monitors.Show(client.Info.Database, client.Info.RemoteAddress, command.Spec, command.Args);
         if (command.Spec is not LocalCommand local)
         {
-            Interlocked.Increment(ref command.Spec.Stats.Calls);
+            _ = command.Spec.Stats.Calls.Add();
             await invoker.RunAsync(command, reply, isWithinTransaction: true);
             return;
         }

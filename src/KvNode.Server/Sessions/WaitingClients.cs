@@ -64,7 +64,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
 
     public bool IsIdle => _count == 0;
 
-    /// <summary>False: <see cref="MustFollowMoves"/> need not be asked.</summary>
+    /// <summary>False: <see cref="MayConcernMoves"/> need not be asked.</summary>
     public bool HasMoves => _moves.Any;
 
     /// <summary>The client waits from now on, and its keys are looked at.</summary>
@@ -108,20 +108,18 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         }
     }
 
+    /// <inheritdoc cref="WaitingMoves.MayConcern"/>
+    public bool MayConcernMoves(CommandSpec command, CommandArgs args) => _moves.MayConcern(command, args);
+
     /// <summary>The command could see moves half done that earlier writes have set off. It must wait for <see cref="WhenMovedAsync"/>.</summary>
+    /// <param name="command">One that <see cref="MayConcernMoves"/>.</param>
     /// <param name="isCurrent">This node has applied all those writes.</param>
     public bool MustFollowMoves(CommandSpec command, CommandArgs args, int database, bool isCurrent)
     {
-        if (!_moves.Concerns(command))
-        {
-            return false;
-        }
-
         Span<byte> name = stackalloc byte[ShortNameBytes];
         lock (_lock)
         {
-            // KEYS, SCAN and DBSIZE see all keys.
-            var isConcerned = !command.HasKeys && command is not WriteCommand && command.Acl.HasFlag(AclCategories.Keyspace);
+            var isConcerned = WaitingMoves.SeesAllKeys(command);
             foreach (var at in new KeyPositions(command, args))
             {
                 var key = args[at];

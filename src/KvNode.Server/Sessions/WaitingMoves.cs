@@ -1,4 +1,6 @@
+using System.IO.Hashing;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
 
@@ -7,7 +9,13 @@ namespace KvNode.Server.Sessions;
 /// chain half done is held. It waits only for clients that came before it. The lock of <see cref="WaitingClients"/> guards all this.</remarks>
 internal sealed class WaitingMoves
 {
+    // With a hundred queues, one other key in twenty takes the lock for nothing.
+    private const int HashSlots = 4096;
+
     private readonly HashSet<WaitedKey> _keys = [];
+
+    // The number of those keys for each hash. Any thread reads it.
+    private readonly int[] _keysByHash = new int[HashSlots];
 
     // The oldest first, each with the number of the newest client that it waits for.
     private readonly Queue<(long Number, TaskCompletionSource Done)> _held = new();
@@ -22,10 +30,29 @@ internal sealed class WaitingMoves
     /// <summary>Moves or their chains are under way.</summary>
     public bool IsBusy => OldestBusy() != long.MaxValue;
 
-    /// <summary>Writes are held only for a chain. The workers of one queue would else wait for each other. Any thread.</summary>
-    public bool Concerns(CommandSpec command) =>
-        command is ReadCommand or ChunkedCommand or TransactionCommand { Step: TransactionStep.Watch }
-        || (command is WriteCommand { Wait: null } && _hasChain);
+    /// <summary>KEYS, SCAN and DBSIZE do.</summary>
+    public static bool SeesAllKeys(CommandSpec command) => !command.HasKeys && command is not WriteCommand && command.Acl.HasFlag(AclCategories.Keyspace);
+
+    /// <summary>False: the command has nothing to do with any move. It takes no lock and writes nothing, so other clients do not pay for a move that
+    /// waits. Any thread.</summary>
+    public bool MayConcern(CommandSpec command, CommandArgs args)
+    {
+        // Writes are held only for a chain. The workers of one queue would else wait for each other.
+        if (command is not (ReadCommand or ChunkedCommand or TransactionCommand { Step: TransactionStep.Watch }) && !(_hasChain && command is WriteCommand { Wait: null }))
+        {
+            return false;
+        }
+
+        foreach (var at in new KeyPositions(command, args))
+        {
+            if (Volatile.Read(ref KeysLike(args[at])) > 0)
+            {
+                return true;
+            }
+        }
+
+        return SeesAllKeys(command);
+    }
 
     /// <summary>A push to the first list of a chain takes nothing away from it, so a producer's pipeline goes on.</summary>
     public bool Concerns(CommandSpec command, WaitedKey key) => _keys.Contains(key) && (key.Movers > 0 || command.Name is not ("LPUSH" or "RPUSH"));
@@ -35,8 +62,8 @@ internal sealed class WaitingMoves
         if (waiter.TargetKey is { } target)
         {
             target.Movers++;
-            _ = _keys.Add(target);
-            _ = _keys.Add(waiter.Places[0].Key);
+            Add(target);
+            Add(waiter.Places[0].Key);
             _any = true;
             _hasChain |= target.Waiters.Count > 0;
         }
@@ -50,7 +77,13 @@ internal sealed class WaitingMoves
     /// <summary>Nobody waits for the key any more, or moves to it.</summary>
     public void Remove(WaitedKey key)
     {
-        if (_keys.Remove(key) && _keys.Count == 0)
+        if (!_keys.Remove(key))
+        {
+            return;
+        }
+
+        KeysLike(key.Key)--;
+        if (_keys.Count == 0)
         {
             (_any, _hasChain) = (false, false);
         }
@@ -78,6 +111,16 @@ internal sealed class WaitingMoves
             _held.Dequeue().Done.SetResult();
         }
     }
+
+    private void Add(WaitedKey key)
+    {
+        if (_keys.Add(key))
+        {
+            _ = Interlocked.Increment(ref KeysLike(key.Key));
+        }
+    }
+
+    private ref int KeysLike(ReadOnlySpan<byte> key) => ref _keysByHash[XxHash3.HashToUInt64(key) % HashSlots];
 
     /// <summary>The lowest number of a client whose command runs, or may be about to.</summary>
     private long OldestBusy()

@@ -146,7 +146,7 @@ internal sealed class AsyncMove(AsyncContext cx, MoveTarget target, PieceSize si
             }
         });
         _transfer = null;
-        _ = Interlocked.Add(ref cx.Node.Stats.NetOutputBytes, transfer.SentBytes);
+        _ = cx.Node.Stats.NetOutputBytes.Add(transfer.SentBytes);
         return problem == MoveTransfer.Canceled && batch.IsLost && !_canceled.IsCancellationRequested ? "the batch is over" : problem;
     }
 

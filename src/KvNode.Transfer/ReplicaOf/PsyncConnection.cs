@@ -89,8 +89,9 @@ internal sealed class PsyncConnection : IDisposable
     /// <summary>Logs in, and says that this is a replica.</summary>
     /// <param name="port">The source shows it as the replica's; 0: there is none.</param>
     /// <param name="host">The same; null: the source shows the address from which the connection comes.</param>
+    /// <param name="capability">One more for REPLCONF. A source ignores one that it does not know.</param>
     /// <exception cref="IOException">The source does not let it in.</exception>
-    public void Greet(int port, string? host = null)
+    public void Greet(int port, string? host = null, string? capability = null)
     {
         try
         {
@@ -106,7 +107,7 @@ internal sealed class PsyncConnection : IDisposable
                 // An old source does not know all of these, and need not.
                 _ = port > 0 ? _source.Ask("REPLCONF", "listening-port", port.ToString(CultureInfo.InvariantCulture)) : null;
                 _ = host is null ? null : _source.Ask("REPLCONF", "ip-address", host);
-                _ = _source.Ask("REPLCONF", "capa", "eof", "capa", "psync2");
+                _ = _source.Ask(["REPLCONF", "capa", "eof", "capa", "psync2", .. capability is null ? [] : (string[])["capa", capability]]);
 
                 // Valkey would assume an old replica, and hang up at the first field that expires. Redis answers an error.
                 _ = _source.Ask("REPLCONF", "version", ValkeyVersion);

@@ -72,7 +72,8 @@ internal static class SourceCommands
         }
         else if (SlotTable.In(cx.Db) is not null)
         {
-            cx.Reply.Error("ERR a shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8);
+            cx.Reply.Error(cx.Level < ClusterLevel.Third ? "ERR a shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8
+                : "ERR REPLICAOF not allowed in cluster mode. A shard cannot follow another Redis; kvnode sync writes to a Redis Cluster"u8);
         }
         else if (isChange && cx.State.Source.Current is null)
         {

@@ -45,6 +45,9 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
     /// <summary>A longer command is not kept: <see cref="LongWriteException"/>.</summary>
     public int CommandBytesMax { get; init; } = int.MaxValue;
 
+    /// <summary>Hears that the source is a shard of KvNode whose slots have changed.</summary>
+    public Action<SlotNote>? SlotsChanged { get; init; }
+
     public void Dispose() => _rewritten.Dispose();
 
     /// <summary>Stores what comes until the connection ends, or until it is enough.</summary>
@@ -106,6 +109,11 @@ internal sealed class SourceStream(PsyncConnection connection, long offset, int 
         switch (spec?.Name)
         {
             case "PING":
+                if (SlotNote.Parse(args) is { } note)
+                {
+                    SlotsChanged?.Invoke(note);
+                }
+
                 break;
             case "PUBLISH" when args.Count > 1 && args[1].SequenceEqual("__sentinel__:hello"u8):
                 // Sentinels of the target would take it for news of their own master, and make the target a replica of the source.

@@ -10,6 +10,7 @@ using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Transfer.Codis;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Replicas;
 
@@ -78,11 +79,17 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
     }
 
     /// <summary>Writes the commands that make the values of newer types, the times of fields, and the functions.</summary>
+    /// <remarks>With <see cref="Slots"/> they begin with a <see cref="SlotNote"/>, and name each hidden key by a DEL.</remarks>
     /// <returns>Their bytes.</returns>
     public long WriteCommands()
     {
         var bytes = 0L;
         using var commands = new ChangeWriter { Sent = Take };
+        if (Slots is not null)
+        {
+            Take(SlotNote.Of(SlotTable.In(view)).Encode());
+        }
+
         for (var database = 0; database < StoreLimits.Databases; database++)
         {
             view.Database = database;
@@ -90,7 +97,11 @@ internal sealed class FullSyncWriter(KeyspaceView view, CopyPiece send, bool isR
             while (keys.MoveNext())
             {
                 var part = PartOf(keys.Info.Kind);
-                if (part == CopyParts.NewerKeys)
+                if (Slots?.ContainsKey(keys.Key) == false)
+                {
+                    commands.Remove(database, keys.Key);
+                }
+                else if (part == CopyParts.NewerKeys)
                 {
                     commands.SetWhole(view, keys.Key);
                 }

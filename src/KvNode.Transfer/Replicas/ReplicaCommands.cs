@@ -35,6 +35,7 @@ internal static class ReplicaCommands
             Syntax = "[option value [option value ...]]",
             Since = "3.0.0",
         },
+        StreamDump.Row,
     ];
 
     private static async ValueTask FollowAsync(AsyncContext cx)
@@ -117,6 +118,7 @@ internal static class ReplicaCommands
         else if (Ascii.EqualsIgnoreCase(option, "CAPA"u8))
         {
             replica.TakesNewId |= Ascii.EqualsIgnoreCase(value, "PSYNC2"u8);
+            replica.KnowsSlots |= Ascii.EqualsIgnoreCase(value, SlotNote.Capability);
         }
         else if (Ascii.EqualsIgnoreCase(option, "RDB-ONLY"u8))
         {

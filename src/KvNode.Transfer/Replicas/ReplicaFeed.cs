@@ -110,8 +110,8 @@ internal sealed class ReplicaFeed(ReplicaFeeds feeds, IHandedConnection connecti
         // redis-cli --rdb before 6.2 does not say so.
         var isServer = !replica.WantsFileOnly && replica.Filter is null && (replica.Port != 0 || replica.TakesNewId);
 
-        // A server needs hidden keys too, because the stream does not tell it when they come to be served.
-        var slots = isServer ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
+        // A plain server needs hidden keys too, because it does not know when they come to be served.
+        var slots = isServer && !(replica.KnowsSlots && feeds.HasSlotNotes) ? null : SlotTable.In(view)?.SlotsIn(SlotState.Served);
 
         // Redis wants to know the length before.
         using var counted = new FullSyncWriter(view, Beat, isReal: false) { Slots = slots };

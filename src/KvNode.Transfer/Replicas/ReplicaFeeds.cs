@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
@@ -21,6 +22,9 @@ internal sealed class ReplicaFeeds(IFeatureHost host, ReplicaHeartbeat heartbeat
     public ReplicaBacklog? Backlog => stream.Backlog;
 
     public ServerStats Stats => host.Stats;
+
+    /// <summary>The stream has a <see cref="ReplicaOf.SlotNote"/> for each change of the slots.</summary>
+    public bool HasSlotNotes => host.Level >= ClusterLevel.Third;
 
     /// <summary>Limits the full syncs that run at one time.</summary>
     public SemaphoreSlim Copies { get; } = new(TransferLimits.ReplicaCopiesMax);

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Storage;
+using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Replicas;
 
@@ -19,6 +20,9 @@ internal sealed class ReplicaStream : IChangeSink
 
     // As they were before the present entry; null: it has not touched them.
     private ReplicaFunctions? _functions;
+
+    // As it was before the present entry.
+    private SlotTable? _table;
 
     public ReplicaStream() => _changes = new ChangeWriter { Swapped = Expired.Swap, Level = () => _state.EntryLevel };
 
@@ -47,7 +51,7 @@ internal sealed class ReplicaStream : IChangeSink
     public void Load(KeyspaceView view)
     {
         _position = ReplicationPosition.In(view);
-        _functions = null;
+        (_functions, _table) = (null, SlotTable.In(view));
         _changes.Reset();
         Begin();
     }
@@ -72,6 +76,7 @@ internal sealed class ReplicaStream : IChangeSink
         if (!_position.IsOn)
         {
             _position = new ReplicationPosition(_position.History + 1, IsOn: true, ReplicationPosition.FirstOffset, TimeMs, TimeMs);
+            _table = SlotTable.In(view);
             _changes.Reset();
             Begin();
             _state.WatchValues(view);
@@ -127,6 +132,11 @@ internal sealed class ReplicaStream : IChangeSink
         }
 
         _functions = null;
+        if (SlotTable.In(view) != _table)
+        {
+            NoteSlots(SlotTable.In(view));
+        }
+
         if (TimeMs - _position.WantedMs > TransferLimits.ReplicaLingerMilliseconds)
         {
             _position = _position with { IsOn = false };
@@ -143,6 +153,17 @@ internal sealed class ReplicaStream : IChangeSink
     }
 
     public void Release() => _backlog?.Release(BacklogBytesMax);
+
+    private void NoteSlots(SlotTable? table)
+    {
+        if (_state.EntryLevel >= ClusterLevel.Third && SlotNote.Of(table) is var note && note != SlotNote.Of(_table))
+        {
+            Write(note.Encode());
+            _isChanged = true;
+        }
+
+        _table = table;
+    }
 
     /// <param name="areOneStep">Several commands become a transaction.</param>
     /// <returns>False when commands cannot say them: a new history has begun.</returns>

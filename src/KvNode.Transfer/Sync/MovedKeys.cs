@@ -14,6 +14,8 @@ namespace KvNode.Transfer.Sync;
 /// anew, and that undoes whatever the two syncs have mixed.</para>
 /// <para>An atomic migration (<see cref="SlotMigration"/>) makes the keys by commands that would add to what the target has, so these keys are
 /// read anew too. Redis then deletes whole slots without naming their keys, and their present master is asked for them.</para>
+/// <para>A shard of KvNode names its hidden slots (<see cref="SlotNote"/>), and no write to these reaches the target. The keys of an import are read
+/// when it has ended.</para>
 /// </remarks>
 internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepairs repairs, SyncKeys wanted) : IStreamTarget, IDisposable
 {
@@ -31,6 +33,8 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     public bool IsFull => _bytes.Length >= TransferLimits.SyncBatchBytes || _commands.Count >= TransferLimits.SyncBatchCommands;
 
     public void Dispose() => _bytes.Dispose();
+
+    public void Add(SlotNote note) => _commands.Add(new Command(Spec: null, default, Database: 0, Offset: 0, []) { Imports = _imports = _imports.With(note) });
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
@@ -50,42 +54,67 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
             return;
         }
 
-        var (numbers, isImported) = (new List<int>(), false);
+        var (numbers, isImported, arriving) = (new List<int>(), false, default(List<SourceKey>));
         foreach (var named in spec is null ? [] : CommandKeys.Of(spec, args))
         {
             if (wanted.Has(args[named.At]))
             {
                 var key = new SourceKey(database, Encoding.Latin1.GetString(args[named.At]));
+                var slot = _imports.IsEmpty ? -1 : ClusterSlots.Of(args[named.At]);
+                isImported |= slot >= 0 && _imports.Contains(slot);
+                if (slot >= 0 && _imports.IsImportedByShard(slot))
+                {
+                    (arriving ??= []).Add(key);
+                    continue;
+                }
+
                 _ = _keys.TryAdd(key, _keys.Count);
                 numbers.Add(_keys[key]);
-                isImported |= !_imports.IsEmpty && _imports.Contains(ClusterSlots.Of(args[named.At]));
             }
         }
 
-        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers) { IsImported = isImported });
+        _commands.Add(new Command(spec, _bytes.Length..(_bytes.Length + args.Raw.Length), database, offset, numbers) { IsImported = isImported, Arriving = arriving });
         _bytes.Raw(args.Raw);
     }
 
     public bool Commit(long offset, int database, bool waits)
     {
         RequestTrimmed();
+        if (_commands.Count > 0)
+        {
+            // Otherwise no batch may follow, and the repairs take them.
+            _ = repairs.RequestWrong();
+        }
+
         var homes = source.Locate(_keys.Keys);
-        var requested = new HashSet<int>();
+        var (requested, putOff) = (new HashSet<int>(), new HashSet<SourceKey>());
         foreach (var command in _commands)
         {
             if (command.Imports is { } imports)
             {
-                writes.Imports = imports;
+                (writes.Imports, repairs.IsImporting) = (imports, imports.IsShardImporting);
                 continue;
+            }
+
+            foreach (var key in command.Arriving?.Where(putOff.Add) ?? [])
+            {
+                repairs.RequestAfterImport(key, command.Offset);
             }
 
             if (!command.IsImported && command.Keys.TrueForAll(number => homes[number].Stranger is null))
             {
                 writes.Add(command.Spec, CommandReader.Parse(_bytes.Written[command.Bytes]), command.Database, command.Offset);
+                if (source.IsKvNode && command is { Spec.Name: "RENAME", Keys: [_, var renamed] } && !repairs.IsSettledAt(command.Offset))
+                {
+                    // The target may still lack the right value of the old name.
+                    repairs.Request(_keys.GetAt(renamed).Key, stranger: null, command.Offset);
+                }
+
                 continue;
             }
 
-            foreach (var number in command.Keys.Where(requested.Add))
+            // The own sync gets each request, because a value that it has read may be older than this command.
+            foreach (var number in command.Keys.Where(number => requested.Add(number) || homes[number].Stranger is null))
             {
                 HandOver(_keys.GetAt(number).Key, homes[number], command.Offset);
             }
@@ -129,6 +158,9 @@ internal sealed class MovedKeys(SyncWrites writes, SourceKeys source, SyncRepair
     {
         /// <summary>It makes a key that is on its way to the source.</summary>
         public bool IsImported { get; init; }
+
+        /// <summary>Its keys that a shard of KvNode is importing. Nobody asks where they are.</summary>
+        public List<SourceKey>? Arriving { get; init; }
 
         /// <summary>Not null: it only begins or ends an import, and these remain.</summary>
         public SlotImports? Imports { get; init; }

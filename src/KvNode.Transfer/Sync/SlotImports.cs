@@ -4,10 +4,14 @@ using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;
 
-/// <summary>The slots that the source is importing at an offset of its stream. It never changes.</summary>
+/// <summary>The slots that the source is importing at an offset of its stream. Of a shard of KvNode it has all hidden slots. It never changes.</summary>
 /// <remarks>PERSISTED in a <see cref="SyncCheckpoint"/>: <c>name:first-last,first-last;name:...</c></remarks>
 internal sealed class SlotImports
 {
+    // PERSISTED. The two parts of a SlotNote.
+    private const string Hidden = "kvnode-hidden";
+    private const string Imported = "kvnode-imported";
+
     private readonly ImmutableSortedDictionary<string, SlotRange[]> _slots;
 
     private SlotImports(ImmutableSortedDictionary<string, SlotRange[]> slots) => _slots = slots;
@@ -18,6 +22,13 @@ internal sealed class SlotImports
     public bool IsEmpty => _slots.IsEmpty;
 
     public bool Contains(int slot) => _slots.Values.Any(ranges => Array.Exists(ranges, range => range.Contains(slot)));
+
+    /// <summary>A move is bringing slots to this shard of KvNode.</summary>
+    public bool IsShardImporting => _slots.ContainsKey(Imported);
+
+    public bool IsImportedByShard(int slot) => _slots.TryGetValue(Imported, out var ranges) && Array.Exists(ranges, range => range.Contains(slot));
+
+    public SlotImports With(SlotNote note) => With(Hidden, [.. note.Hidden.Ranges]).With(Imported, [.. note.Imported.Ranges]);
 
     /// <param name="slots">None: the import has ended.</param>
     public SlotImports With(string name, SlotRange[] slots) =>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
 using KvNode.Transfer.ReplicaOf;
@@ -38,8 +39,8 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     public bool IsCluster { get; private set; }
 
-    /// <summary>It is a KvNode that has met other shards.</summary>
-    public bool IsShard { get; private set; }
+    /// <summary>It is a KvNode that has met other shards. Set it before <see cref="Open"/> if the stream says so: the shard may have left since.</summary>
+    public bool IsShard { get; set; }
 
     /// <summary>The user may call all that <see cref="Locate"/> and <see cref="Dump"/> need.</summary>
     public bool IsReadable { get; private set; }
@@ -68,8 +69,8 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         }
 
         IsKvNode = info.Field("kvnode_version") is not null;
-        IsCluster = !IsKvNode && info.Field("cluster_enabled") == "1";
-        IsShard = IsKvNode && info.Field("shard_id") is not null;
+        IsShard = IsKvNode && (IsShard || info.Field("shard_id") is not null);
+        IsCluster = IsKvNode ? IsShard && NumberOf(info.Field("raft_cluster_level")) >= ClusterLevel.Third : info.Field("cluster_enabled") == "1";
         Offset = NumberOf(info.Field("master_repl_offset"));
         if (IsKvNode && info.Field("master_sync_in_progress") is not null)
         {
@@ -77,10 +78,12 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
             Offset = NumberOf(connection.Ask("ROLE").Items.LastOrDefault(static item => item.Type == ':')?.ToString());
         }
 
-        // KvNode's INFO is not of the same moment as the other commands of its transaction.
-        IsReadable = !IsKvNode && Offset is not null && Has("EXISTS", SyncKeys.OwnPrefix) && Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
-            && (!IsCluster || (Has("CLUSTER", "MYID") && Has("ASKING"))) && Has("MULTI") && Has("EXEC");
-        _knowsMoments = IsReadable && Has("PEXPIRETIME", SyncKeys.OwnPrefix);
+        // KvNode's INFO is not of the same moment as the other commands of its transaction, so a shard has a command of its own.
+        IsReadable = Offset is not null && (IsKvNode
+            ? IsCluster && Has("EXISTS", SyncKeys.OwnPrefix) && Has("RAFT", "DUMP", SyncKeys.OwnPrefix) && Has("CLUSTER", "MYSHARDID")
+            : Has("EXISTS", SyncKeys.OwnPrefix) && Has("DUMP", SyncKeys.OwnPrefix) && Has("PTTL", SyncKeys.OwnPrefix)
+                && (!IsCluster || (Has("CLUSTER", "MYID") && Has("ASKING"))) && Has("MULTI") && Has("EXEC"));
+        _knowsMoments = IsReadable && !IsKvNode && Has("PEXPIRETIME", SyncKeys.OwnPrefix);
         Dispose();
 
         bool Has(params string[] words) => !connection.Ask(words).IsUnavailable;
@@ -89,8 +92,21 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
     /// <summary>Returns when the source answers, with whatever reply. Its stream alone does not tell an idle source from one that is gone.</summary>
     public void Ping() => _ = Twice(() => PeerAt(address).Connection.Ask("PING"));
 
-    /// <summary>The ids of the source in its cluster, and of its master if it is a replica.</summary>
+    /// <summary>The ids of the source in its cluster, and of its master if it is a replica. The members of a shard of KvNode have one id.</summary>
     public string[] ReadShard() => Twice(ReadShardOnce);
+
+    /// <summary>The slots of the source's shard or master.</summary>
+    /// <returns>Null: the source does not say them.</returns>
+    public SlotSet? ReadSlots()
+    {
+        using var connection = RespClient.Open(address);
+        var nodes = connection.Ask("CLUSTER", "NODES").ToString().Split('\n').Select(static line => line.Trim().Split(' ')).Where(static fields => fields.Length >= 8).ToList();
+        var own = nodes.Find(static fields => fields[2].Split(',').Contains("myself"));
+
+        // A slot in brackets is on its way.
+        return (nodes.Find(fields => fields[0] == own?[3]) ?? own) is { } master
+            && SlotSet.TryParse(string.Join(' ', master[8..].Where(static word => !word.StartsWith('['))), out var slots) ? slots : null;
+    }
 
     /// <summary>Asks the cluster where keys are now.</summary>
     public KeyHome[] Locate(IReadOnlyList<SourceKey> keys) => IsCluster ? Twice(() => LocateOnce(keys)) : [.. keys.Select(_ => _home)];
@@ -113,7 +129,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
 
     /// <summary>Reads keys of the source's own shard. It leaves out one that has moved meanwhile.</summary>
     /// <param name="id">The history of the stream that the caller reads.</param>
-    public List<KeyImage> Dump(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys, string id) => Twice(() =>
+    public List<KeyImage> Dump(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys, string id) => keys.Count > 0 && IsKvNode ? Twice(() => DumpAtShard(keys)) : Twice(() =>
     {
         var preambles = keys.Select(wanted => SendDump(wanted.Key, wanted.Home)).ToArray();
         return keys.Select((wanted, i) => ReadDump(wanted.Key, PeerAt(wanted.Home.Node), preambles[i], id)).OfType<KeyImage>().OrderBy(static image => image.Offset).ToList();
@@ -135,8 +151,35 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         }
     }
 
+    /// <summary>Asks the node whose stream the caller reads, so no value is older than what that stream has brought.</summary>
+    private List<KeyImage> DumpAtShard(IReadOnlyList<(SourceKey Key, KeyHome Home)> keys)
+    {
+        var reply = PeerAt(address).Connection.Require(["RAFT", "DUMP", .. keys.Select(static wanted => wanted.Key.Name)]);
+        var offset = reply.Items.Length == 1 + keys.Count && NumberOf(reply.Items[0].ToString()) is { } number ? number : throw new IOException($"the source: {reply}");
+        var images = new List<KeyImage>();
+        foreach (var ((key, _), item) in keys.Zip(reply.Items.Skip(1)))
+        {
+            if (item.IsError)
+            {
+                throw new SyncException($"the source does not let a key be read: {item}");
+            }
+
+            if (item.Items is [var payload, var time])
+            {
+                images.Add(new KeyImage(key, offset, payload.Text, NumberOf(time.ToString()) ?? 0));
+            }
+        }
+
+        return images;
+    }
+
     private string[] ReadShardOnce()
     {
+        if (IsKvNode)
+        {
+            return [PeerAt(address).Id];
+        }
+
         var info = PeerAt(address).Connection.Require("INFO", "replication");
         return info.Field("master_host") is { } host && NumberOf(info.Field("master_port")) is { } port
             ? [PeerAt(address).Id, PeerAt(address with { Host = host, Port = (int)port }).Id]
@@ -212,7 +255,7 @@ internal sealed class SourceKeys(ServerAddress address) : IDisposable
         if (!_peers.TryGetValue(node, out var peer))
         {
             _peers.Add(node, peer = new Peer(RespClient.Open(node)));
-            peer.Id = IsCluster && IsReadable ? peer.Connection.Require("CLUSTER", "MYID").ToString() : "";
+            peer.Id = IsCluster && IsReadable ? peer.Connection.Require("CLUSTER", IsKvNode ? "MYSHARDID" : "MYID").ToString() : "";
         }
 
         return peer;

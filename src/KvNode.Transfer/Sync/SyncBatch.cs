@@ -63,6 +63,12 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
             var isWhole = CommandReader.TryParse(_commands.Written[start..], ref ranges, out var args, out var length);
             Invariant.Check(isWhole, "a batch consists of whole commands");
             start += length;
+            var lacksKey = replies[i] is { Type: ':', Text: [(byte)'0'] } && checkpoint.Id.Length > 0 && SuspendedTtls.ChangesTime(args);
+            if ((lacksKey || (replies[i].IsError && TargetError.IsOfValue(replies[i].ToString()))) && refusals.Mend?.Invoke(args) == true)
+            {
+                continue;
+            }
+
             if (replies[i].IsError && !IsKnownMessage(args, replies[i]))
             {
                 if (!refusals.Skips)
@@ -72,7 +78,7 @@ internal sealed class SyncBatch(int database = -1) : IDisposable
 
                 refusals.Add(Encoding.Latin1.GetString(args[0]).ToUpperInvariant(), replies[i].ToString());
             }
-            else if (replies[i] is { Type: ':', Text: [(byte)'0'] } && checkpoint.Id.Length > 0 && SuspendedTtls.ChangesTime(args) && !refusals.HasAny)
+            else if (lacksKey && !refusals.HasAny)
             {
                 forgetCheckpoint();
                 throw new KeyExpiredException();

@@ -15,7 +15,13 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
     private volatile PsyncConnection? _connection;
     private volatile bool _isSourceKvNode;
     private bool _hasWorked;
+
+    // The source's stream has shown that it is a shard of KvNode, or was one.
+    private bool _hasSlotNotes;
     private int _streamDatabase;
+
+    /// <summary>Hears the slots of a source in a Redis Cluster whenever its stream begins; null: the source does not say them.</summary>
+    public Action<SlotSet?>? SourceHasSlots { get; init; }
 
     private string Leftovers => options.Pair.Flushes ? "" : "; the target may keep keys that the source has deleted since";
 
@@ -28,7 +34,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var backoff = new Backoff(minMs: 100, maxMs: 10_000);
         while (true)
         {
-            _hasWorked = false;
+            (_hasWorked, refusals.Mend) = (false, null);
             var phase = progress.Phase;
             try
             {
@@ -115,7 +121,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             {
                 _connection = connection = new PsyncConnection(options.Source!, directory);
                 progress.Pause(TimeSpan.Zero);
-                connection.Greet(port: 0);
+                connection.Greet(port: 0, capability: SlotNote.Capability);
                 start = connection.Follow(checkpoint?.Id, checkpoint?.Offset ?? 0);
                 (var connected, connection) = (connection, null);
                 return connected;
@@ -172,7 +178,13 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             target.Wait();
         }
 
+        _hasSlotNotes |= checkpoint.Imports.Length > 0;
         using var source = OpenSource();
+        if (source.IsShard || source.IsCluster)
+        {
+            SourceHasSlots?.Invoke(source.ReadSlots());
+        }
+
         var sourceOffset = source.Offset ?? (options.Pair.IsOnce ? throw new IOException("the source does not say how much it has written") : 0);
         var shift = checkpoint.Offset - connection.Input.Taken;
         (progress.Offset, progress.Waiting) = (checkpoint.Offset, () => Math.Max(sourceOffset, connection.Received + shift) - progress.Offset);
@@ -185,17 +197,33 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             SourceOffset = sourceOffset,
         };
         using var moved = source.IsCluster && repairs is not null ? new MovedKeys(writes, source, repairs, options.Rules.Keys) : null;
+        if (source.IsKvNode && repairs is not null)
+        {
+            (refusals.Mend, repairs.IsImporting) = (repairs.Mend, writes.Imports.IsShardImporting);
+        }
+
         using var stream = new SourceStream(connection, checkpoint.Offset, checkpoint.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             HasFieldTimes = target.HasFieldTimes,
+            SlotsChanged = !source.IsKvNode ? null : moved is null ? BeginAnewAsShard : moved.Add,
         };
         stream.Run();
         Close(target, forgets: false, progress);
     }
 
+    /// <summary>The next attempt goes on at the checkpoint before this note.</summary>
+    private void BeginAnewAsShard(SlotNote note)
+    {
+        if (!_hasSlotNotes)
+        {
+            _hasSlotNotes = true;
+            throw new IOException("the source has begun to move slots, so the copy connects again");
+        }
+    }
+
     private SourceKeys OpenSource()
     {
-        var source = new SourceKeys(options.Source!);
+        var source = new SourceKeys(options.Source!) { IsShard = _hasSlotNotes };
         try
         {
             source.Open();
@@ -209,11 +237,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         _isSourceKvNode = source.IsKvNode;
         if (source is { IsCluster: true, IsReadable: false })
         {
-            progress.Say("the target loses the keys of a slot that moves, because the source's user lacks one of EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID");
+            var needed = source.IsKvNode ? "EXISTS, RAFT DUMP and CLUSTER MYSHARDID" : "EXISTS, DUMP, PTTL, MULTI, EXEC, ASKING and CLUSTER MYID";
+            progress.Say($"the target loses the keys of a slot that moves, because the source's user lacks one of {needed}");
         }
-        else if (source.IsShard)
+        else if (source is { IsShard: true, IsCluster: false })
         {
-            progress.Say("the target loses the keys of a slot that moves, because the source is a shard of KvNode: move no slots until the copy has ended");
+            progress.Say("the target loses the keys of a slot that moves, because the source is a shard below cluster level 3: upgrade it, or move no slots until the copy has ended");
         }
 
         return source;

@@ -55,6 +55,10 @@ internal sealed class SyncKeys(IReadOnlyList<string> only, IReadOnlyList<string>
         return key;
     }
 
+    /// <summary>The keys of the source that have this name at the target.</summary>
+    public IEnumerable<byte[]> SourcesOf(byte[] name) => _renames.Where(pair => name.AsSpan().StartsWith(pair.Target))
+        .Select(pair => (byte[])[.. pair.Source, .. name.AsSpan(pair.Target.Length)]).Append(name).Where(key => Has(key) && NameOf(key).SequenceEqual(name));
+
     private static bool BeginsWithOne(ReadOnlySpan<byte> key, byte[][] beginnings)
     {
         foreach (var beginning in beginnings)

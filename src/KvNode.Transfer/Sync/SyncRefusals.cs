@@ -1,4 +1,10 @@
+using KvNode.Protocol.Resp;
+
 namespace KvNode.Transfer.Sync;
+
+/// <summary>Sees to it that the keys of a command are copied anew.</summary>
+/// <returns>False: it cannot.</returns>
+internal delegate bool KeyMending(CommandArgs command);
 
 /// <summary>Values and commands that the target does not have because it, or KvNode, does not know them.</summary>
 /// <param name="skips">They are counted and left out. Otherwise the first one ends the sync.</param>
@@ -7,6 +13,9 @@ internal sealed class SyncRefusals(bool skips)
     private readonly Dictionary<string, long> _counts = new(StringComparer.Ordinal);
     private bool _isTrial;
     private bool _hasFailed;
+
+    /// <summary>Takes a command that has met a wrong value at the target. Null: that is a refusal.</summary>
+    public KeyMending? Mend { get; set; }
 
     /// <summary>A refusal does not end the sync.</summary>
     public bool Skips => skips || _isTrial;

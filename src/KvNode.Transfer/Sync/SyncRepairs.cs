@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
@@ -13,7 +14,8 @@ namespace KvNode.Transfer.Sync;
 /// <para>The source tells a key's value together with the offset of its stream. The target gets the value when the stream has reached that
 /// offset, so no write is lost or repeated.</para>
 /// <para>PERSISTED in the target: sets of <c>database key</c>. A request goes with its batch, so it outlives the process. Each sync has a set
-/// of its own. Each master of a source cluster has one more, in which the syncs of other masters leave their requests.</para>
+/// of its own. Each master of a source cluster has one more, in which the syncs of other masters leave their requests. The sync of a
+/// shard of KvNode has a third one for the keys of an import.</para>
 /// </remarks>
 internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOptions options, SyncRefusals refusals, SyncProgress progress) : IDisposable
 {
@@ -24,22 +26,83 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     private readonly Queue<KeyImage> _images = new();
 
     // Requests that can go when the target has all that was added.
-    private readonly List<string> _served = [];
+    private readonly HashSet<string> _served = new(StringComparer.Ordinal);
+
+    // The offset of each of the images that will serve its request.
+    private readonly Dictionary<string, long> _awaited = new(StringComparer.Ordinal);
+
+    // The target has answered a write to them with an error. They become requests.
+    private readonly HashSet<SourceKey> _wrong = [];
+
+    // From this offset on the target has each key that was requested.
+    private long _settledAt = long.MaxValue;
 
     // An earlier process may have left some.
     private bool _hasRequests = true;
     private long _mailReadAt;
 
+    /// <summary>The source is a shard that imports slots at the present offset, so their keys cannot be read yet.</summary>
+    public bool IsImporting
+    {
+        get;
+        set => (field, _hasRequests) = (value, true);
+    }
+
+    private string ImportSet => _ownSet + ":imported";
+
     public void Dispose() => _items.Dispose();
+
+    /// <summary>False: a key may still wait to be read anew when the stream is at this offset.</summary>
+    public bool IsSettledAt(long offset) => offset >= _settledAt;
 
     /// <summary>Adds a request to the target's batch.</summary>
     /// <param name="stranger">The node whose sync is to serve it; null: this sync.</param>
     /// <param name="offset">Of the command that causes it.</param>
     public void Request(SourceKey key, string? stranger, long offset)
     {
-        var set = Encoding.Latin1.GetBytes(stranger is null ? _ownSet : MailOf(stranger));
-        target.Begin(database: 0, ClusterSlots.Of(set), offset).Command("SADD"u8.ToArray(), set, Encoding.Latin1.GetBytes(TextOf(key)));
-        _hasRequests |= stranger is null;
+        var text = TextOf(key);
+        AddMember(stranger is null ? _ownSet : MailOf(stranger), text, offset);
+        if (stranger is null && !(_awaited.TryGetValue(text, out var readAt) && offset < readAt))
+        {
+            // A value that was read before this command does not serve it.
+            _ = _awaited.Remove(text);
+            _ = _served.Remove(text);
+            (_hasRequests, _settledAt) = (true, long.MaxValue);
+        }
+    }
+
+    /// <summary>Adds a request that waits while <see cref="IsImporting"/>.</summary>
+    public void RequestAfterImport(SourceKey key, long offset)
+    {
+        AddMember(ImportSet, TextOf(key), offset);
+        (_hasRequests, _settledAt) = (true, long.MaxValue);
+    }
+
+    /// <inheritdoc cref="KeyMending"/>
+    /// <remarks>For a shard of KvNode, which has database 0 only. Its writes can reach the target before the last ones of a slot's old shard.</remarks>
+    public bool Mend(CommandArgs command)
+    {
+        var isMended = false;
+        foreach (var named in CommandTable.Default.TryFindForClients(command, out var spec) ? CommandKeys.Of(spec, command) : [])
+        {
+            foreach (var key in options.Rules.Keys.SourcesOf(command[named.At].ToArray()))
+            {
+                _ = _wrong.Add(new SourceKey(Database: 0, Encoding.Latin1.GetString(key)));
+                (isMended, _settledAt) = (true, long.MaxValue);
+            }
+        }
+
+        return isMended;
+    }
+
+    /// <summary>Adds the requests of <see cref="Mend"/> to the target's batch.</summary>
+    /// <returns>False: there are none.</returns>
+    public bool RequestWrong()
+    {
+        SourceKey[] keys = [.. _wrong];
+        _wrong.Clear();
+        Array.ForEach(keys, key => Request(key, stranger: null, long.MaxValue));
+        return keys.Length > 0;
     }
 
     /// <summary>Reads the next keys at the source. The target must have all that was added.</summary>
@@ -47,6 +110,11 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     /// <returns>False: no request is open.</returns>
     public bool Fetch(bool isLast)
     {
+        if (RequestWrong())
+        {
+            return true;
+        }
+
         if (_served.Count > 0)
         {
             _ = Require(target.Ask(["SREM", _ownSet, .. _served]));
@@ -65,11 +133,8 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
 
         var requests = _hasRequests ? SomeOf(_ownSet) : [];
         _hasRequests = requests.Length > 0;
-        if (_hasRequests)
-        {
-            Fetch(Array.ConvertAll(requests, KeyOf));
-        }
-
+        var settledAt = _hasRequests ? Fetch(Array.ConvertAll(requests, KeyOf)) : 0;
+        _settledAt = requests.Length < TransferLimits.SyncRepairKeys && !IsImporting ? settledAt : long.MaxValue;
         return _hasRequests;
     }
 
@@ -93,7 +158,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
             }
         }
 
-        _served.Add(TextOf(image.Key));
+        _ = _awaited.Remove(TextOf(image.Key)) && _served.Add(TextOf(image.Key));
         added();
     }
 
@@ -115,6 +180,12 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
             ? new SourceKey(database, name)
             : throw new SyncException($"the target's key {_ownSet} has a member that kvnode sync has not written: {text}");
 
+    private void AddMember(string set, string member, long offset)
+    {
+        var name = Encoding.Latin1.GetBytes(set);
+        target.Begin(database: 0, ClusterSlots.Of(name), offset).Command("SADD"u8.ToArray(), name, Encoding.Latin1.GetBytes(member));
+    }
+
     private string MailOf(string node) => $"{SyncKeys.OwnPrefix}{node}{options.Mark}:repair";
 
     /// <summary>A user who may not read sets has no requests either.</summary>
@@ -125,7 +196,7 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
     private void TakeMail()
     {
         _mailReadAt = Stopwatch.GetTimestamp();
-        foreach (var set in source.ReadShard().Select(MailOf))
+        foreach (var set in source.ReadShard().Select(MailOf).Concat(source.IsKvNode && !IsImporting ? [ImportSet] : []))
         {
             if (SomeOf(set) is { Length: > 0 } requests)
             {
@@ -136,7 +207,8 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
         }
     }
 
-    private void Fetch(SourceKey[] keys)
+    /// <returns>The offset at which the target will have them all; <see cref="long.MaxValue"/>: some could not be read.</returns>
+    private long Fetch(SourceKey[] keys)
     {
         var own = new List<(SourceKey, KeyHome)>();
         foreach (var (key, home) in keys.Zip(source.Locate(keys)))
@@ -148,10 +220,17 @@ internal sealed class SyncRepairs(SourceKeys source, ISyncTarget target, SyncOpt
             else
             {
                 Request(key, home.Stranger, long.MaxValue);
-                _served.Add(TextOf(key));
+                _ = _served.Add(TextOf(key));
             }
         }
 
-        source.Dump(own, progress.Id).ForEach(_images.Enqueue);
+        var images = source.Dump(own, progress.Id);
+        foreach (var image in images)
+        {
+            _images.Enqueue(image);
+            _awaited[TextOf(image.Key)] = image.Offset;
+        }
+
+        return images.Count < own.Count ? long.MaxValue : images.LastOrDefault()?.Offset ?? 0;
     }
 }

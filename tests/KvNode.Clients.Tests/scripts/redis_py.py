@@ -16,10 +16,12 @@ def everyday():
     assert client.get("py") == "value" and client.ttl("py") in range(800, 1001)
     assert client.pipeline(transaction=False).incr("py:n").get("py:n").execute() == [1, "1"]
     assert client.hset("py:h", mapping={"name": "ada"}) == 1 and client.hgetall("py:h") == {"name": "ada"}
-    subscriber = client.pubsub(ignore_subscribe_messages=True)
+    subscriber = client.pubsub()
     subscriber.subscribe("py:news")
     subscriber.psubscribe("py:*")
-    wait_for(lambda: client.pubsub_numsub("py:news") == [("py:news", 1)] and client.pubsub_numpat() >= 1)
+    # The count of patterns has those of other programs too, so only the confirmation tells.
+    wait_for(lambda: (subscriber.get_message(timeout=1) or {}).get("type") == "psubscribe")
+    assert client.pubsub_numsub("py:news") == [("py:news", 1)] and client.pubsub_numpat() >= 1
     assert client.publish("py:news", "hello") == 2
     heard = []
     while len(heard) < 2:

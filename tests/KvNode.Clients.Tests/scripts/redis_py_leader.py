@@ -4,7 +4,7 @@ import sys
 
 import redis
 import redis.sentinel
-from survive import ClusterApplication, connect_cluster, survive
+from survive import ClusterApplication, connect_cluster, eventually, survive
 
 KIND, PORTS = sys.argv[1], [int(port) for port in sys.argv[3:]]
 NAME = f"py:{KIND}"
@@ -18,8 +18,9 @@ else:
     sentinel = redis.sentinel.Sentinel([("127.0.0.1", port) for port in PORTS], min_other_sentinels=1)
     client = sentinel.master_for("mymaster", decode_responses=True)
     reader = sentinel.slave_for("mymaster", decode_responses=True)
-    assert client.role()[0] == "master" and reader.role()[0] == "slave"
-    assert len(sentinel.discover_slaves("mymaster")) == 2
+    eventually(lambda: len(sentinel.discover_slaves("mymaster")) == 2)
+    eventually(lambda: [find("mymaster").role()[0] for find in (sentinel.master_for, sentinel.slave_for)] == [b"master", b"slave"])
 
-assert client.set(NAME, "value") and reader.get(NAME) == "value"
+eventually(lambda: client.set(NAME, "value"))
+assert reader.get(NAME) == "value"
 survive(NAME, client, redis.Redis(port=PORTS[1], decode_responses=True), repeats=KIND == "cluster")

@@ -4,13 +4,13 @@ import sys
 
 import redis
 import redis.sentinel
-from survive import through_failover
+from survive import eventually, through_failover
 
 sentinel = redis.sentinel.Sentinel([("127.0.0.1", int(port)) for port in sys.argv[1:]], min_other_sentinels=2)
 client = sentinel.master_for("orders", password="secret", decode_responses=True)
 reader = sentinel.slave_for("orders", password="secret", decode_responses=True)
-assert len(sentinel.discover_slaves("orders")) == 2
-assert client.set("py", "value") and reader.get("py") == "value"
+eventually(lambda: len(sentinel.discover_slaves("orders")) == 2 and client.set("py", "value"))
+assert reader.get("py") == "value"
 
 # Tools choose among replicas by these fields.
 replica = reader.info("replication")

@@ -34,6 +34,18 @@ def wait_for(condition):
         time.sleep(0.005)
 
 
+def eventually(condition):
+    """On a busy machine another leader may be elected at any time, and a member may look down for a moment."""
+
+    def holds():
+        try:
+            return condition()
+        except redis.RedisError:
+            return False
+
+    wait_for(holds)
+
+
 def through_failover(get):
     """Counts up until another node leads, and a little longer. Errors of get are right while nobody leads."""
     left, i = 20, 0

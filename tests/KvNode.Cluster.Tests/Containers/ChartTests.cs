@@ -6,7 +6,7 @@ namespace KvNode.Cluster.Tests.Containers;
 public sealed class ChartTests
 {
     [Theory]
-    [InlineData("shards=2", "this chart makes one shard")]
+    [InlineData("shards=2,settings.cluster-mode=false", "several shards need true")]
     [InlineData("members=0", "members")]
     [InlineData("members=10", "members")]
     [InlineData("replicas=5", "replicas")]

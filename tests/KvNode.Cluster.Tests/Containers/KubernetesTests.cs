@@ -8,6 +8,8 @@ namespace KvNode.Cluster.Tests.Containers;
 [Collection<Timing>]
 public sealed partial class KubernetesTests
 {
+    private const int KeysOfShards = 200;
+
     [Fact]
     public void TheClusterFormsHealsGrowsAndShrinksByItself()
     {
@@ -50,6 +52,52 @@ public sealed partial class KubernetesTests
         ExpectMetricsForPrometheus(release);
         ExpectBudgetOfOne(release);
         ExpectAllValuesToBeValid(release);
+    }
+
+    [Fact]
+    public void ShardsAreInstalledAndAddedAndOneWithSlotsIsNotRemoved()
+    {
+        using var release = new Release();
+        release.Install("shards=2,members=1,tls.enabled=true,stopDelaySeconds=0");
+        ExpectShards(release, 8192, 8192);
+        WriteKeys(release);
+        var first = release.Pod(0);
+        release.Upgrade("shards=3");
+        Assert.Equal(KeysOfShards, ExpectShards(release, 5461, 5461, 5462));
+        Assert.Equal(1, release.TryHelm("upgrade", "kvnode", Helm.Chart, "--reuse-values", "--set", "shards=2").ExitCode);
+        Assert.Contains("would stop shard 2, which has slots", release.Kubelet.History.Last().Log, StringComparison.Ordinal);
+        Assert.Equal(3, release.Api.List($"/apis/apps/v1/namespaces/{Release.Space}/statefulsets").Length);
+        Assert.Same(first, release.Pod(0));
+    }
+
+    [Fact(Explicit = true)]
+    public void OneClusterWithAnArchiveBecomesShardsThatAreRestoredAndDrained()
+    {
+        using var release = new Release();
+        using var bucket = new S3Mock(address: release.Network.TestAddress);
+        release.Api.Create($"{release.Kubelet.Core}/secrets", $"{{ metadata: {{ name: s3 }}, stringData: {{ AWS_ACCESS_KEY_ID: {S3Server.Key}, AWS_SECRET_ACCESS_KEY: {S3Server.Secret} }} }}");
+        var values = $"stopDelaySeconds=0,backup.to={S3Mock.Location},backup.endpoint={bucket.Server.Endpoint},backup.credentialsSecret=s3";
+        release.Install($"{values},members=2");
+        release.Until("the archive has a backup", () => FreshArchive().IsMatch(release.Cli(0, "INFO", "persistence")));
+
+        // The empty first shard restarts pod by pod, before the second one can meet it.
+        release.Upgrade("shards=2");
+        ExpectShards(release, 8192, 8192);
+        WriteKeys(release);
+        var written = DateTime.UtcNow;
+        release.Until("both archives have the keys", () => (DateTime.UtcNow - written).TotalSeconds - 1 is var seconds
+            && BackupAge().Matches(release.Cli(0, "CLUSTER", "OVERVIEW")).Count(age => long.Parse(age.Groups["ms"].Value) < 1000 * seconds) == 2);
+
+        Uninstall(release, withVolumes: true);
+        release.Install($"{values},shards=2,members=1,restore.from={S3Mock.Location}");
+        Assert.Equal(KeysOfShards, ExpectShards(release, 8192, 8192));
+        release.Upgrade("restore.from=");
+        release.Upgrade("shards=1,drain=true,settings.cluster-mode=true");
+        Assert.Equal(KeysOfShards, ExpectShards(release, 16384));
+
+        // The second shard comes back on its kept volumes.
+        release.Upgrade("shards=2");
+        Assert.Equal(KeysOfShards, ExpectShards(release, 8192, 8192));
     }
 
     [Fact(Explicit = true)]
@@ -177,6 +225,37 @@ public sealed partial class KubernetesTests
         load.ExpectAllWrites();
     }
 
+    /// <summary>Waits until <c>kvnode shards</c> in a pod shows these numbers of slots, and no move.</summary>
+    /// <returns>The keys of all shards.</returns>
+    private static int ExpectShards(Release release, params int[] slots)
+    {
+        string[][] rows = [];
+        release.Until($"the shards have {string.Join(", ", slots)} slots", () =>
+        {
+            var (code, text) = release.Pod(0).Container!.Run("kvnode", "shards");
+            var tables = text.Split("\n\n");
+            rows = [.. tables[0].Split('\n').Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))];
+            return code == 0 && tables.Length == 2 && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
+        });
+        return rows.Sum(static row => int.Parse(row[3]));
+    }
+
+    /// <summary>Each key goes to the pods behind the Service in turn, until one takes it.</summary>
+    private static void WriteKeys(Release release)
+    {
+        var (connect, left) = (release.Connector(), Enumerable.Range(0, KeysOfShards).ToList());
+        release.Until("all keys are written", () =>
+        {
+            foreach (var address in release.Kubelet.EndpointsOf("kvnode-clients"))
+            {
+                using var client = connect(address);
+                _ = left.RemoveAll(key => client.Text("SET", $"key:{key}", "x") == "+OK");
+            }
+
+            return left.Count == 0;
+        });
+    }
+
     private static bool Leads(Release release, int pod) => release.Cli(pod, "ROLE").StartsWith("master", StringComparison.Ordinal);
 
     private static int LeaderOf(Release release)
@@ -256,10 +335,13 @@ public sealed partial class KubernetesTests
         release.Until("all pods are gone", () => release.Api.List($"{release.Kubelet.Core}/pods").Length == 0);
         if (withVolumes)
         {
-            release.Api.Delete($"{release.Kubelet.Core}/persistentvolumeclaims?labelSelector=app%3Dkvnode");
+            release.Api.Delete($"{release.Kubelet.Core}/persistentvolumeclaims");
         }
     }
 
     [GeneratedRegex("archive_last_backup_time:[1-9]")]
     private static partial Regex FreshArchive();
+
+    [GeneratedRegex(@"backup-age-ms\n(?<ms>\d+)")]
+    private static partial Regex BackupAge();
 }

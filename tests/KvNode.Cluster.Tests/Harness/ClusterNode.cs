@@ -147,6 +147,9 @@ internal sealed class ClusterNode : IDisposable
                 DataDirectory = Data,
                 Arguments = [ClusterOptions.AdvertiseFlag, Advertised, .. flags, .. Arguments],
                 Environment = Environment(),
+
+                // A single loop takes Raft's turns itself, so each cluster of three has both kinds of node.
+                Threads = Index % 3 == 2 ? 1 : 3,
                 Address = _options.Network?.AddressOf(Index) ?? IPAddress.Loopback,
                 Launcher = _options.Network?.LauncherOf(Index) ?? [],
             },

@@ -3,12 +3,14 @@ using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests.Harness;
 
-/// <summary>Clients of one slot, wherever it is: they count, read the counter, and append to a list that they keep renaming.</summary>
+/// <summary>Clients of one slot, wherever it is: they count, read the counter, append to a list that they keep renaming, and write keys once.</summary>
+/// <remarks>A move sends a counter and a renamed list whole, so the next change repairs a lost one. Nothing repairs a key that is written once.</remarks>
 /// <param name="tag">The hash tag of their keys, with its braces.</param>
 /// <param name="name">Unique for each load, because a write of unknown outcome may come late.</param>
 internal sealed class SlotLoad(ShardedCluster sharded, string tag, string name, Random random)
 {
     private const int Counters = 2;
+    private const int KeyWriters = 2;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(3);
 
@@ -21,6 +23,9 @@ internal sealed class SlotLoad(ShardedCluster sharded, string tag, string name, 
     private readonly HashSet<long> _counts = [];
     private readonly List<long> _appended = [0];
     private readonly HashSet<long> _maybeAppended = [];
+
+    // The last acknowledged write of each key that has none in doubt: true for SET, and false for DEL.
+    private readonly Dictionary<string, bool> _keys = new(StringComparer.Ordinal);
     private (long Count, long Revision) _newest;
     private int _maybeCounted;
     private int _renames;
@@ -40,6 +45,12 @@ internal sealed class SlotLoad(ShardedCluster sharded, string tag, string name, 
         for (var i = 0; i < Counters; i++)
         {
             Run(Count);
+        }
+
+        for (var i = 0; i < KeyWriters; i++)
+        {
+            var writer = i;
+            Run((ask, turn) => WriteKey(ask, writer, turn));
         }
 
         Run(Read);
@@ -78,6 +89,31 @@ internal sealed class SlotLoad(ShardedCluster sharded, string tag, string name, 
         // An element in doubt may be there once.
         long[] elements = [.. state[1].Items!.Concat(state[2].Items!).Select(static item => item.Integer).Where(element => !_maybeAppended.Remove(element))];
         sharded.Require(elements.SequenceEqual(_appended), $"{tag}: the list has {string.Join(' ', elements)}, and not {string.Join(' ', _appended)}");
+        var lost = FindLostWrites(owner);
+        sharded.Require(lost.Length == 0, $"{tag}: acknowledged writes of these keys are lost: {string.Join(' ', lost)}");
+    }
+
+    /// <summary>Undoes one acknowledged SET and one DEL behind the clients' backs, and requires that the check finds just these. Then it removes the keys.</summary>
+    public void RequirePlantedLossesAreFound(Cluster owner)
+    {
+        var (set, deleted) = (_keys.First(static key => key.Value).Key, _keys.First(static key => !key.Value).Key);
+        _ = AskOwner(owner, "DEL", set);
+        _ = AskOwner(owner, "SET", deleted, deleted);
+        Assert.Equal(((string[])[set, deleted]).Order(StringComparer.Ordinal), FindLostWrites(owner).Order(StringComparer.Ordinal));
+        _ = AskOwner(owner, ["DEL", .. _keys.Keys]);
+    }
+
+    private string[] FindLostWrites(Cluster owner)
+    {
+        var values = AskOwner(owner, ["MGET", .. _keys.Keys]);
+        return [.. _keys.Where((key, at) => key.Value ? values[at].IsNull || values[at].Text != key.Key : !values[at].IsNull).Select(static key => key.Key)];
+    }
+
+    private RespValue AskOwner(Cluster owner, params RespArgument[] words)
+    {
+        RespValue? reply = null;
+        sharded.WaitUntil(() => !(reply = Cluster.Ask(owner.WaitForLeader(), words)).IsError, $"the owner of {tag} does not answer");
+        return reply!;
     }
 
     private (int Counts, int Renames) Progress()
@@ -153,6 +189,36 @@ internal sealed class SlotLoad(ShardedCluster sharded, string tag, string name, 
             lock (_lock)
             {
                 _renames++;
+            }
+        }
+    }
+
+    /// <summary>Sets a new key, at either end of the slot. Each third turn deletes one that is some turns old.</summary>
+    private void WriteKey(Func<RespArgument[], RespValue?> ask, int writer, long turn)
+    {
+        const int Age = 10;
+        var isSet = turn % 3 != 0;
+        var number = isSet ? turn : turn - Age;
+        var key = $"{tag}{(number % 2 == 0 ? 'b' : 'y')}{name}-{writer}-{number}";
+        lock (_lock)
+        {
+            if (!isSet && !_keys.ContainsKey(key))
+            {
+                return;
+            }
+        }
+
+        var reply = ask(isSet ? ["SET", key, key] : ["DEL", key]);
+        lock (_lock)
+        {
+            if (reply is null)
+            {
+                _ = _keys.Remove(key);
+            }
+            else if (!reply.IsError)
+            {
+                Expect(isSet || reply.Integer == 1, $"the acknowledged SET of {key} is lost");
+                _keys[key] = isSet;
             }
         }
     }

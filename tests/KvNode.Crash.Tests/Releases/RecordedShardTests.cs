@@ -23,6 +23,7 @@ public sealed class RecordedShardTests
         FinishMove(source);
         Assert.Contains(" connected 0-12287\n", client.Call("CLUSTER", "NODES").Text, StringComparison.Ordinal);
         release.AssertShardsHaveAll(target);
+        AssertScriptsKeepTheirRule(target, client);
     }
 
     /// <summary>Lifts the rate that holds up the second move, and waits for its success.</summary>
@@ -33,5 +34,16 @@ public sealed class RecordedShardTests
         Waiting.Until(() => client.Call("INFO", "moves").Text.Contains("move_jobs:0\r", StringComparison.Ordinal), "the move does not end");
         var jobs = client.Text("CLUSTER", "GETSLOTMIGRATIONS");
         Assert.True(jobs.Split("success").Length == 3, jobs);
+    }
+
+    /// <summary>The shard serves the slots of <c>b</c> and <c>c</c>.</summary>
+    private static void AssertScriptsKeepTheirRule(NodeProcess shard, RespClient client)
+    {
+        const string TwoSlots = "#!lua\nredis.call('DEL', '{b}none') return redis.call('DEL', '{c}none')";
+        _ = shard.LogWith("CONFIG SET script-slots strict gives it Redis's rule");
+        Assert.Equal(":0", client.Text("EVAL", TwoSlots, "0"));
+        _ = shard.LogWith($"The script {client.Call("SCRIPT", "LOAD", TwoSlots).Text} has used a second slot");
+        Assert.Equal("+OK", client.Text("CONFIG", "SET", "script-slots", "strict"));
+        Assert.StartsWith("-ERR Script attempted to access keys that do not hash", client.Text("EVAL", TwoSlots, "0"), StringComparison.Ordinal);
     }
 }

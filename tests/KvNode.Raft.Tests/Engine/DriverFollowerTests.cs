@@ -23,6 +23,7 @@ public sealed class DriverFollowerTests : IDisposable
     private readonly RaftDriver _driver;
     private ulong _readIndex = Position.Index;
     private Message _heartbeat = new() { Type = MessageType.Heartbeat, From = Leader, Term = 1 };
+    private bool _isCutOff;
     private long _now;
 
     public DriverFollowerTests()
@@ -224,6 +225,31 @@ public sealed class DriverFollowerTests : IDisposable
         Assert.Equal(ProposalStatus.NoLeader, (await Answered(write)).Status);
     }
 
+    /// <summary>The leader has named an index, and its entries never come: it has removed this node, or is cut off.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task AConfirmedReadEndsWhenNoLeaderBringsItsEntries(bool isRemoved)
+    {
+        Turn();
+        _readIndex = Position.Index + 1;
+        var read = Propose([]);
+        Pass(Options.Tick * 3);
+        Assert.False(read.Outcome.IsCompleted);
+        if (isRemoved)
+        {
+            _driver.Exclude("removed");
+            Turn();
+        }
+        else
+        {
+            _isCutOff = true;
+            Pass(Options.LeaderWait + (Options.ElectionTimeout * 3));
+        }
+
+        Assert.Equal(ProposalStatus.NoLeader, (await Answered(read)).Status);
+    }
+
     /// <summary>The leader that died may have taken the write, and the store of the next one is full.</summary>
     [Fact]
     public async Task ABatchThatALeaderRefusesNowIsOfferedOnceATickAndNoLongerThanTheWait()
@@ -340,8 +366,13 @@ public sealed class DriverFollowerTests : IDisposable
 
     private static Task<ProposalOutcome> Answered(TestBatch proposal) => proposal.Outcome.WaitAsync(EngineHarness.Patience);
 
-    private void Says(Message message) =>
-        _mailbox.Post(new Event { Kind = EventKind.Message, Message = message with { To = 1 } });
+    private void Says(Message message)
+    {
+        if (!_isCutOff)
+        {
+            _mailbox.Post(new Event { Kind = EventKind.Message, Message = message with { To = 1 } });
+        }
+    }
 
     private void Hears(Message message)
     {

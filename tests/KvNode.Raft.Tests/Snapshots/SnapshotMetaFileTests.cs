@@ -145,9 +145,10 @@ public sealed class SnapshotMetaFileTests
                 UnixMs = numbers.Ms,
                 Crc = numbers.Crc,
                 Members = members,
+                Labels = [.. members.Select(static (text, i) => new SnapshotLabel($"Label{i}", i % 2 == 0 ? text : null, (ulong)(i % 2)))],
             };
             var read = SnapshotMetaFile.Decode(SnapshotMetaFile.Encode(info));
-            return read.Members.SequenceEqual(members) && read with { Members = members } == info;
+            return read.Members.SequenceEqual(members) && read.Labels.SequenceEqual(info.Labels) && read with { Members = members, Labels = info.Labels } == info;
         });
 
         property.Check(Config.QuickThrowOnFailure.WithMaxTest(500).WithReplay(20_260_102, 17));

@@ -68,7 +68,8 @@ internal static class SnapshotSupport
     public static void AssertSame(SnapshotInfo expected, SnapshotInfo actual)
     {
         Assert.Equal(expected.Members, actual.Members);
-        Assert.Equal(expected with { Members = [] }, actual with { Members = [] });
+        Assert.Equal(expected.Labels, actual.Labels);
+        Assert.Equal(expected with { Members = [], Labels = [] }, actual with { Members = [], Labels = [] });
     }
 
     public static void CopyTree(string source, string target)

@@ -121,11 +121,6 @@ public sealed class PolledSocketTests : IDisposable
     [Fact]
     public async Task AnotherThreadPollsWhileTheFirstIsHeldUp()
     {
-        if (!PolledSocket.HasLoop)
-        {
-            TestSkip.Because(".NET polls the sockets");
-        }
-
         using var goOn = new ManualResetEventSlim();
         using var isHeldUp = new ManualResetEventSlim();
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

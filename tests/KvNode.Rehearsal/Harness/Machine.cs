@@ -20,6 +20,7 @@ internal sealed class Machine : IDisposable
     {
         (_stage, _directory) = (stage, directory);
         Settings["KVNODE_ADVERTISE"] = Address;
+        Settings["KVNODE_THREADS"] = "3";
         Settings["KVNODE_REQUIREPASS"] = Stage.Password;
         Settings["KVNODE_TLS_CERT"] = stage.Certificates.Certificate;
         Settings["KVNODE_TLS_KEY"] = stage.Certificates.Key;

@@ -27,6 +27,8 @@ internal sealed class ModelSource : IArchiveSource
     /// <summary>A snapshot begins with these bytes.</summary>
     public byte[] Front { get; init; } = [];
 
+    public (ShardNote Note, bool IsSuspended) Shard { get; set; } = (ShardNote.OfWholeCluster, false);
+
     public int Verified { get; private set; }
 
     public int OpenSnapshots { get; private set; }

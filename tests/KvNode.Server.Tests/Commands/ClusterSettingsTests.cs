@@ -58,7 +58,7 @@ public sealed class ClusterSettingsTests
         Assert.StartsWith("-ERR ", client.Ask("EVAL_RO", loop[1], "0"), StringComparison.Ordinal);
         Assert.StartsWith("-ERR ", client.Ask("EVAL", "return #(('x'):rep(2000000))", "0"), StringComparison.Ordinal);
 
-        string[][] transaction = [["MULTI"], ["CONFIG", "SET", "script-steps", "100000"], loop, ["CONFIG", "GET", "script-*"], ["EXEC"]];
+        string[][] transaction = [["MULTI"], ["CONFIG", "SET", "script-steps", "100000"], loop, ["CONFIG", "GET", "script-steps", "script-m*"], ["EXEC"]];
         Assert.EndsWith(
             "*3\r\n+OK\r\n:1\r\n*4\r\n$12\r\nscript-steps\r\n$6\r\n100000\r\n$13\r\nscript-memory\r\n$7\r\n1048576\r\n",
             client.Ask([.. transaction.Select(static words => Wire.Encode([.. words.Select(Wire.Bytes)]).Raw)]),

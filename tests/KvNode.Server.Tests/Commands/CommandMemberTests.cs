@@ -190,7 +190,7 @@ public class CommandMemberTests
     public void CommandsThatChangeARedisClusterSayWhatToDoHere()
     {
         using var runner = InClusterMode();
-        Assert.Contains("RAFT TRANSFER", runner.Run("CLUSTER FAILOVER"), StringComparison.Ordinal);
+        Assert.Contains("to a replica", runner.Run("CLUSTER FAILOVER"), StringComparison.Ordinal);
         Assert.Contains("CLUSTER MIGRATESLOTS", runner.Run("CLUSTER SETSLOT 5 STABLE"), StringComparison.Ordinal);
         runner.Node.IsClusterMode = false;
         Assert.Equal("-ERR This instance has cluster support disabled\r\n", runner.Run("CLUSTER FAILOVER"));

@@ -70,8 +70,8 @@ public class CommandServerTests
         runner.Store.PutMany([("a", "1"), ("b", "2")]);
         runner.Store.Write(static view => view.SetString("c"u8, "3"u8, TestKeyspace.NowMs + 1));
         var stats = runner.Node.Stats;
-        (stats.ConnectionsReceived, stats.CommandsProcessed, stats.KeyspaceHits, stats.KeyspaceMisses) = (11, 12, 13, 14);
-        (stats.NetInputBytes, stats.NetOutputBytes, stats.ConnectionsRejected) = (15, 16, 18);
+        (stats.ConnectionsReceived, stats.ConnectionsRejected) = (11, 18);
+        _ = (stats.CommandsProcessed.Add(12), stats.KeyspaceHits.Add(13), stats.KeyspaceMisses.Add(14), stats.NetInputBytes.Add(15), stats.NetOutputBytes.Add(16));
         stats.Errors.Count("ERR syntax error"u8);
         stats.Errors.Count("ERR no such key"u8);
         stats.Errors.Count("WRONGTYPE it is a hash"u8);
@@ -159,12 +159,12 @@ public class CommandServerTests
     public void CommandStatisticsNameTheCommandsThatWereCalled()
     {
         Assert.True(CommandTable.Default.TryFindFull("client|no-evict"u8, out var row));
-        Interlocked.Add(ref row.Stats.Calls, 4);
+        _ = row.Stats.Calls.Add(4);
         Interlocked.Add(ref row.Stats.Ticks, System.Diagnostics.Stopwatch.Frequency / 1000);
         var before = row.Stats.Rejected;
         using var runner = new CommandRunner();
         runner.Run("CLIENT NO-EVICT");
-        var calls = row.Stats.Calls;
+        var calls = row.Stats.Calls.Value;
         var line = Fields(runner.Run("INFO commandstats"))["cmdstat_client|no-evict"];
         Assert.Matches($"^calls={calls},usec=\\d+,usec_per_call=\\d+\\.\\d\\d,rejected_calls=\\d+,failed_calls=0$", line);
         Assert.True(row.Stats.Rejected > before);

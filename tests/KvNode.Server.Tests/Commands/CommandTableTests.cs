@@ -184,7 +184,7 @@ public class CommandTableTests
         var runner = new CommandRunner { Table = new CommandTable(Feature.Of([row])) };
         runner.Run("A");
         runner.Run("A x");
-        Assert.Equal((1, 1, 1), (row.Stats.Rejected, row.Stats.Calls, row.Stats.Failed));
+        Assert.Equal((1, 1, 1), (row.Stats.Rejected, row.Stats.Calls.Value, row.Stats.Failed));
     }
 
     [Fact]

@@ -66,7 +66,10 @@ public sealed class EventCostTests : IDisposable
         _channels.Events.Listeners.Count(new Topic(topic.Contains('*', StringComparison.Ordinal) ? TopicKind.Pattern : TopicKind.Channel, Wire.Bytes(topic)), change);
     }
 
-    private long Allocated(string line)
+    /// <inheritdoc cref="Testing.Allocations.Least"/>
+    private long Allocated(string line) => Enumerable.Range(0, 5).Min(_ => AllocatedOnce(line));
+
+    private long AllocatedOnce(string line)
     {
         using var reply = new RespWriter();
         var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);

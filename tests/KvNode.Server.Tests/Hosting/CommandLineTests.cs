@@ -206,11 +206,11 @@ public sealed class CommandLineTests
 
         // One value per setting that is not its default; a setting without a row here fails.
         var others =
-            "--addr :1 --data other --log-dir other --join a:1 --rejoin true --consistency low --durability low --max-value 1mb " +
+            "--addr :1 --data other --log-dir other --join a:1 --meet wait --rejoin true --consistency low --durability low --max-value 1mb " +
             "--max-clients 7 --timeout 7 --tcp-keepalive 7 --query-buffer 100mb --client-output-buffer 100mb " +
             "--snapshots-keep 7 --memory 7gb --write-buffer 7mb --wal-segment-size 7mb --skip-entry 7@7 --log-level debug --log-format json " +
             "--announce b:4 --sentinel-addr :3 --sentinel-advertise a:3 --sentinel-name n " +
-            "--backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f " +
+            "--threads 63 --backup-to there --backup-every 7 --backup-keep-days 0 --backup-key-file f " +
             "--parse-snapshot - --snapshot-format bitraft --slots 7 --advertise a:1 --follower try --leader-wait 7 --election-timeout 70 " +
             "--log-keep 7mb --cluster-secret 0123456789abcdef --cluster-secret-file f --tls-cert f --tls-key f --tls-ca f " +
             "--cluster-mode true --hang-up true --config f --unix-socket s --enable-debug-command true "

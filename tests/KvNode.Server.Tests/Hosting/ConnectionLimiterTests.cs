@@ -77,7 +77,7 @@ public sealed class ConnectionLimiterTests : IAsyncDisposable
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         socket.Bind(new IPEndPoint(IPAddress.Loopback, Ports.Free()));
-        await using var listener = await new SocketTransport(new ConnectionLimiter(OpenMax)).BindAsync(
+        await using var listener = await new SocketTransport(new ConnectionLimiter(OpenMax), loops: 1).BindAsync(
             new FileHandleEndPoint((ulong)socket.Handle, FileHandleType.Tcp));
         socket.Shutdown(SocketShutdown.Both);
         var next = Task.CompletedTask;
@@ -89,7 +89,7 @@ public sealed class ConnectionLimiterTests : IAsyncDisposable
     }
 
     private static async Task<IConnectionListener> BindAsync() =>
-        await new SocketTransport(new ConnectionLimiter(OpenMax)).BindAsync(new IPEndPoint(IPAddress.Loopback, 0));
+        await new SocketTransport(new ConnectionLimiter(OpenMax), loops: 1).BindAsync(new IPEndPoint(IPAddress.Loopback, 0));
 
     private async Task<ConnectionContext> AcceptAsync(IConnectionListener listener)
     {

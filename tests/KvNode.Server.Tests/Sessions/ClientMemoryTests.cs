@@ -61,6 +61,60 @@ public sealed class ClientMemoryTests
         Array.ForEach(clients, static client => client.Dispose());
     }
 
+    /// <summary>As redis-py does. Commands and replies are several times what the sockets' buffers take.</summary>
+    [Fact]
+    public async Task AClientMaySendALongPipelineBeforeItReads()
+    {
+        const int Commands = 40_000;
+        await using var node = new PortNode(CommandTable.Default);
+        await using var listener = await ListenAsync(node, await node.StartAsync(clientsMax: 10, NullLogger.Instance));
+        using var client = new RespClient(IPEndPoint.Parse(listener.Address), TimeSpan.FromMinutes(1));
+        for (var i = 0; i < Commands; i++)
+        {
+            client.Send("ECHO", $"{i,1000}");
+        }
+
+        client.Flush();
+        for (var i = 0; i < Commands; i++)
+        {
+            Assert.Equal($"{i,1000}", client.Read().Text);
+        }
+
+        Assert.Equal(0, node.Clients.BacklogBytes);
+    }
+
+    [Fact]
+    public async Task AllBacklogsTogetherStopAtHalfOfTheClientsMemory()
+    {
+        await using var node = new PortNode(CommandTable.Default, heldBytesMax: 8 * MiB);
+        await using var listener = await ListenAsync(node, await node.StartAsync(clientsMax: 10, NullLogger.Instance));
+        using var client = new RespClient(IPEndPoint.Parse(listener.Address), TimeSpan.FromSeconds(1));
+        client.Send("BLPOP", "jobs", "0");
+        client.Send("ECHO", new byte[60 * MiB]);
+        _ = Assert.Throws<TimeoutException>(client.Flush);
+        Assert.InRange(node.Clients.BacklogBytes, 0, 5 * MiB);
+        node.Clients.StopAll();
+        Assert.True(SpinWait.SpinUntil(() => Volatile.Read(ref node.Clients.BacklogBytes) == 0, TimeSpan.FromMinutes(1)));
+    }
+
+    /// <summary>It would else get the next job, and lose it.</summary>
+    [Fact]
+    public async Task AWaitingClientIsGoneHoweverMuchItSentBeforeItsEnd()
+    {
+        await using var node = new PortNode(CommandTable.Default);
+        var services = await node.StartAsync(clientsMax: 10, NullLogger.Instance);
+        await using var listener = await ListenAsync(node, services);
+        using (var client = new RespClient(IPEndPoint.Parse(listener.Address), TimeSpan.FromMinutes(1)))
+        {
+            client.Send("BLPOP", "jobs", "0");
+            client.Send("ECHO", new byte[20 * MiB]);
+            client.Flush();
+            Assert.True(SpinWait.SpinUntil(() => !services.Waiting.IsIdle, TimeSpan.FromMinutes(1)));
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => services.Waiting.IsIdle && node.Clients.Count == 0, TimeSpan.FromMinutes(1)));
+    }
+
     private static Task<Listener> ListenAsync(PortNode node, SessionServices services) => Listener.StartAsync(
         new ListenAddress("127.0.0.1", 0), new RespConnection(services, node.Clients, NullLogger.Instance), node.Clients, clientsMax: 10);
 

@@ -58,7 +58,7 @@ public sealed class PacingTests
         using var client = node.Connect();
         node.HoldBatches();
         var asked = client.Begin([.. Enumerable.Range(0, Members).SelectMany(static i => Encode($"SADD s {i}")), .. Repeat("SUNIONSTORE c s", 120)]);
-        WaitFor(() => node.Services.Stats.CommandsProcessed > Members);
+        WaitFor(() => node.Services.Stats.CommandsProcessed.Value > Members);
         node.ReleaseBatches();
         _ = await asked;
         Assert.InRange(node.MostWrites, 1, Members + 100);
@@ -73,7 +73,7 @@ public sealed class PacingTests
         using var client = node.Connect();
         node.HoldBatches();
         var asked = client.Begin(Repeat(five, 100));
-        WaitFor(() => node.Services.Stats.CommandsProcessed >= 500);
+        WaitFor(() => node.Services.Stats.CommandsProcessed.Value >= 500);
         node.ReleaseBatches();
         _ = await asked;
     }

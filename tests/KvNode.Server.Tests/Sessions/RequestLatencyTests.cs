@@ -169,9 +169,9 @@ public sealed class RequestLatencyTests
     /// <summary>The commands have arrived at least <see cref="Wait"/> ago.</summary>
     private static async Task<Task<string>> BeginAndWaitAsync(ServerStats stats, LoneNode.LoneClient client, string commands)
     {
-        var before = Interlocked.Read(ref stats.NetInputBytes);
+        var before = stats.NetInputBytes.Value;
         var reply = client.Begin(Encode(commands));
-        Assert.True(SpinWait.SpinUntil(() => Interlocked.Read(ref stats.NetInputBytes) > before, Patience));
+        Assert.True(SpinWait.SpinUntil(() => stats.NetInputBytes.Value > before, Patience));
         await Task.Delay(2 * Wait, TestContext.Current.CancellationToken);
         return reply;
     }
@@ -179,8 +179,8 @@ public sealed class RequestLatencyTests
     // A batch counts its commands after their replies have left.
     private static void WaitForCounts(ServerStats stats, int reads, int writes)
     {
-        _ = SpinWait.SpinUntil(() => stats.Reads.Total.Times.Total() >= reads && stats.Writes.Total.Times.Total() >= writes, Patience);
+        _ = SpinWait.SpinUntil(() => stats.Reads.Total.CopyTimes().Total() >= reads && stats.Writes.Total.CopyTimes().Total() >= writes, Patience);
         Thread.Sleep(5);
-        Assert.Equal((reads, writes), (stats.Reads.Total.Times.Total(), stats.Writes.Total.Times.Total()));
+        Assert.Equal((reads, writes), (stats.Reads.Total.CopyTimes().Total(), stats.Writes.Total.CopyTimes().Total()));
     }
 }

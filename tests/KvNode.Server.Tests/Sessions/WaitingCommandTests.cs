@@ -4,6 +4,7 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Lists;
 using KvNode.Commands.Types.Strings;
+using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;
@@ -152,6 +153,27 @@ public sealed class WaitingCommandTests : IAsyncLifetime
         Assert.Equal("[\"jobs\", \"7\"]", taker.Read().ToString());
     }
 
+    /// <summary>Only such commands take the lock of the waiting clients.</summary>
+    [Fact]
+    public void AWaitingMoveConcernsOnlyCommandsThatSeeItsKeys()
+    {
+        var moves = new WaitingMoves();
+        var (source, target) = (new WaitedKey(0, "\0source"u8.ToArray()), new WaitedKey(0, "\0target"u8.ToArray()));
+        var waiter = new Waiter(null!, null!, [], firstKey: 1, keys: 1) { TargetKey = target };
+        waiter.Places.Add((source, source.Waiters.AddLast(waiter)));
+        moves.Add(waiter);
+        string[] commands = ["GET other", "SET target v", "LLEN source", "EXISTS other target", "DBSIZE"];
+        Assert.Equal(commands[2..], commands.Where(Concerns));
+        moves.Remove(source);
+        Assert.Equal(commands[3..], commands.Where(Concerns));
+
+        bool Concerns(string line)
+        {
+            var args = CommandReader.Parse(CommandArgs.Encode([.. line.Split(' ').Select(Wire.Bytes)]));
+            return CommandTable.Default.TryFindRow(args, out var row) && moves.MayConcern(row, args);
+        }
+    }
+
     /// <summary>It came while the commands of others were on their way to the log.</summary>
     [Fact]
     public async Task AWaitThatEndsAtOnceStillTakesWhatIsThere()
@@ -162,7 +184,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
         var waiting = node.Services.Waiting;
         var (first, second, third) = (OpenWaiter(waiting, "a"), OpenWaiter(waiting, "b"), OpenWaiter(waiting, "none"));
         var adding = new Thread(() => waiting.Add(first, database: 0));
-        node.Services.Proposer.BeginTurn();
+        node.Services.Proposer.Lane().BeginTurn();
         try
         {
             adding.Start();
@@ -175,7 +197,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
         }
         finally
         {
-            node.Services.Proposer.EndTurn();
+            node.Services.Proposer.Lane().EndTurn();
         }
 
         adding.Join();

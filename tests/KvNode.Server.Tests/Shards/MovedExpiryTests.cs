@@ -84,6 +84,23 @@ public sealed class MovedExpiryTests : IDisposable
         Assert.Equal(["{h}2001", "{h}2500", "{h}2600"], Events());
     }
 
+    /// <summary>The target's flush obeys the clock of the pieces.</summary>
+    [Fact]
+    public void TheCopySendsTheKeysAndTheClockOfTheSeal()
+    {
+        var (store, state, pieces) = (_shard.Node.Store, _shard.Node.Services.Executor.State, new List<byte[]>());
+        _ = _shard.Write("SET {h}2001 1 PXAT 2001");
+        At(2000, $"MOVE.SEAL 1 {Attempt}");
+        At(2100, "DEL none");
+        store.Checkpoint();
+        using var queue = state.Feature<CopyFeature>().Follow(SlotSet.All, static () => { });
+        using var walk = new CopyWalk(queue, pieces.Add);
+        using var view = store.OpenView();
+        walk.Step(view);
+        Assert.Contains("{h}2001", Wire.Text(Assert.Single(pieces)), StringComparison.Ordinal);
+        Assert.Equal(2000, Piece.ClockOf(pieces[0]));
+    }
+
     private static byte[] RecordOf(ulong shard) =>
         new ShardRecord(shard, Cluster: shard) { Leader = shard, Members = [new ShardMember(shard, $"h:{shard}", IsReachable: true)] }.Encode();
 

@@ -20,7 +20,7 @@ public sealed class ShardBackupTests : IDisposable
     {
         var backup = Save(SlotTable.AllServed.With(SlotSet.Of(10, 99), SlotState.Sealed).WithEpoch(4));
         Assert.Contains("\"Slots\":\"0-9 100-16383\",\"Epoch\":4,", File.ReadAllText(Path.Combine(backup, "meta.json")), StringComparison.Ordinal);
-        Assert.Equal(new ShardClaim("0-9 100-16383", 4), Assert.Single(new SnapshotDirectory(_directory.Sub("backups"), 1).List()).Shard);
+        Assert.Equal([new SnapshotLabel("Slots", "0-9 100-16383"), new SnapshotLabel("Epoch", Text: null, 4)], Assert.Single(new SnapshotDirectory(_directory.Sub("backups"), 1).List()).Labels);
     }
 
     /// <summary>The slot of a is 15495, and that of b 3300.</summary>

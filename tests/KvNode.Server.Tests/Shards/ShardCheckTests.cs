@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
@@ -145,7 +146,7 @@ public sealed class ShardCheckTests : IDisposable
     [InlineData("SORT {s}l GET {*}{s}", "-ERR GET option of SORT denied")]
     [InlineData("SORT {s}l BY nosort GET # GET {s}*->f", "*0")]
     [InlineData("SORT {s}l STORE other", "-CROSSSLOT")]
-    [InlineData("MOVE a 1", "-ERR A shard has database 0 only")]
+    [InlineData("MOVE a 1", "-ERR MOVE is not allowed in cluster mode")]
     [InlineData("EVAL return(redis.call('SELECT',1)) 0", "-ERR SELECT is not allowed in cluster mode")]
     [InlineData("EVAL return(redis.call('GET','{h}')) 0", "-ERR Script attempted to access a non local key")]
     [InlineData("EVAL return(redis.call('MGET','a','b')) 0", "-ERR Script attempted to access keys that do not hash")]
@@ -154,6 +155,17 @@ public sealed class ShardCheckTests : IDisposable
     {
         _shard.Set(SlotState.Foreign);
         Assert.StartsWith(reply, Ask(line), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(ClusterLevel.Second, "-ERR A shard has database 0 only\r\n", "-ERR A shard has database 0 only\r\n")]
+    [InlineData(ClusterLevel.Third, ":1\r\n", null)]
+    public void CopyMayNameDatabaseZeroFromLevelThreeOn(int level, string copied, string? moved)
+    {
+        _shard.Node.Level = level;
+        _shard.Set(SlotState.Foreign);
+        _ = Ask("SET {s}a 1");
+        Assert.Equal((copied, moved ?? Moved), (_shard.Write("COPY {s}a {s}b DB 0"), _shard.Write("MOVE {h} 1")));
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Testing;
@@ -61,6 +62,42 @@ public sealed class ShardLeavingTests : IDisposable
         Admit();
         _ = _node.Run($"MOVE.OPEN {Other} 9 1 {SlotNode.Slot} 0");
         Assert.Equal((SlotState.Foreign, $"{SlotNode.Slot}"), (Table[SlotNode.Slot], $"{_node.Node.State.Moves.State.Leftovers.Slots}"));
+    }
+
+    [Fact]
+    public void AShardThatComesBackIsSuspendedAndNoLateStepOfItsMoveCounts()
+    {
+        _node.Level = ClusterLevel.Third;
+        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", "SHARD.RETURN 5 7", $"MOVE.END 1 {Attempt} {(int)Decision.Taken} 0 late");
+        Assert.StartsWith("-ERR", _node.Run("SHARD.RETURN 5 8"), StringComparison.Ordinal);
+        _node.Restart();
+        var map = _node.Node.State.Shards;
+        Assert.Equal((7UL, true, Own, false), (map.Own!.Id, map.IsForgotten(Own), map.Original!.Id, map.Original.Slots.Contains(SlotNode.Slot)));
+        Assert.Equal((true, SlotState.Served), (Table.IsSuspended, Table[SlotNode.Slot]));
+    }
+
+    [Fact]
+    public void AShardOnHoldDoesNotResume()
+    {
+        _node.Level = ClusterLevel.Third;
+        _ = _node.Run("NEWCLUSTER RESTORED 0", "SHARD.HOLD h:5");
+        _node.Restart();
+        var resume = $"SHARD.RESUME {_node.Node.State.Shards.Digest()} 0-16383  ";
+        Assert.StartsWith("-ERR", _node.Run(resume), StringComparison.Ordinal);
+        Assert.Equal("+OK\r\n+OK\r\n+OK\r\n", _node.Run("SHARD.HOLD ", resume, "SET {h} new"));
+    }
+
+    [Fact]
+    public void ADetachedShardServesTheSlotsOfHiddenKeysOnlyWhenTheyAreDeleted()
+    {
+        _node.Level = ClusterLevel.Third;
+        _ = _node.Run($"MOVE.SEAL 1 {Attempt}", $"MOVE.END 1 {Attempt} {(int)Decision.Lost} 0 lost", "NEWCLUSTER RESTORED 0", "SHARD.DETACH");
+        _node.Restart();
+        Assert.StartsWith("+OK\r\n-CLUSTERDOWN", _node.Run("SET a 1", "SET {h} new"), StringComparison.Ordinal);
+        var leftovers = _node.Node.State.Moves.State.Leftovers;
+        Assert.Equal((true, $"{SlotNode.Slot}"), (_node.Node.State.Shards.IsDetaching, $"{leftovers.Slots}"));
+        _ = _node.Run($"MOVE.TRIMMED {leftovers.Version}", "SHARD.DETACH");
+        Assert.Equal((null, null, false), (SlotTable.Of(_node.Store), _node.Node.State.Shards.Own, _node.Node.State.Shards.IsDetaching));
     }
 
     private static byte[] RecordOf(ulong shard) =>

@@ -50,7 +50,7 @@ internal sealed class SimulatedLeader : IMoveHost
 
     public IMoveLink Connect(ulong shard) => new Link(this, _world.Shards[(int)shard - 1]);
 
-    public IMoveCopy StartCopy(SlotSet slots) => new Copy(this, slots);
+    public IMoveCopy StartCopy(ulong target, SlotSet slots) => new Copy(this, slots);
 
     private static (ShardState State, TargetAnswer Answer) Apply(ShardState state, TargetStep step)
     {

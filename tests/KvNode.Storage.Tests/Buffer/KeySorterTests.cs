@@ -14,7 +14,7 @@ public sealed unsafe class KeySorterTests
     public void OrderIsThatOfWholeKeysComparedByteByByte(KeyFamily family) =>
         Seeds.Run(nameof(OrderIsThatOfWholeKeysComparedByteByByte), random =>
         {
-            foreach (var count in (int[])[0, 1, 2, 3, 17, 512, 4096])
+            foreach (var count in (int[])[0, 1, 2, 3, 17, 512, 5000])
             {
                 var keys = new HashSet<string>();
                 for (var i = 0; i < count; i++)
@@ -23,6 +23,19 @@ public sealed unsafe class KeySorterTests
                 }
 
                 CheckSort([.. keys.Select(Convert.FromHexString)]);
+            }
+        });
+
+    [Fact]
+    public void BytesThatVaryInFewBitsAreSorted() =>
+        Seeds.Run(nameof(BytesThatVaryInFewBitsAreSorted), random =>
+        {
+            for (var round = 0; round < 20; round++)
+            {
+                var (stem, masks) = (WriteBufferSupport.Bytes(random, 20), WriteBufferSupport.Bytes(random, 20));
+                masks = [.. masks.Select(mask => (byte)(mask >> random.Next(9)))];
+                var keys = Enumerable.Range(0, 1000).Select(_ => Convert.ToHexString([.. stem.Zip(masks, (fix, mask) => (byte)(fix ^ (mask & random.Next())))]));
+                CheckSort([.. keys.Distinct(StringComparer.Ordinal).Select(Convert.FromHexString)]);
             }
         });
 
@@ -76,11 +89,11 @@ public sealed unsafe class KeySorterTests
         }
 
         // Scratch may be longer than what is sorted, and holds what the sort before left in it.
-        var windows = new ulong[keys.Length + 5];
+        var windows = new ulong[KeySorter.ScratchWordsOf(keys.Length) + 5];
         windows.AsSpan().Fill(0xABCD);
         var added = pointers[..(pointers.Length / 3)];
         var others = pointers[added.Length..];
-        KeySorter.Sort(pointers, windows);
+        KeySorter.Sort(pointers);
         KeySorter.Sort(added, windows);
         KeySorter.Sort(others, windows);
         Assert.Equal(pointers, KeySorter.Merge(others, added));

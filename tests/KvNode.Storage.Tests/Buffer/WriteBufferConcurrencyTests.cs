@@ -87,7 +87,7 @@ public sealed class WriteBufferConcurrencyTests
     }
 
     [Fact]
-    public async Task AReferenceIsTakenWholeOrNotAtAllWhileTheLastOneIsReleased()
+    public async Task APinIsTakenWholeOrNotAtAllWhileTheBufferIsRetired()
     {
         for (var i = 0; i < 200; i++)
         {
@@ -97,17 +97,18 @@ public sealed class WriteBufferConcurrencyTests
             var readers = Enumerable.Range(0, Readers).Select(_ => Task.Run(() =>
             {
                 start.SignalAndWait(TestContext.Current.CancellationToken);
-                while (buffer.TryAddReference())
+                while (buffer.Pins.ForView is var pin && buffer.Pins.TryTake(pin))
                 {
                     Assert.Equal(BufferLookup.Value, buffer.TryGet(1, "key"u8, out var value));
                     Assert.True(value.SequenceEqual("value"u8));
-                    buffer.Release();
+                    Assert.False(buffer.Pins.IsFreed);
+                    buffer.Pins.Release(pin);
                 }
             })).ToArray();
             start.SignalAndWait(TestContext.Current.CancellationToken);
-            buffer.Release();
+            buffer.Pins.Retire();
             await Task.WhenAll(readers);
-            Assert.False(buffer.TryAddReference());
+            Assert.True(buffer.Pins.IsFreed);
         }
     }
 
@@ -145,7 +146,7 @@ public sealed class WriteBufferConcurrencyTests
             await Task.WhenAll(tasks);
         }
 
-        public void Dispose() => Buffer.Release();
+        public void Dispose() => Buffer.Pins.Retire();
 
         private void Read(Action<Race, Random> look, Random random)
         {

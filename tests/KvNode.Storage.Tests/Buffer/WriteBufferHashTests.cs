@@ -9,7 +9,7 @@ public sealed class WriteBufferHashTests
     [Theory]
     [InlineData(0UL)]
     [InlineData(ulong.MaxValue)]
-    [InlineData(0xFFFF_0000_0000_0FFFUL)]
+    [InlineData(0xFFFF_0000_FFF0_0000UL)]
     public void KeysOfOneHashAreToldApart(ulong hash)
     {
         // As many as the first table holds before it grows: all in one chain, which wraps at the table's end.
@@ -28,7 +28,27 @@ public sealed class WriteBufferHashTests
         }
 
         Assert.Equal(Count, buffer.Keys);
-        buffer.Release();
+        buffer.Pins.Retire();
+    }
+
+    [Theory]
+    [InlineData(0, 1 + 2 + 4 + 8 + 16 + 32)]
+    [InlineData(40_000, 1 + 8 + 32)]
+    [InlineData(10_000_000, 1 + 8 + 64)]
+    public void EachKeyIsFoundWhileTheTableGrowsTowardsTheExpectedSize(int expected, int firstTables)
+    {
+        const int Count = 40_000;
+        var buffer = new WriteBuffer(expectedRecords: expected);
+        var firstBytes = buffer.Index.Bytes;
+        for (var i = 0; i < Count; i++)
+        {
+            Assert.Equal(BufferLookup.Missing, buffer.Put(1, WriteBufferSupport.Number(i), default));
+            Assert.Equal(BufferLookup.Value, buffer.TryGet(1, WriteBufferSupport.Number(i / 2), out _));
+        }
+
+        Assert.All(Enumerable.Range(0, Count), i => Assert.Equal(BufferLookup.Value, buffer.TryGet(1, WriteBufferSupport.Number(i), out _)));
+        Assert.Equal(firstTables * firstBytes, buffer.Index.Bytes);
+        buffer.Pins.Retire();
     }
 
     [Fact]
@@ -60,7 +80,7 @@ public sealed class WriteBufferHashTests
             Assert.True(value.SequenceEqual(key));
         }
 
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 
     [Theory]

@@ -17,7 +17,7 @@ public sealed class WriteBufferMemoryTests
     private const long Megabyte = 1024 * 1024;
 
     [Fact]
-    public void TheLastReleaseGivesTheMemoryBackToTheKernel()
+    public void TheLastPinGivesTheMemoryBackToTheKernel()
     {
         var buffer = new WriteBuffer();
         var before = ResidentBytes();
@@ -31,14 +31,15 @@ public sealed class WriteBufferMemoryTests
         Assert.InRange(full - before, 180 * Megabyte, 240 * Megabyte);
         Assert.InRange(buffer.Bytes, 190 * Megabyte, 205 * Megabyte);
 
-        Assert.True(buffer.TryAddReference());
-        buffer.Release();
+        var pin = buffer.Pins.ForView;
+        Assert.True(buffer.Pins.TryTake(pin));
+        buffer.Pins.Retire();
         Assert.InRange(ResidentBytes() - before, 180 * Megabyte, 240 * Megabyte);
         Assert.Equal(BufferLookup.Value, buffer.TryGet(1, WriteBufferSupport.Number(19_999), out var last));
         Assert.True(last.SequenceEqual(value));
 
-        buffer.Release();
-        Assert.False(buffer.TryAddReference());
+        buffer.Pins.Release(pin);
+        Assert.False(buffer.Pins.TryTake(pin));
         Assert.InRange(ResidentBytes() - before, -40 * Megabyte, 40 * Megabyte);
     }
 
@@ -46,8 +47,8 @@ public sealed class WriteBufferMemoryTests
     public void ReleasingOnceTooOftenIsCaught()
     {
         var buffer = new WriteBuffer();
-        buffer.Release();
-        Assert.Throws<InvariantException>(buffer.Release);
+        buffer.Pins.Retire();
+        Assert.Throws<InvariantException>(() => buffer.Pins.Release(buffer.Pins.ForView));
     }
 
     [Fact]
@@ -62,7 +63,7 @@ public sealed class WriteBufferMemoryTests
                 buffer.Put(1, WriteBufferSupport.Number(k), WriteBufferSupport.Number(i));
             }
 
-            buffer.Release();
+            buffer.Pins.Retire();
         }
 
         // One chunk of 4 MiB each, were they kept: 8 GiB.
@@ -95,7 +96,7 @@ public sealed class WriteBufferMemoryTests
                 buffer.Put(1, WriteBufferSupport.Number(k), default);
             }
 
-            buffer.Release();
+            buffer.Pins.Retire();
         }
     }
 
@@ -125,22 +126,22 @@ public sealed class WriteBufferMemoryTests
         }
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 512);
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 
     [Fact]
-    public void NewKeysCostTheCollectorLessThanTwoBytesEach()
+    public void NewKeysCostTheCollectorNextToNothing()
     {
         const int Warm = 40_000;
         var buffer = new WriteBuffer();
         var keys = Keys(140_000);
         WriteAll(buffer, keys.AsSpan(0, Warm), 1, default);
 
-        // Behind the largest run's scratch only the arrays of runs are left, one per 512 keys and merge.
+        // Only lists of chunks, of runs and of mappings grow.
         var before = GC.GetAllocatedBytesForCurrentThread();
         WriteAll(buffer, keys.AsSpan(Warm), 2, default);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 * (keys.Length - Warm));
-        buffer.Release();
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, (keys.Length - Warm) / 10);
+        buffer.Pins.Retire();
     }
 
     private static byte[][] Keys(int count)

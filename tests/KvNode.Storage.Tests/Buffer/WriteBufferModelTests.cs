@@ -40,9 +40,30 @@ public sealed class WriteBufferModelTests
             }
             finally
             {
-                model.Buffer.Release();
+                model.Buffer.Pins.Retire();
             }
         });
+
+    [Fact]
+    public void LargeRunsTakeThePlaceOfAReadersOwn()
+    {
+        var buffer = new WriteBuffer();
+        for (var i = 0; i < 2 * BufferOrder.LargeRun; i++)
+        {
+            buffer.Put(1, WriteBufferSupport.Number(i), default);
+            _ = i % 10_000 == 0 ? buffer.Runs : 0;
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => buffer.Runs == 2, TimeSpan.FromMinutes(2)));
+        var (cursor, keys) = (buffer.OpenCursor(1), 0);
+        for (var more = cursor.SeekAtOrAfter(default); more; more = cursor.MoveNext())
+        {
+            keys++;
+        }
+
+        Assert.Equal(2 * BufferOrder.LargeRun, keys);
+        buffer.Pins.Retire();
+    }
 
     [Fact]
     public void EveryOneOfAFewVersionsIsSeenFromItsOwnSequenceNumber()
@@ -61,7 +82,7 @@ public sealed class WriteBufferModelTests
         }
 
         Assert.Equal(1, buffer.Keys);
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 
     [Fact]
@@ -75,7 +96,7 @@ public sealed class WriteBufferModelTests
         Assert.False(cursor.SeekBefore("z"u8));
         Assert.False(cursor.MovePrevious());
         Assert.False(buffer.OpenFlush().MoveNext());
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 
     [Fact]
@@ -101,7 +122,7 @@ public sealed class WriteBufferModelTests
                 Assert.True(value.SequenceEqual(values[i]), $"value of {values[i].Length} bytes");
             }
 
-            buffer.Release();
+            buffer.Pins.Retire();
         });
 
     /// <summary>A buffer and what it should hold.</summary>

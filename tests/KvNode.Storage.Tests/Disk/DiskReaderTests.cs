@@ -31,6 +31,29 @@ public sealed class DiskReaderTests
         disk.ReturnReader(after);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ReturnedReaderKeepsNoPagesFromReuse(bool isReturnedAfterACommit)
+    {
+        using var directory = new DiskTestDirectory();
+        using var disk = DiskKeyspace.Open(directory.Path, Options);
+        var reader = disk.RentReader();
+        if (isReturnedAfterACommit)
+        {
+            Commit(disk, "k"u8, "\01"u8, 1);
+        }
+
+        disk.ReturnReader(reader);
+        var value = new byte[100_000];
+        for (var index = 2UL; index < 20; index++)
+        {
+            Commit(disk, "k"u8, value, index);
+        }
+
+        Assert.InRange(disk.FileBytes, 0, 10 * value.Length);
+    }
+
     [Fact]
     public void ReaderBeyondTheLimitIsRefusedAndOneReturnedServesAgain()
     {

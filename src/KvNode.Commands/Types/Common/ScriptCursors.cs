@@ -21,7 +21,18 @@ internal static class ScriptCursors
     private const int CursorBits = 14;
 
     /// <summary>Cursors for a script that every node runs at this place of the log.</summary>
-    public static ScanCursors Begin(KeyspaceView view) => new(first: (ulong)((WriteView)view).Revision << CursorBits);
+    /// <param name="last">The cursors of an earlier script. They serve again unless that script has used them.</param>
+    public static ScanCursors Begin(KeyspaceView view, ScanCursors? last)
+    {
+        var first = (ulong)((WriteView)view).Revision << CursorBits;
+        if (last is not { IsUnused: true })
+        {
+            return new ScanCursors(first);
+        }
+
+        last.Restart(first);
+        return last;
+    }
 
     /// <summary>Finds a cursor of a script, which is known to the others from then on.</summary>
     public static bool TryAdopt(KeyspaceView view, ulong cursor, ScanCursors others, out byte[] next)

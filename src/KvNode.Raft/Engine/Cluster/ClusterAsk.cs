@@ -38,8 +38,8 @@ internal enum AskOptions : byte
     /// <summary>The node is to become a voter.</summary>
     ToVote = 2,
 
-    /// <summary>In an invitation: the cluster is a shard.</summary>
-    OfShard = 4,
+    /// <summary>In an invitation: the host's <see cref="MemberCondition"/> is in force.</summary>
+    OnCondition = 4,
 }
 
 /// <summary>How it was answered. ON THE WIRE.</summary>

@@ -19,6 +19,9 @@ public static class ClusterRecovery
     /// <summary>No node has ever started on this directory.</summary>
     public static bool IsNew(string dataDirectory) => !File.Exists(Path.Combine(dataDirectory, NodeIdentity.FileName));
 
+    /// <summary>The cluster of a stopped node; 0: it has none.</summary>
+    public static ulong ClusterOf(string dataDirectory) => NodeIdentity.TryRead(dataDirectory)?.ClusterId ?? 0;
+
     /// <summary>Small enough not to matter: the log is opened to append one frame.</summary>
     internal const long SegmentBytes = 1 << 20;
 

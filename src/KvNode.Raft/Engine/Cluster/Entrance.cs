@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Transport;
+using KvNode.Raft.Wal;
 
 namespace KvNode.Raft.Engine;
 
@@ -33,6 +34,7 @@ internal sealed class Entrance(
     private volatile ListJoiner? _list;
     private volatile string? _obstacle;
     private volatile bool _isRemoved;
+    private volatile bool _isFounded;
     private string[] _found = [];
     private string? _hint;
     private int _asked;
@@ -66,9 +68,14 @@ internal sealed class Entrance(
     /// <summary>Any thread.</summary>
     public void EndFounding()
     {
-        lock (_identityGate)
+        _isFounded = true;
+        try
         {
-            identity.EndFounding();
+            NoteMembership();
+        }
+        catch (IOException e) when (DiskFullException.Explains(e))
+        {
+            // The next round tries again.
         }
     }
 
@@ -87,18 +94,9 @@ internal sealed class Entrance(
             while (!IsRemoved)
             {
                 await Task.Delay(backoff.Next(), end);
-                NoteMembership();
-                if (IsSettled())
+                if (await RunRoundAsync())
                 {
                     backoff = new Backoff(MemberPauseMax / 2, MemberPauseMax);
-                }
-                else if (_list is not { } list || HasBegun || driver.View.Leader != 0)
-                {
-                    await AskToBeMemberAsync();
-                }
-                else if (await list.NextAsync(identity.IsFounding, end) is { } step)
-                {
-                    await TakeAsync(step);
                 }
             }
         }
@@ -110,6 +108,35 @@ internal sealed class Entrance(
         {
             host.Fail(e);
         }
+    }
+
+    /// <returns>True: the node has nothing to ask for.</returns>
+    private async Task<bool> RunRoundAsync()
+    {
+        try
+        {
+            NoteMembership();
+            if (IsSettled())
+            {
+                return true;
+            }
+
+            if (_list is not { } list || HasBegun || driver.View.Leader != 0)
+            {
+                await AskToBeMemberAsync();
+            }
+            else if (await list.NextAsync(identity.IsFounding, end) is { } step)
+            {
+                await TakeAsync(step);
+            }
+        }
+        catch (IOException e) when (DiskFullException.Explains(e))
+        {
+            // A copy-on-write file system needs room even for the draft that is kept ready. The identity is as it was.
+            Say(NodeIdentity.FileName, $"this node cannot store a change of its membership yet and tries again: {e.Message}");
+        }
+
+        return false;
     }
 
     private async Task TakeAsync(FoundingStep step)
@@ -197,12 +224,17 @@ internal sealed class Entrance(
         }
     }
 
-    /// <summary>Takes down what the configuration in force says of this node.</summary>
+    /// <summary>Takes down what the configuration in force and the host say of this node.</summary>
     private void NoteMembership()
     {
         var members = driver.Membership;
         lock (_identityGate)
         {
+            if (_isFounded)
+            {
+                identity.EndFounding();
+            }
+
             if (members.Contains(identity.NodeId))
             {
                 var isVoter = members.IsVoter(identity.NodeId);
@@ -399,7 +431,7 @@ internal sealed class Entrance(
     /// <summary>A leader asks this node to be a member of its cluster, or to become a voter of it. A node that has been a member
     /// answers <see cref="AskReply.Removed"/>: the leader knows whether it still is one, and if not, it does not come back under
     /// its id, for its vote and its acks of then must not count twice. Any thread.</summary>
-    public AskAnswer OnInvitation(ClusterAsk ask, string? shardRefusal)
+    public AskAnswer OnInvitation(ClusterAsk ask)
     {
         lock (_identityGate)
         {
@@ -414,14 +446,14 @@ internal sealed class Entrance(
                 return AskAnswer.Refused("the node is in another cluster");
             }
 
-            if (((AskOptions)ask.Option).HasFlag(AskOptions.OfShard) && shardRefusal is { } flags)
+            if (((AskOptions)ask.Option).HasFlag(AskOptions.OnCondition) && options.Condition is { Unmet: { } unmet } condition)
             {
                 if (identity.IsJoining)
                 {
-                    host.Fail(new JoinRefusedException($"the cluster is a shard, and this node {flags}"));
+                    host.Fail(new JoinRefusedException($"{condition.Reason}, and this node {unmet}"));
                 }
 
-                return AskAnswer.Refused($"the cluster is a shard, and the node {flags}");
+                return AskAnswer.Refused($"{condition.Reason}, and the node {unmet}");
             }
 
             var toVote = ((AskOptions)ask.Option).HasFlag(AskOptions.ToVote);

@@ -203,7 +203,7 @@ public sealed partial class RaftEngine
     /// <param name="expected">Only this node is asked; 0: whoever is there.</param>
     private async Task<(AskAnswer Answer, ulong Node, int Level)> InviteAsync(string address, bool toVote, ulong expected = 0)
     {
-        var option = (toVote ? AskOptions.ToVote : AskOptions.None) | (IsShard?.Invoke() == true ? AskOptions.OfShard : AskOptions.None);
+        var option = (toVote ? AskOptions.ToVote : AskOptions.None) | (_options.Condition?.IsInForce() == true ? AskOptions.OnCondition : AskOptions.None);
         var invitation = new ClusterAsk(AskKind.Invite, (byte)option, _identity!.ClusterId, _options.Address);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_end);
         timeout.CancelAfter(InviteTimeout);

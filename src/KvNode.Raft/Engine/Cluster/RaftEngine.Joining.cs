@@ -24,19 +24,23 @@ public sealed partial class RaftEngine
     /// <summary>This node is a first voter of a cluster that a list has begun, until <see cref="EndFounding"/>. That lasts through restarts.</summary>
     public bool IsFounding => _identity?.IsFounding == true;
 
-    /// <summary>Whether the cluster is a shard now. Any thread.</summary>
-    public Func<bool>? IsShard { get; set; }
-
-    /// <summary>The reason why this node cannot be a member of a shard; null: it can. It refuses such an invitation, so no quorum ever counts on it.</summary>
-    public string? ShardRefusal { get; set; }
-
     private bool IsRemoved => _entrance?.IsRemoved == true;
 
     /// <summary>The host has made the first writes of a new cluster, or has found them made.</summary>
     public void EndFounding() => _entrance!.EndFounding();
 
     /// <inheritdoc cref="Entrance.OnInvitation"/>
-    internal AskAnswer OnInvitation(ClusterAsk ask) => _entrance!.OnInvitation(ask, ShardRefusal);
+    internal AskAnswer OnInvitation(ClusterAsk ask)
+    {
+        try
+        {
+            return _entrance!.OnInvitation(ask);
+        }
+        catch (IOException e) when (Wal.DiskFullException.Explains(e))
+        {
+            return AskAnswer.Refused($"the node cannot store its membership: {e.Message}");
+        }
+    }
 
     private static void CheckNotRemoved(NodeIdentity? identity)
     {
@@ -64,6 +68,7 @@ public sealed partial class RaftEngine
     /// <summary>Leader: asked again and again by a node that is not where it wants to be; does the next step that is missing.</summary>
     private async Task<AskAnswer> JoinAsync(ClusterAsk ask)
     {
+        await _options.WhenOpenToMembers().WaitAsync(_end);
         var options = (AskOptions)ask.Option;
         var members = _driver!.Membership;
         if (ask.Level < members.Level)

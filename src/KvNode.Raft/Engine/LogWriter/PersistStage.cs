@@ -8,7 +8,7 @@ namespace KvNode.Raft.Engine;
 /// <summary>
 /// Brings what the core wants on disk into the log, in order. One dedicated thread gathers what waits, writes it, syncs once
 /// and reports; while it syncs, the next lot gathers by itself. Two others write in its place, and spare a hop. In a cluster of
-/// one it is the raft thread: there is nobody else to serve meanwhile. While syncs are short it is the thread that polls the sockets.
+/// one it is the thread that has the turn: there is no other member to serve meanwhile. While syncs are short it is a node's only socket loop.
 /// </summary>
 /// <remarks>One thread at a time appends, in order.</remarks>
 internal sealed class PersistStage
@@ -52,6 +52,9 @@ internal sealed class PersistStage
 
     /// <summary>Why nothing can be written now; null when it can.</summary>
     public string? Refusal => Volatile.Read(ref _refusal);
+
+    /// <summary>A thread that serves clients may write the log.</summary>
+    public bool AreSyncsShort => !_isClosed && _log.UsualSyncMicroseconds < _options.ShortSyncMicroseconds && !_options.IsDiskBusy();
 
     /// <summary>Why something could not be written since the last call; null: all of it could. The refusal itself may be over, for
     /// smaller writes often still find room.</summary>
@@ -314,7 +317,7 @@ internal sealed class PersistStage
 
     private bool IsShort()
     {
-        if (_isClosed || _log.UsualSyncMicroseconds >= _options.ShortSyncMicroseconds || _options.IsDiskBusy())
+        if (!AreSyncsShort)
         {
             return false;
         }

@@ -130,9 +130,10 @@ internal sealed partial class RaftDriver
 
             return true;
         });
-        _parts.Pending.VisitReads((before, outcome), static (at, ref read) =>
+        _parts.Pending.VisitReads((before, outcome, commit: _core.Commit), static (at, ref read) =>
         {
-            if (read.Progress is ReadProgress.Waiting or ReadProgress.Asked && read.Since <= at.before)
+            // A confirmed read needs the leader too, until this node knows that its index is committed.
+            if (!read.IsReady(at.commit) && read.Since <= at.before)
             {
                 read.Fail(at.outcome);
             }

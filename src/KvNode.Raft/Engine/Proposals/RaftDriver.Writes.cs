@@ -51,7 +51,7 @@ internal sealed partial class RaftDriver
 
         while (_mailbox.ProposalCount > 0 && MaySeal() && _mailbox.TryTakeProposal(out var proposal))
         {
-            Seal(proposal!, RefusalNow());
+            Seal(proposal!, RefusalNow(proposal!.IsUrgent));
         }
     }
 
@@ -86,11 +86,11 @@ internal sealed partial class RaftDriver
     private long LeaderWaitNs => (long)_options.LeaderWait.TotalNanoseconds;
 
     /// <summary>Why a proposal cannot be executed now, certainly; null when it can be tried.</summary>
-    private ProposalOutcome? RefusalNow()
+    private ProposalOutcome? RefusalNow(bool isUrgent = false)
     {
         if (IsLeader && _excluded is null)
         {
-            return ((_alone ? _persist.Refusal : null) ?? _parts.Machine.WriteRefusal) is { } refusal
+            return ((_alone ? _persist.Refusal : null) ?? (isUrgent ? null : _parts.Machine.WriteRefusal)) is { } refusal
                 ? new ProposalOutcome(ProposalStatus.Dropped, Reason: refusal)
                 : null;
         }

@@ -45,13 +45,13 @@ public interface IPeerAcceptor
 }
 
 /// <summary>Connections to nodes of any cluster that has the same secret or certificate authority. The hosts speak on them. Any thread.</summary>
-public interface IShardTransport
+public interface IForeignTransport
 {
     /// <summary>Serves a caller that has proven itself, until the connection ends or the token is cancelled. Null: it is hung up on.</summary>
-    Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeShard { get; set; }
+    Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeForeign { get; set; }
 
     /// <exception cref="IOException">Nobody answers there, or one end refuses the other.</exception>
-    Task<(PeerChannel Channel, PeerIdentity Peer)> CallShardAsync(string address, CancellationToken cancellation);
+    Task<(PeerChannel Channel, PeerIdentity Peer)> CallForeignAsync(string address, CancellationToken cancellation);
 }
 
 /// <summary>

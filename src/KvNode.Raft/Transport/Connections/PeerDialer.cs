@@ -121,7 +121,7 @@ internal sealed class PeerDialer(TransportOptions options)
         }
 
         var first = _mute.TryGetValue(address, out var mute) ? Array.IndexOf(found, mute) + 1 : 0;
-        var socket = await Dialer.ConnectAsync([.. found[first..], .. found[..first]], port, isUnseen: PolledSocket.HasLoop, cancellation);
+        var socket = await Dialer.ConnectAsync([.. found[first..], .. found[..first]], port, isUnseen: true, cancellation);
         try
         {
             // A machine that vanishes is noticed with something on the way to it as well as with nothing.

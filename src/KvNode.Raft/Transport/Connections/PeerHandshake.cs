@@ -18,7 +18,7 @@ internal enum PeerPurpose : byte
     Control = 3,
 
     /// <summary>RESP between the hosts of two nodes, which may be of different clusters.</summary>
-    Shard = 4,
+    Foreign = 4,
 }
 
 /// <summary>Why a connection is not wanted. ON THE WIRE.</summary>
@@ -102,7 +102,7 @@ internal static class PeerHandshake
     // Release 0.1.0 has no cluster level. It sends 0 in its place, and hangs up on any other number.
     private const string FirstReleaseHint = " (a node of release 0.1.0 does that: this node waits until it is upgraded too)";
 
-    private const string ShardHint = " (a server that is no KvNode 1.1.0 or later does that, and so does one that differs in TLS)";
+    private const string ForeignHint = " (a server that is no KvNode 1.1.0 or later does that, and so does one that differs in TLS)";
 
     private static ReadOnlySpan<byte> CallerLabel => "kvnode caller 1"u8;
 
@@ -118,7 +118,7 @@ internal static class PeerHandshake
         var helloBytes = Encode(hello);
         await channel.SendAsync(helloBytes, cancellation);
         var challenge = new byte[ChallengeBytes];
-        var hint = hello.Purpose == PeerPurpose.Shard ? ShardHint : FirstReleaseHint;
+        var hint = hello.Purpose == PeerPurpose.Foreign ? ForeignHint : FirstReleaseHint;
         await ReceiveAsync(channel, challenge, cancellation, hint + (security.Tls is null ? "" : CertificateHint));
         var called = DecodeChallenge(challenge, hello, security);
         if (!await IsOfOwnUserAsync(channel, security))
@@ -208,13 +208,13 @@ internal static class PeerHandshake
     {
         var caller = hello.Caller;
         var isControl = hello.Purpose == PeerPurpose.Control;
-        if (!isControl && self.ClusterId == 0)
+        if (!isControl && hello.Purpose != PeerPurpose.Foreign && self.ClusterId == 0)
         {
             return PeerRefusal.NoCluster;
         }
 
         var isOfCluster = hello.Purpose is PeerPurpose.Messages or PeerPurpose.Bulk;
-        if (caller.ClusterId != self.ClusterId && hello.Purpose != PeerPurpose.Shard && !(isControl && (caller.ClusterId == 0 || self.ClusterId == 0)))
+        if (caller.ClusterId != self.ClusterId && hello.Purpose != PeerPurpose.Foreign && !(isControl && (caller.ClusterId == 0 || self.ClusterId == 0)))
         {
             return PeerRefusal.Cluster;
         }
@@ -303,8 +303,8 @@ internal static class PeerHandshake
             Encoding.UTF8.GetString(bytes[HelloFixedBytes..^CrcBytes]),
             bytes[15]);
         if (BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CrcBytes..]) != Crc32C.Of(bytes[..^CrcBytes])
-            || purpose is < PeerPurpose.Messages or > PeerPurpose.Shard
-            || (purpose != PeerPurpose.Control && (caller.NodeId == 0 || caller.ClusterId == 0)))
+            || purpose is < PeerPurpose.Messages or > PeerPurpose.Foreign
+            || (purpose != PeerPurpose.Control && (caller.NodeId == 0 || (caller.ClusterId == 0 && purpose != PeerPurpose.Foreign))))
         {
             throw new PeerProtocolException("a broken hello");
         }

@@ -5,7 +5,7 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Transport;
 
 /// <summary>Peers over TCP: calls them, is called by them through the listener, sends, receives.</summary>
-internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTransport
+internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IForeignTransport
 {
     private readonly TransportOptions _options;
     private readonly NoticeBoard _board;
@@ -38,7 +38,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
         _ticks = options.Time.CreateTimer(_ => Tick(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeShard { get; set; }
+    public Func<PeerChannel, PeerIdentity, CancellationToken, Task>? ServeForeign { get; set; }
 
     public string? LastCaller { get; private set; }
 
@@ -184,8 +184,8 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
         }
     }
 
-    public Task<(PeerChannel Channel, PeerIdentity Peer)> CallShardAsync(string address, CancellationToken cancellation) =>
-        _dialer.CallAsync(address, new PeerHello(Self, PeerPurpose.Shard, Expected: 0), cancellation);
+    public Task<(PeerChannel Channel, PeerIdentity Peer)> CallForeignAsync(string address, CancellationToken cancellation) =>
+        _dialer.CallAsync(address, new PeerHello(Self, PeerPurpose.Foreign, Expected: 0), cancellation);
 
     public async ValueTask<SnapshotVerdict> SendSnapshotAsync(
         ulong peer, SnapshotOffer offer, ISnapshotSource source, CancellationToken cancellation)
@@ -343,7 +343,7 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
 
     private PeerRefusal Admit(PeerHello hello)
     {
-        if (hello.Purpose is PeerPurpose.Control or PeerPurpose.Shard)
+        if (hello.Purpose is PeerPurpose.Control or PeerPurpose.Foreign)
         {
             return PeerRefusal.None;
         }
@@ -401,9 +401,9 @@ internal sealed class PeerTransport : IPeerTransport, IPeerAcceptor, IShardTrans
             return;
         }
 
-        if (hello.Purpose == PeerPurpose.Shard)
+        if (hello.Purpose == PeerPurpose.Foreign)
         {
-            await (ServeShard?.Invoke(channel, hello.Caller, _stopping.Token) ?? Task.CompletedTask);
+            await (ServeForeign?.Invoke(channel, hello.Caller, _stopping.Token) ?? Task.CompletedTask);
             return;
         }
 

@@ -1,9 +1,10 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;
 
-/// <summary>CLUSTER's subcommands that change a Redis Cluster in ways that shards do not have. They refuse, and say how KvNode does it.</summary>
+/// <summary>CLUSTER's subcommands that change a Redis Cluster and need no feature. A subcommand without a meaning here refuses, and says how KvNode does it.</summary>
 internal static class ClusterAdminCommands
 {
     private const CommandFlags Admin = CommandFlags.Admin | CommandFlags.Stale | CommandFlags.NoAsyncLoading;
@@ -20,29 +21,33 @@ internal static class ClusterAdminCommands
         Refuse("SETSLOT", -4, "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", SlotsStay),
         Refuse("BUMPEPOCH", 2, "", EpochIsTerm, tip: "nondeterministic_output"),
         Refuse("SET-CONFIG-EPOCH", 3, "config-epoch", EpochIsTerm),
-        Refuse("FAILOVER", -2, "[FORCE | TAKEOVER]", "RAFT TRANSFER makes another node the leader. If the leader fails, the others elect one."),
-        Refuse("REPLICATE", 3, "node-id", "All nodes follow the leader already."),
-        new LocalCommand("CLUSTER|RESET", -2, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale, "cluster",
-            "Does nothing in a shard that CLUSTER FORGET has removed. Refuses elsewhere, and with HARD.", ClusterCommands.InClusterMode(Reset))
+        new AsyncCommand("CLUSTER|FAILOVER", -2, KeySpec.None, Admin, "cluster",
+            "Makes this node the leader of its shard. FORCE and TAKEOVER change nothing: that always needs a majority.", FailOverAsync)
         {
-            Syntax = "[HARD | SOFT]",
+            Syntax = "[FORCE | TAKEOVER]",
             Since = "3.0.0",
         },
         new LocalCommand("CLUSTER|SAVECONFIG", 2, Admin, "cluster", "Does nothing: the members are on disk already.",
             ClusterCommands.InClusterMode((ref LocalContext cx) => cx.Reply.Ok())),
     ];
 
-    /// <summary>A removed shard knows no other one and has no slot, so it is in the state that a soft reset asks for.</summary>
-    private static void Reset(ref LocalContext cx)
+    private static async ValueTask FailOverAsync(AsyncContext cx)
     {
-        var isSoft = cx.Args.Count == 2 || (cx.Args.Count == 3 && Ascii.EqualsIgnoreCase(cx.Args[2], "SOFT"u8));
-        if (isSoft && SlotTable.Of(cx.Node.Store) is { Served.IsEmpty: true } && cx.Node.State.Features.OfType<IOtherShards>().All(static shards => shards.OwnShard is null))
+        if (!cx.Node.IsClusterMode)
         {
-            cx.Reply.Ok();
+            cx.Reply.Error(RespError.ClusterDisabled);
+        }
+        else if (cx.Args.Length > 3 || (cx.Args is [_, _, var mode] && !Ascii.EqualsIgnoreCase(mode, "FORCE"u8) && !Ascii.EqualsIgnoreCase(mode, "TAKEOVER"u8)))
+        {
+            cx.Reply.Error(RespError.Syntax);
+        }
+        else if (cx.Node.IsLeader)
+        {
+            cx.Reply.Error("ERR You should send CLUSTER FAILOVER to a replica"u8);
         }
         else
         {
-            cx.Reply.Error("ERR RAFT SERVER REMOVE removes a node. It can join again with a new directory."u8);
+            await cx.Node.TakeLeadershipAsync(cx.Reply);
         }
     }
 

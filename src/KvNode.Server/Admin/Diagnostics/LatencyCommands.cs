@@ -214,7 +214,7 @@ internal static class LatencyCommands
             }
         }
 
-        _ = rows.RemoveAll(static row => row.Stats.Times is null || Interlocked.Read(ref row.Stats.Calls) == 0);
+        _ = rows.RemoveAll(static row => row.Stats.Times is null || row.Stats.Calls.Value == 0);
         cx.Reply.MapHeader(rows.Count);
         foreach (var row in rows)
         {

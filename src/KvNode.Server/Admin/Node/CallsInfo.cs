@@ -50,7 +50,7 @@ internal static class CallsInfo
 
     private static void OneCommand(InfoFields to, CommandSpec row)
     {
-        var calls = Interlocked.Read(ref row.Stats.Calls);
+        var calls = row.Stats.Calls.Value;
         var rejected = Interlocked.Read(ref row.Stats.Rejected);
         var failed = Interlocked.Read(ref row.Stats.Failed);
         if (calls == 0 && rejected == 0 && failed == 0)

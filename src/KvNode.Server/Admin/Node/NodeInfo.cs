@@ -47,7 +47,8 @@ internal static class NodeInfo
         }
 
         to.Add("executable", Environment.ProcessPath ?? "");
-        to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll io_threads_active:0");
+        to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll");
+        to.Add("io_threads_active", node.Setting("io-threads") is null or "1" ? 0 : 1);
         to.Add("config_file", node.ConfigFile);
         to.Add("monotonic_clock", "POSIX clock_gettime");
 
@@ -259,18 +260,18 @@ internal static class NodeInfo
     {
         var stats = node.Stats;
         to.Add("total_connections_received", Interlocked.Read(ref stats.ConnectionsReceived));
-        to.Add("total_commands_processed", Interlocked.Read(ref stats.CommandsProcessed));
+        to.Add("total_commands_processed", stats.CommandsProcessed.Value);
         to.Add("instantaneous_ops_per_sec", (long)Math.Round(stats.CommandsPerSecond));
-        to.Add("total_net_input_bytes", Interlocked.Read(ref stats.NetInputBytes));
-        to.Add("total_net_output_bytes", Interlocked.Read(ref stats.NetOutputBytes));
+        to.Add("total_net_input_bytes", stats.NetInputBytes.Value);
+        to.Add("total_net_output_bytes", stats.NetOutputBytes.Value);
         to.Add("instantaneous_input_kbps", stats.InputBytesPerSecond / 1024);
         to.Add("instantaneous_output_kbps", stats.OutputBytesPerSecond / 1024);
         to.Add("total_net_repl_input_bytes", Interlocked.Read(ref stats.ReplicationInputBytes));
         to.Add("total_net_repl_output_bytes", Interlocked.Read(ref stats.ReplicationOutputBytes));
         to.Add("instantaneous_input_repl_kbps", stats.ReplicationBytesPerSecond.Input / 1024);
         to.Add("instantaneous_output_repl_kbps", stats.ReplicationBytesPerSecond.Output / 1024);
-        to.Add("total_reads_processed", stats.NetReads);
-        to.Add("total_writes_processed", stats.NetWrites);
+        to.Add("total_reads_processed", stats.NetReads.Value);
+        to.Add("total_writes_processed", stats.NetWrites.Value);
         to.Add("rejected_connections", Interlocked.Read(ref stats.ConnectionsRejected));
         to.Add("sync_full", Interlocked.Read(ref stats.FullSyncs));
         to.Add("sync_partial_ok", Interlocked.Read(ref stats.PartialSyncs));
@@ -282,8 +283,8 @@ internal static class NodeInfo
         to.Add("evicted_scripts", stats.EvictedScripts);
         to.Add("total_eviction_exceeded_time", stats.OverLimit.TotalMs);
         to.Add("current_eviction_exceeded_time", stats.OverLimit.CurrentMs);
-        to.Add("keyspace_hits", Interlocked.Read(ref stats.KeyspaceHits));
-        to.Add("keyspace_misses", Interlocked.Read(ref stats.KeyspaceMisses));
+        to.Add("keyspace_hits", stats.KeyspaceHits.Value);
+        to.Add("keyspace_misses", stats.KeyspaceMisses.Value);
         to.Add("pubsub_channels", node.Channels.Count(TopicKind.Channel));
         to.Add("pubsub_patterns", node.Channels.Count(TopicKind.Pattern));
         to.Add("pubsubshard_channels", node.Channels.Count(TopicKind.ShardChannel));

@@ -20,6 +20,9 @@ internal sealed class ConnectionLimiter(int openMax)
 
     public PendingConnections PendingConnections { get; } = new();
 
+    /// <summary>The open connections, and one for each end point that accepts.</summary>
+    public int Taken => openMax - _places.CurrentCount;
+
     /// <summary>Takes the place of one connection. A little ahead of need: those asked to go take a moment to be gone.</summary>
     /// <exception cref="OperationCanceledException">Nobody listens any more.</exception>
     public async ValueTask TakeAsync(CancellationToken end)

@@ -17,9 +17,11 @@ internal sealed class Listener : IAsyncDisposable
 {
     private readonly KestrelServer _server;
     private readonly ClientList _clients;
+    private readonly CarriedConnections _carried;
 
-    private Listener(KestrelServer server, ClientList clients, ConnectionLimiter room)
+    private Listener(KestrelServer server, ClientList clients, ConnectionLimiter room, CarriedConnections carried)
     {
+        _carried = carried;
         _server = server;
         _clients = clients;
         Room = room;
@@ -131,12 +133,24 @@ internal sealed class Listener : IAsyncDisposable
         }
     }
 
-    /// <summary>Accepts nobody any more, lets clients have the replies that are due, then closes them.</summary>
+    /// <summary>Accepts nobody any more, lets clients have the replies that are due, then closes all connections but the carried ones.</summary>
     public async Task StopAsync()
     {
         _clients.StopAll();
         using var grace = new CancellationTokenSource(CommandLimits.StopGraceMilliseconds);
-        await _server.StopAsync(grace.Token);
+        var stopping = _server.StopAsync(grace.Token);
+        while (!stopping.IsCompleted)
+        {
+            // Kestrel goes on waiting for them, and without the timer it never aborts them.
+            if (_carried.Count > 0 && Room.Taken == _carried.Count && !grace.IsCancellationRequested)
+            {
+                return;
+            }
+
+            _ = await Task.WhenAny(stopping, Task.Delay(Limits.CarryPollMilliseconds, CancellationToken.None));
+        }
+
+        await stopping;
         _server.Dispose();
     }
 
@@ -159,9 +173,9 @@ internal sealed class Listener : IAsyncDisposable
             });
         }
 
-        var server = new KestrelServer(Options.Create(options), new SocketTransport(room, socketMode), NullLoggerFactory.Instance);
+        var server = new KestrelServer(Options.Create(options), new SocketTransport(room, connections.Loops, socketMode), NullLoggerFactory.Instance);
         await server.StartAsync(new NoRequests(), CancellationToken.None);
-        return new Listener(server, clients, room);
+        return new Listener(server, clients, room, connections.Carried);
     }
 
     /// <summary>Listens at the address, or says which one could not be listened on.</summary>

@@ -11,12 +11,13 @@ namespace KvNode.Server.Hosting;
 internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger log)
 {
     private readonly List<WebListener> _webs = [];
+    private RespConnection? _connections;
     private Listener? _listener;
     private Listener? _sentinel;
 
     public async Task StartAsync(SessionServices services, TlsMaterial? material, IPeerAcceptor? peers)
     {
-        var connections = new RespConnection(services, clients, log, peers);
+        var connections = _connections = new RespConnection(services, clients, log, peers);
         var tls = material is null ? null : new TlsConnections(material, log, peers) { MustShowCertificate = options.Security.MustClientsShowCertificate };
         _listener = await Listener.StartAsync(
             options.HasTcp ? options.Listen : null, connections, clients, services.Options.ClientsMax, tls, options.UnixSocketMode, await FurtherEndPointsAsync());
@@ -54,6 +55,9 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
             Log.ListeningForHttp(log, _webs[^1].Address);
         }
     }
+
+    /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
+    public void PassOn(Listeners next) => _connections?.Carried.PassTo(next._connections!);
 
     public async Task StopAsync()
     {

@@ -33,8 +33,9 @@ internal static class OpenFiles
     /// Clients that fit beside the files of the node itself. A connection over this number could not even be accepted in
     /// order to be told so, and the store could not open its own files.
     /// </summary>
-    public static int ClientsAllowed(int wanted, long filesMax) =>
-        (int)Math.Clamp(filesMax - Limits.FilesBesideClients, 1, wanted);
+    /// <param name="loops">Each further socket loop takes two.</param>
+    public static int ClientsAllowed(int wanted, long filesMax, int loops = 1) =>
+        (int)Math.Clamp(filesMax - Limits.FilesBesideClients - (2 * (loops - 1)), 1, wanted);
 
     /// <summary>Finds <c>Max open files  soft  hard  files</c>; no such line means no limit.</summary>
     internal static long Read(IEnumerable<string> lines)

@@ -1,73 +1,64 @@
 using System.IO.Pipelines;
 using System.Net.Sockets;
+using KvNode.Server.Sessions;
 using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>
-/// A client's socket between two pipes. A thread that flushes the output also sends it. The thread that polls the sockets runs the code
-/// that waits for input. An idle connection holds no buffer.
-/// </summary>
-internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSocketFeature
+/// <summary>An accepted socket as Kestrel sees it: a <see cref="SocketReader"/>, a <see cref="SocketWriter"/>, and the end of both.</summary>
+internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSocketFeature, ISocketEvents
 {
-    private static readonly PipeOptions InputOptions = new(
-        readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, useSynchronizationContext: false,
-        pauseWriterThreshold: Limits.SocketInputBytesMax, resumeWriterThreshold: Limits.SocketInputBytesMax / 2);
-
-    private static readonly PipeOptions OutputOptions = new(
-        readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, useSynchronizationContext: false,
-        pauseWriterThreshold: Limits.SocketOutputBytesMax, resumeWriterThreshold: Limits.SocketOutputBytesMax / 2,
-        minimumSegmentSize: Limits.SocketSendBytes);
-
     private readonly ConnectionLimiter _room;
     private readonly PolledSocket _socket;
-    private readonly Pipe _input = new(InputOptions);
-    private readonly Pipe _output = new(OutputOptions);
+    private readonly SocketReader _input;
+    private readonly SocketWriter _output;
     private readonly CancellationTokenSource _closed = new();
     private readonly Task _receiving;
-    private readonly Task _sending;
-    private ConnectionAbortedException? _abortReason;
 
+    /// <param name="loops">The number of the node's loops.</param>
     /// <exception cref="IOException">The socket cannot be polled; it is closed.</exception>
-    public SocketConnection(Socket socket, ConnectionLimiter room)
+    public SocketConnection(Socket socket, ConnectionLimiter room, int loops)
     {
         _room = room;
         Socket = socket;
         LocalEndPoint = socket.LocalEndPoint;
         RemoteEndPoint = socket.RemoteEndPoint;
         ConnectionClosed = _closed.Token;
-        Transport = new Duplex(_input.Reader, _output.Writer);
-        _socket = new PolledSocket(socket);
+        _socket = new PolledSocket(socket, SocketLoop.LeastBusy(loops));
+        _input = new SocketReader(_socket, isOutputStalled: () => _output!.IsStalled);
+        _output = new SocketWriter(_socket, sendsOnLoop: loops > 1, onStalled: _input.ReceiveLater);
+        Transport = new Duplex(_input, _output);
         Features.Set<IConnectionSocketFeature>(this);
+        Features.Set<IBackloggedInput>(_input);
         Features.Set(_socket);
         Features.Set(room.PendingConnections);
-        _receiving = ReceiveAsync();
-        _sending = SendAsync();
+        Features.Set(loops > 1 ? new LoopScheduler(_socket.Loop) : PipeScheduler.Inline);
+        _socket.Start(this);
+        _receiving = TellEndAsync();
     }
 
     public Socket Socket { get; }
 
     public override void Abort(ConnectionAbortedException abortReason)
     {
-        _ = Interlocked.CompareExchange(ref _abortReason, abortReason, null);
-        _socket.Close();
-        _output.Reader.CancelPendingRead();
+        _input.NoteAbort(abortReason);
+        _output.Abort();
     }
 
-    /// <summary>Sends what the pipe still has, closes, and makes room for another connection. Kestrel calls it once.</summary>
+    /// <summary>Sends what is unsent, closes, and makes room for another connection. Kestrel calls it once.</summary>
     public override async ValueTask DisposeAsync()
     {
         try
         {
-            await _input.Reader.CompleteAsync();
-            await _output.Writer.CompleteAsync();
+            await _input.CompleteAsync();
+            await _output.CompleteAsync();
 
             // The session is over, so nobody else cuts off a client that does not take its last replies.
             await using var patience = new Timer(static socket => ((PolledSocket)socket!).Close(), _socket, Limits.StreamLagMillisecondsMax, Timeout.Infinite);
+            await _output.Ended;
             await _receiving;
-            await _sending;
             _closed.Dispose();
             await base.DisposeAsync();
         }
@@ -77,80 +68,28 @@ internal sealed class SocketConnection : DefaultConnectionContext, IConnectionSo
         }
     }
 
-    private async Task ReceiveAsync()
-    {
-        Exception? failure = null;
-        try
-        {
-            await ReceiveUntilEndAsync(_input.Writer);
-        }
-        catch (IOException e)
-        {
-            failure = new ConnectionResetException(e.Message, e);
-        }
+    void ISocketEvents.OnReadable() => _input.Receive();
 
-        await _input.Writer.CompleteAsync(_abortReason ?? failure);
+    void ISocketEvents.OnWritable() => _output.OnWritable();
+
+    private async Task TellEndAsync()
+    {
+        await _input.Ended;
         await _closed.CancelAsync();
     }
 
-    private async Task ReceiveUntilEndAsync(PipeWriter input)
+    /// <summary>Moves the work that belongs to a send, such as encryption, to the connection's loop.</summary>
+    private sealed class LoopScheduler(SocketLoop loop) : PipeScheduler
     {
-        var bytes = Limits.SocketReceiveBytesMin;
-        while (true)
+        public override void Schedule(Action<object?> action, object? state)
         {
-            // The buffer comes after the wait, so that idle connections have none.
-            await _socket.WhenReadableAsync();
-            var room = input.GetMemory(bytes);
-            var received = _socket.TryReceive(room.Span);
-            if (received < 0)
+            if (loop.IsCurrent)
             {
-                continue;
+                action(state);
             }
-
-            input.Advance(received);
-            if (received == 0 || (await input.FlushAsync()).IsCompleted)
+            else
             {
-                return;
-            }
-
-            // Large values come in large pieces.
-            bytes = received < room.Length ? Limits.SocketReceiveBytesMin : Math.Min(4 * bytes, Limits.SocketReceiveBytesMax);
-        }
-    }
-
-    private async Task SendAsync()
-    {
-        Exception? failure = null;
-        try
-        {
-            await SendUntilEndAsync(_output.Reader);
-        }
-        catch (IOException e)
-        {
-            failure = e;
-        }
-
-        _socket.Close();
-        await _output.Reader.CompleteAsync(failure);
-
-        // Receiving may wait for somebody to take what it has.
-        _input.Writer.CancelPendingFlush();
-    }
-
-    private async Task SendUntilEndAsync(PipeReader output)
-    {
-        while (true)
-        {
-            var result = await output.ReadAsync();
-            foreach (var piece in result.Buffer)
-            {
-                await _socket.SendAsync(piece);
-            }
-
-            output.AdvanceTo(result.Buffer.End);
-            if (result.IsCompleted || result.IsCanceled)
-            {
-                return;
+                loop.Post(new LoopWork(action, state));
             }
         }
     }

@@ -1,7 +1,7 @@
 namespace KvNode.Server.Hosting;
 
 /// <summary>
-/// How .NET polls the sockets that are left to it: those that listen, those to servers other than nodes, and all of them on systems other than Linux.
+/// How .NET polls the sockets that are left to it: those that listen, and those to servers other than nodes.
 /// The switches are read once, when the first socket of the process is made, so <see cref="Prepare"/> is the first line of the program.
 /// </summary>
 internal static class SocketEngine

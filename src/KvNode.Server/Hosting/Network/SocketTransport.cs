@@ -1,12 +1,14 @@
 using System.Net;
 using System.Net.Sockets;
+using KvNode.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace KvNode.Server.Hosting;
 
 /// <summary>Accepts connections for Kestrel and gives it <see cref="SocketConnection"/>s.</summary>
-internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socketMode = NodeOptions.OwnerAndGroup) : IConnectionListenerFactory
+/// <param name="loops">So many socket loops share the connections.</param>
+internal sealed class SocketTransport(ConnectionLimiter room, int loops, UnixFileMode socketMode = NodeOptions.OwnerAndGroup) : IConnectionListenerFactory
 {
     private const int BacklogMax = 1024;
 
@@ -14,6 +16,8 @@ internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socke
     {
         try
         {
+            // All loops begin now, while the process has descriptors left.
+            _ = SocketLoop.At(loops - 1);
             var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
             if (endpoint is UnixDomainSocketEndPoint && !OperatingSystem.IsWindows())
             {
@@ -21,7 +25,7 @@ internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socke
             }
 
             socket.Listen(BacklogMax);
-            return new(new SocketListener(socket, room));
+            return new(new SocketListener(socket, room, loops));
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
         {
@@ -29,7 +33,7 @@ internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socke
         }
     }
 
-    private sealed class SocketListener(Socket listener, ConnectionLimiter room) : IConnectionListener
+    private sealed class SocketListener(Socket listener, ConnectionLimiter room, int loops) : IConnectionListener
     {
         private readonly CancellationTokenSource _unbound = new();
 
@@ -56,7 +60,7 @@ internal sealed class SocketTransport(ConnectionLimiter room, UnixFileMode socke
                         socket.NoDelay = true;
                     }
 
-                    return new SocketConnection(socket, room);
+                    return new SocketConnection(socket, room, loops);
                 }
                 catch (Exception e) when (e is ObjectDisposedException or SocketException { SocketErrorCode: SocketError.OperationAborted })
                 {

@@ -10,18 +10,11 @@ using Microsoft.AspNetCore.Connections;
 namespace KvNode.Server.Hosting;
 
 /// <summary>TLS between the socket and whoever serves the connection, client or peer.</summary>
-/// <remarks>Kestrel's own would do, but for its way out: sessions add replies while an earlier flush is under way, which only a
-/// real pipe allows.</remarks>
+/// <remarks>Kestrel's own would do, but for its way out: sessions add replies while an earlier flush is under way, which Kestrel's writer
+/// does not allow.</remarks>
 /// <param name="peers">Says that a certificate was refused: only peers need one. Null: nobody is told.</param>
 internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor? peers)
 {
-    private static readonly PipeOptions OutputOptions = new(
-        readerScheduler: PipeScheduler.Inline,
-        writerScheduler: PipeScheduler.Inline,
-        pauseWriterThreshold: Limits.TlsOutputBytesMax,
-        resumeWriterThreshold: Limits.TlsOutputBytesMax / 2,
-        useSynchronizationContext: false);
-
     private static readonly StreamPipeReaderOptions InputOptions = new(
         bufferSize: Limits.TlsPieceBytes, leaveOpen: true, useZeroByteReads: true);
 
@@ -39,7 +32,12 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
         }
 
         carrier.IsInHandshake = false;
-        var output = new Pipe(OutputOptions);
+        var output = new Pipe(new PipeOptions(
+            readerScheduler: connection.Features.Get<PipeScheduler>(),
+            writerScheduler: PipeScheduler.Inline,
+            pauseWriterThreshold: Limits.TlsOutputBytesMax,
+            resumeWriterThreshold: Limits.TlsOutputBytesMax / 2,
+            useSynchronizationContext: false));
         var input = PipeReader.Create(stream, InputOptions);
         connection.Transport = new Duplex(input, output.Writer);
         connection.Features.Set(new TlsState(stream.RemoteCertificate is not null, TlsMaterial.IsOfNode(stream.RemoteCertificate)));
@@ -62,11 +60,12 @@ internal sealed class TlsConnections(TlsMaterial tls, ILogger log, IPeerAcceptor
     {
         using var time = new CancellationTokenSource(Limits.TlsHandshakeMilliseconds);
         using var stay = connection.Features.Get<PendingConnections>()?.Enter(time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(time.Token, connection.ConnectionClosed);
         try
         {
             var options = tls.ServerOptions(reason => peers?.NoteRefused(connection.RemoteEndPoint, reason), MustShowCertificate);
-            await stream.AuthenticateAsServerAsync(options, either.Token);
+
+            // The end of the client's input does not cancel it: a whole handshake and a command may come before that end.
+            await stream.AuthenticateAsServerAsync(options, time.Token);
             return true;
         }
         catch (Exception e) when (e is IOException or AuthenticationException or OperationCanceledException or InvalidOperationException)

@@ -30,7 +30,7 @@ internal sealed class WebListener : IHttpApplication<DefaultHttpContext>, IAsync
 
         _server = new KestrelServer(
             Options.Create(Settings(endPoint, callers, tls)),
-            new SocketTransport(room),
+            new SocketTransport(room, callers.Loops),
             NullLoggerFactory.Instance);
     }
 

@@ -11,7 +11,7 @@ internal sealed record CliArguments
 {
     public const string Name = "cli";
 
-    private const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
+    public const string Usage = "write kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]";
 
     /// <summary>The words for the parser of the node's flags.</summary>
     public string[] NodeFlags { get; private init; } = [];
@@ -29,6 +29,7 @@ internal sealed record CliArguments
     public static string? TryParse(string[] words, out CliArguments cli)
     {
         cli = new CliArguments();
+        string? host = null, port = null;
         while (words is [['-', ..] word, .. var rest])
         {
             words = word.Split('=', 2) is [var flag, var value] ? [flag, value, .. rest] : words;
@@ -43,6 +44,9 @@ internal sealed record CliArguments
                 case ["--user", var name, ..]:
                     cli = cli with { UserName = name };
                     break;
+                case ["-h" or "-p", var part, ..]:
+                    (host, port) = words[0] == "-h" ? (part, port) : (host, part);
+                    break;
                 case ["--wait", var text, ..]:
                     if (ValueParsers.Number(Limits.CliWaitSeconds)(text, out var seconds) is { } problem)
                     {
@@ -56,6 +60,12 @@ internal sealed record CliArguments
             }
 
             words = words[2..];
+        }
+
+        if ((host ?? port) is not null)
+        {
+            host ??= $"{IPAddress.Loopback}";
+            words = [$"{(host.Contains(':', StringComparison.Ordinal) ? $"[{host.Trim('[', ']')}]" : host)}:{port ?? $"{ListenAddress.DefaultPort}"}", .. words];
         }
 
         // No command has a colon or a slash in its name.
@@ -75,7 +85,7 @@ internal sealed record CliArguments
 
         server = server.WithLogin(server.User.Length > 0 ? null : UserName ?? Variable("KVNODE_CLI_USER"), password: null);
         server = server.Password.Length > 0 ? server
-            : Variable("REDISCLI_AUTH") is { } password ? server.WithLogin(user: null, password)
+            : (Variable("REDISCLI_AUTH") ?? Variable("VALKEYCLI_AUTH")) is { } password ? server.WithLogin(user: null, password)
             : WithPasswordOf(node.Security, server.User.Length > 0 ? server.User : User.DefaultName, server);
         return server is { User: not ("" or User.DefaultName), Password: "" }
             ? new Invocation.Refuse($"cli knows no password of the user '{server.User}': set REDISCLI_AUTH")

@@ -70,7 +70,7 @@ internal abstract record Invocation
 internal sealed class CommandLine
 {
     // Parts of the names of variables that are no settings of a node. Kubernetes sets the last two for services such as kvnode-clients.
-    private static readonly string[] OtherVariables = ["_CLI_", "_SOURCE_", "_TARGET_", "_POLLER", "_SERVICE_", "_PORT"];
+    private static readonly string[] OtherVariables = ["_CLI_", "_SOURCE_", "_TARGET_", "_SERVICE_", "_PORT"];
 
     private readonly Setting<string> _config;
     private readonly Setting<ListenAddress[]> _address;
@@ -109,7 +109,7 @@ internal sealed class CommandLine
         _config = Add<string>("--config", "FILE", "",
             "File with one flag and its value a line, or a `redis.conf`. A flag on the command line and its variable win over the file.", ValueParsers.Text,
             static (options, value) => options with { ConfigFile = string.IsNullOrEmpty(value) ? "" : Path.GetFullPath(value) });
-        _address = Add<ListenAddress[]>("--addr", "HOST:PORT", "127.0.0.1:4920",
+        _address = Add<ListenAddress[]>("--addr", "HOST:PORT", $"127.0.0.1:{ListenAddress.DefaultPort}",
             "Address to listen on; `:4920` is every address. It may be given more than once: other nodes then know the first.",
             ListenAddress.TryParseAll, repeats: true);
         _ = Add<string>("--unix-socket", "PATH", "",
@@ -128,6 +128,8 @@ internal sealed class CommandLine
         _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
         _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
             static (options, value) => options with { MaxClients = value });
+        _ = Add<int>("--threads", "N|auto", "auto", "Threads that serve clients; `auto` is half of the processors that the process may use, from 1 to 8.",
+            ValueParsers.NumberOrAuto(Limits.Threads), static (options, value) => options with { Threads = value });
         _ = AddNumber("--timeout", CommandLimits.IdleSeconds,
             "Seconds after which an idle client is closed; 0 is never.", static (options, value) => options with { IdleSeconds = value });
         _ = AddNumber("--tcp-keepalive", CommandLimits.KeepAliveSeconds,
@@ -304,7 +306,7 @@ internal sealed class CommandLine
 
     private (Setting<MemoryLimit?> Limit, Setting<int> WriteBuffer) AddMemory() => (
         Add<MemoryLimit?>("--memory", "SIZE", "",
-            "Memory that the node may use; without it, the limit of its container or the machine's memory.", ValueParsers.Memory),
+            "Memory that the node may use; without it, the limit of its container or the machine's memory. 30% is a share of that.", ValueParsers.Memory),
         AddSize("--write-buffer", Limits.WriteBufferBytes,
             "Writes held in memory before they are flushed into the store. The default is smaller with less than 1536mb of memory."));
 
@@ -367,6 +369,9 @@ internal sealed class CommandLine
             ValueParsers.JoinTargets, static (options, value) => options with { Join = value is [var one] ? one : null, JoinList = value is [_, _, ..] ? value : [] });
         AddSwitch("--rejoin", "false", "A node that starts as a removed member deletes its data, and joins as a new member.",
             static (options, value) => options with { Rejoins = value });
+        _ = Add<string[]>("--meet", "HOST:PORT,...", "",
+            "One node of each shard, the same list on all nodes. An empty cluster serves no keys until it has met them, which it does by itself. With `wait` it waits for `CLUSTER MEET`, as a new node of Redis Cluster does. It implies `--cluster-mode`.",
+            ValueParsers.MeetTargets, static (options, value) => options with { Meet = string.Join(',', value) });
     }
 
     /// <summary>Subcommands share some of the flags.</summary>

@@ -9,11 +9,7 @@ internal static class HelpText
     private const int MeaningIndent = 6;
     private const int WidthMax = 100;
 
-    public static string Write(IReadOnlyList<ISetting> settings)
-    {
-        var text = new StringBuilder();
-        _ = text.Append(
-            """
+    private const string Usage = """
             kvnode: a durable, ordered key/value server that speaks the Redis protocol.
 
             Usage:
@@ -24,6 +20,9 @@ internal static class HelpText
               kvnode cli [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS] COMMAND [ARGUMENT ...]
                                                 send one command; the node's own variables give the address, the
                                                 password and the certificates; see docs/operation.md
+              kvnode shards [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS]
+                                                show the slots, members, sizes, backups and moves of all shards;
+                                                the address and the login are as for cli
               kvnode --parse-snapshot FILE      write a snapshot as commands, for redis-cli --pipe
               kvnode check DIR [--log-dir DIR]  verify the files of a stopped node
               kvnode check ARCHIVE [--history NAME] [--backup-key-file FILE [--allow-unencrypted]]
@@ -32,7 +31,7 @@ internal static class HelpText
                                                 A is HOST:PORT or redis://USER:PASSWORD@HOST:PORT; rediss is TLS
               kvnode restore FROM [--data DIR] [--log-dir DIR] [--advertise HOST:PORT] [--history NAME]
                           [--to-time 2026-12-25T10:00:00.5Z | --before-entry INDEX] [--skip-entry INDEX@TERM]
-                          [--backup-key-file FILE [--allow-unencrypted]]
+                          [--backup-key-file FILE [--allow-unencrypted]] [--all-shards] [--detach]
                                                 build a new cluster of one node from the archive of --backup-to,
                                                 or from a state.bin (- is standard input); see docs/backup.md
               kvnode log FROM [--since TIME] [--until TIME] [--command NAME] [--key PATTERN] [--values] [--history NAME]
@@ -52,7 +51,11 @@ internal static class HelpText
 
             Flags (a flag wins over its environment variable; -flag and --flag, space and = are the same):
 
-            """);
+            """;
+
+    public static string Write(IReadOnlyList<ISetting> settings)
+    {
+        var text = new StringBuilder(Usage);
         foreach (var setting in settings)
         {
             _ = text.Append("  ").Append(setting.Flag).Append(' ').Append(setting.Value);

@@ -10,6 +10,8 @@ namespace KvNode.Server.Hosting;
 /// <param name="Port">0 lets the system choose.</param>
 internal sealed record ListenAddress(string Host, int Port)
 {
+    public const int DefaultPort = 4920;
+
     /// <summary>Reads <c>host:port</c>, <c>1.2.3.4:port</c>, <c>[::1]:port</c> or <c>:port</c>.</summary>
     /// <returns>Null when sound, otherwise what is wrong.</returns>
     public static string? TryParse(string text, out ListenAddress address)

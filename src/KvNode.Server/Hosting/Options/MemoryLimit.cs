@@ -22,6 +22,22 @@ internal sealed record MemoryLimit(long Bytes, string Source)
         return group < machine ? new MemoryLimit(group, OfGroup) : new MemoryLimit(machine, OfMachine);
     }
 
+    /// <summary>A part of this limit, for one of several nodes that have it together.</summary>
+    /// <param name="text">Such as <c>30%</c>.</param>
+    /// <returns>Null, or the reason why there is none.</returns>
+    public string? TryShare(string text, out MemoryLimit? share)
+    {
+        share = null;
+        if (!decimal.TryParse(text[..^1], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var percent) || percent > 100)
+        {
+            return $"'{text}' is not a share of the memory up to 100%, such as 30%";
+        }
+
+        var bytes = (long)(Bytes * percent / 100);
+        share = bytes >= Limits.MemoryBytesMin ? new MemoryLimit(bytes, OfFlag) : null;
+        return share is null ? $"'{text}' of {Bytes >> 20}mb is {bytes >> 20}mb, and a node needs {Limits.MemoryBytesMin >> 20}mb or more" : null;
+    }
+
     private static long? MachineBytes(string root) => ValueOf("MemTotal:", Path.Join(root, "proc/meminfo")) * 1024;
 
     /// <summary>The directories of the process's groups, and of the parents that it can see.</summary>

@@ -77,8 +77,14 @@ internal sealed record NodeOptions
     /// <summary><c>--join</c>: a member to join; null for a node that begins a cluster, or is in one.</summary>
     public string? Join { get; init; }
 
+    /// <summary>No flag sets it: the id that a node keeps when it joins another cluster.</summary>
+    public ulong? NewNodeId { get; init; }
+
     /// <summary><c>--join</c> with a list, in the place of <see cref="Join"/>.</summary>
     public string[] JoinList { get; init; } = [];
+
+    /// <summary><c>--meet</c>: one node of each shard with commas between them, or <c>wait</c>.</summary>
+    public string Meet { get; init; } = "";
 
     /// <summary><c>--rejoin</c>.</summary>
     public bool Rejoins { get; init; }
@@ -102,7 +108,7 @@ internal sealed record NodeOptions
     public bool HangsUp { get; init; }
 
     /// <summary><c>--cluster-mode</c>: clients see a Redis Cluster.</summary>
-    public bool IsClusterMode { get; init; }
+    public bool IsClusterMode { get => field || Meet.Length > 0; init; }
 
     /// <summary><c>--leader-wait</c>: how long a command waits for a leader.</summary>
     public int LeaderWaitMs { get; init; }
@@ -127,6 +133,9 @@ internal sealed record NodeOptions
 
     /// <summary><c>--max-value</c>.</summary>
     public int MaxValueBytes { get; init; }
+
+    /// <summary><c>--threads</c>.</summary>
+    public int Threads { get; init; }
 
     /// <summary><c>--max-clients</c>.</summary>
     public int MaxClients { get; init; }

@@ -13,12 +13,14 @@ internal sealed class RestoreArguments
     private readonly Option<string> _skipEntry = new("--skip-entry");
     private readonly Option<string> _history = new("--history");
     private readonly Option<bool> _allowUnencrypted = new("--allow-unencrypted");
+    private readonly Option<bool> _allShards = new("--all-shards") { Arity = ArgumentArity.Zero };
+    private readonly Option<bool> _detach = new("--detach") { Arity = ArgumentArity.Zero };
     private readonly Option<string> _keyFile;
 
     public RestoreArguments(Option<string> keyFile)
     {
         _keyFile = keyFile;
-        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, keyFile };
+        Command = new Command("restore") { _from, _toTime, _beforeEntry, _skipEntry, _history, _allowUnencrypted, _allShards, _detach, keyFile };
     }
 
     public Command Command { get; }
@@ -31,6 +33,8 @@ internal sealed class RestoreArguments
         var problem = ValueParsers.Entry(result.GetValue(_skipEntry) ?? "", out var skipped) is { } noEntry ? $"--skip-entry: {noEntry}"
             : ObjectStore.Problem(result.GetRequiredValue(_from)) is { } noSource ? $"restore: {noSource}"
             : toTime is not null && beforeEntry is not null ? "--to-time and --before-entry each name the end of the restore: give one of them"
+            : result.GetValue(_allShards) && (beforeEntry is not null || skipped != default)
+                ? "--before-entry and --skip-entry name an entry of one shard. --all-shards takes --to-time"
             : toTime is not null && TimeParser.Parse(toTime, out timeMs) is { } noTime ? $"--to-time: {noTime}"
             : beforeEntry is not null && !(ulong.TryParse(beforeEntry, NumberStyles.None, CultureInfo.InvariantCulture, out index) && index > 0)
                 ? $"--before-entry: '{beforeEntry}' is no index of an entry, such as 120"
@@ -43,6 +47,8 @@ internal sealed class RestoreArguments
             SkippedEntry = skipped,
             KeyFile = result.GetValue(_keyFile) ?? "",
             AllowsUnencrypted = result.GetValue(_allowUnencrypted),
+            IsOfAllShards = result.GetValue(_allShards),
+            Detaches = result.GetValue(_detach),
         });
     }
 }

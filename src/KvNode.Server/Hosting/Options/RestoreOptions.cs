@@ -24,5 +24,11 @@ internal sealed record RestoreOptions(string From, string DataDirectory, string 
 
     public bool AllowsUnencrypted { get; init; }
 
+    /// <summary><c>--all-shards</c>: the directories get one directory for each shard.</summary>
+    public bool IsOfAllShards { get; init; }
+
+    /// <summary><c>--detach</c>: a shard becomes a cluster of its own.</summary>
+    public bool Detaches { get; init; }
+
     public int WriteBufferBytes { get; init; } = (int)Limits.WriteBufferBytes.Default;
 }

@@ -66,6 +66,9 @@ internal static class ValueParsers
                 .Select(static one => $"'{one.Key}' is on the list twice").FirstOrDefault();
     }
 
+    /// <summary>The same, and a single address is checked too.</summary>
+    public static string? MeetTargets(string text, out string[] value) => JoinTargets(text, out value) ?? (value is [var one and not "wait"] ? OptionalAddress(one, out _) : null);
+
     /// <summary>Empty, or an address that clients can call.</summary>
     public static string? Announced(string text, out string value) => OptionalAddress(text, out value)
         ?? (ListenAddress.TryParse(text, out var address) is null && address.Port == 0 ? $"'{text}' has port 0, which no client can call" : null);
@@ -99,6 +102,10 @@ internal static class ValueParsers
             ? null
             : $"'{text}' is not a whole number from {bounds.Min} to {bounds.Max}";
 
+    /// <summary>The word <c>auto</c> stands for the default.</summary>
+    public static ValueParser<int> NumberOrAuto(Bounds bounds) => (string text, out int value) =>
+        Number(bounds)(text.Equals("auto", StringComparison.OrdinalIgnoreCase) ? $"{bounds.Default}" : text, out value) is { } error ? $"{error}, or auto" : null;
+
     /// <summary>A <see cref="MemorySize"/> within bounds, both allowed.</summary>
     public static ValueParser<int> Size(Bounds bounds) => (string text, out int value) =>
     {
@@ -117,9 +124,14 @@ internal static class ValueParsers
         return null;
     };
 
-    /// <summary>Empty, or the size of the process's memory.</summary>
+    /// <summary>Empty, the size of the process's memory, or its share of what the system allows.</summary>
     public static string? Memory(string text, out MemoryLimit? value)
     {
+        if (text.EndsWith('%'))
+        {
+            return MemoryLimit.Read().TryShare(text, out value);
+        }
+
         value = MemorySize.TryParse(text, out var bytes) && bytes >= Limits.MemoryBytesMin ? new MemoryLimit(bytes, MemoryLimit.OfFlag) : null;
         return value is null && text.Length > 0 ? $"'{text}' is not a size of {SizeText(Limits.MemoryBytesMin)} or more, such as 512mb or 4gb" : null;
     }

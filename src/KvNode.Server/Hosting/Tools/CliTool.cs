@@ -11,10 +11,23 @@ internal static class CliTool
     /// <exception cref="IOException">There is no connection, or no reply in time.</exception>
     public static async Task<int> RunAsync(Invocation.Cli cli, Stream output, Stream errors)
     {
-        ServerReply? reply;
+        var reply = await AskAsync(cli);
+        if (reply is not null)
+        {
+            await using var lines = new BufferedStream(reply.IsError ? errors : output);
+            Print(reply, lines);
+        }
+
+        return reply is { IsError: true } ? ExitCodes.ErrorReply : ExitCodes.Ok;
+    }
+
+    /// <inheritdoc cref="Ask"/>
+    /// <exception cref="IOException">There is no connection, or no reply in time.</exception>
+    public static async Task<ServerReply?> AskAsync(Invocation.Cli cli)
+    {
         try
         {
-            reply = await Task.Run(() => Ask(cli.Server, BytesOf(cli.Command))).WaitAsync(cli.Wait == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : cli.Wait);
+            return await Task.Run(() => Ask(cli.Server, BytesOf(cli.Command))).WaitAsync(cli.Wait == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : cli.Wait);
         }
         catch (TimeoutException e)
         {
@@ -24,14 +37,6 @@ internal static class CliTool
         {
             throw new IOException($"{cli.Server}: {e.Message}", e);
         }
-
-        if (reply is not null)
-        {
-            await using var lines = new BufferedStream(reply.IsError ? errors : output);
-            Print(reply, lines);
-        }
-
-        return reply is { IsError: true } ? ExitCodes.ErrorReply : ExitCodes.Ok;
     }
 
     /// <returns>Null: the server has obeyed SHUTDOWN, which has no reply.</returns>

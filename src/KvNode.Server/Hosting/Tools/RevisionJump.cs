@@ -12,10 +12,11 @@ internal readonly record struct RevisionJump(long NowMs, long OldClusterMs)
     private long TimeMs => Math.Max(NowMs, OldClusterMs);
 
     /// <summary>The payload of the proposal that makes the jump.</summary>
-    public byte[] FirstWrite(bool isRestored)
+    /// <param name="further">Commands that follow it in the same entry.</param>
+    public byte[] FirstWrite(bool isRestored, params byte[][] further)
     {
-        byte[] payload = [.. new byte[EntryHeader.Bytes], .. NewCluster.Encode(isRestored, TimeMs)];
-        new EntryHeader(Count: 1, IsLong: true).Write(payload);
+        byte[] payload = [.. new byte[EntryHeader.Bytes], .. NewCluster.Encode(isRestored, TimeMs), .. further.SelectMany(static command => command)];
+        new EntryHeader(Count: 1 + further.Length, IsLong: true).Write(payload);
         return payload;
     }
 

@@ -41,7 +41,14 @@ internal sealed unsafe class Arena(SpillingMemory source)
             return source.Map(bytes);
         }
 
+        // A buffer that has filled one chunk is likely to fill more.
+        var isBusy = _end != null;
         _next = source.Map(ChunkBytes);
+        if (isBusy)
+        {
+            source.Prepare(ChunkBytes);
+        }
+
         _end = _next + ChunkBytes;
         var memory = _next;
         _next += bytes;

@@ -212,9 +212,6 @@ internal sealed unsafe class RunCursor(BufferOrder.Run[] runs, nint[] tail, ulon
 /// <summary>Walks every user key of a finished buffer with its newest version, by table and key.</summary>
 internal sealed unsafe class FlushCursor(nint[] keys)
 {
-    // Keys lie in memory in the order of their first writes: each would cost a cache miss.
-    private const int FetchedAhead = 12;
-
     private int _at = -1;
 
     public byte Table => Record->Table;
@@ -232,18 +229,20 @@ internal sealed unsafe class FlushCursor(nint[] keys)
 
     private BufferVersion* Version => (BufferVersion*)Record->Newest;
 
-    /// <summary>Another cursor, before the first key.</summary>
-    public FlushCursor Copy() => new(keys);
+    /// <summary>Adds the present key and the next ones to a list, up to a count.</summary>
+    public void ListAhead(KeyList list, int count)
+    {
+        foreach (var key in keys.AsSpan(_at, Math.Min(count, keys.Length - _at)))
+        {
+            list.Add(((BufferKey*)key)->Table, BufferKey.Bytes((BufferKey*)key));
+        }
+    }
 
     public bool MoveNext()
     {
         do
         {
-            _at++;
-            if (_at + FetchedAhead < keys.Length)
-            {
-                CacheLine.Prefetch((void*)keys[_at + FetchedAhead]);
-            }
+            BufferKey.FetchAhead(keys, ++_at);
         }
         while (_at < keys.Length && Version == null);
 

@@ -1,44 +1,49 @@
 namespace KvNode.Storage;
 
 /// <summary>
-/// The order of a write buffer's keys: sorted runs of growing size, and a short unsorted tail.
+/// The order of a write buffer's keys: sorted runs of three sizes, and a short tail.
 /// </summary>
 /// <remarks>
-/// <para>The writer appends every new key and sorts as it goes: each <see cref="SmallRun"/> keys make a run, and each
-/// eight runs of one size are sorted into one of the next, up to <see cref="LargeRun"/>. So a reader has a few dozen
-/// runs to merge, the writer never pauses for long, and a key costs about 0.2 us over all.</para>
-/// <para>Readers take the published runs first and the count afterwards; whatever is behind the runs is
-/// tail, which they sort. The next reader goes on from there, and sorts only what came since.</para>
+/// <para>The writer only appends each new key. The thread pool sorts each <see cref="LargeRun"/> keys into a run. A reader sorts the keys behind these
+/// runs into smaller ones, and the next reader goes on from there. So a reader has a few dozen runs to merge, and never many keys to sort.</para>
+/// <para>Readers wait for nobody. Two that meet the same new keys both sort them.</para>
 /// <para>Walks that lose much time on deleted keys sort all keys into one run. A step or a seek in one run is several times as fast.</para>
 /// </remarks>
-internal sealed unsafe class BufferOrder(Arena arena)
+/// <param name="pins">The thread pool holds one while it sorts.</param>
+internal sealed unsafe class BufferOrder(Arena arena, BufferPins pins) : IThreadPoolWorkItem
 {
-    public const int SmallRun = 512;
-    public const int LargeRun = SmallRun * 64;
-    private const int Fan = 8;
+    public const int LargeRun = 8 * MediumRun;
+    private const int MediumRun = 8 * SmallRun;
+    private const int SmallRun = 512;
 
     // Readers use the one run of all keys until so many have come since.
-    private const int TailMax = SmallRun * Fan;
+    private const int TailMax = MediumRun;
 
     // A walk that has lost a step for one in so many keys can bear the wait for a sort of all.
     private const int KeysPerStepLostMax = 32;
 
     // Keys in the order they came.
     private readonly KeyLog _keys = new(arena);
-    private int _sorted;
-    private volatile Run[] _runs = [];
-    private ulong[] _windows = new ulong[SmallRun];
 
-    // The tail as a reader sorted it last.
+    // Only the writer may allocate, so it provides the room for each large run, and the scratch of their sorts.
+    private volatile nint[] _rooms = [];
+    private ulong* _scratch;
+
+    // Held during the sort of a large run.
+    private readonly Lock _sorting = new();
+    private volatile Run[] _large = [];
+
+    // The runs and the tail as a reader left them last.
+    private volatile SortedRuns _runs = new([], Large: 0);
     private volatile SortedTail _tail = new(0, []);
 
     // Empty, or one run of all keys of some moment; and the steps that walks have lost without such a run.
     private volatile Run[] _merged = [];
     private long _stepsLost;
 
-    /// <summary>A sorted stretch of pointers to keys.</summary>
-    /// <param name="Managed">Null: they are in the arena.</param>
-    internal readonly record struct Run(nint Keys, int Count, nint[]? Managed = null)
+    /// <summary>Pointers to the keys that came from a position on, sorted.</summary>
+    /// <param name="Managed">Null: they are in the arena, at <paramref name="Keys"/>.</param>
+    internal readonly record struct Run(int From, int Count, nint Keys, nint[]? Managed = null)
     {
         public ReadOnlySpan<nint> Span => Managed ?? new ReadOnlySpan<nint>((void*)Keys, Count);
     }
@@ -47,43 +52,28 @@ internal sealed unsafe class BufferOrder(Arena arena)
     public int Count => _keys.Count;
 
     /// <summary>The key that came at a position below <see cref="Count"/>. Any thread.</summary>
-    public BufferKey* At(int position)
-    {
-        nint key = 0;
-        _keys.CopyTo(new Span<nint>(ref key), position);
-        return (BufferKey*)key;
-    }
+    public BufferKey* At(int position) => _keys[position];
 
     /// <summary>Adds a key that is not here yet. Writer only.</summary>
     public void Add(BufferKey* key)
     {
         _keys.Add(key);
-        if (_keys.Count - _sorted == SmallRun)
+        if (_keys.Count % LargeRun == 0)
         {
-            SortTail();
+            RequestLargeRun();
         }
     }
-
-    /// <param name="From">The position in the log of keys at which the tail begins.</param>
-    private sealed record SortedTail(int From, nint[] Keys);
 
     /// <summary>The sorted runs, and the keys behind them, sorted too. Nobody may change either. Any thread.</summary>
     public Run[] Snapshot(out nint[] tail)
     {
-        var runs = FreshlyMerged() ?? _runs;
-        var sorted = 0;
-        foreach (var run in runs)
-        {
-            sorted += run.Count;
-        }
-
+        var runs = FreshlyMerged() ?? CatchUp();
+        var sorted = EndOf(runs);
         var last = _tail;
         tail = last.From == sorted ? last.Keys : [];
         if (Count - sorted is var count && count > tail.Length)
         {
-            var added = CopyOfKeys(sorted + tail.Length, sorted + count);
-            KeySorter.Sort(added, new ulong[added.Length]);
-            tail = KeySorter.Merge(tail, added);
+            tail = KeySorter.Merge(tail, Sort(sorted + tail.Length, count - tail.Length));
             _tail = new SortedTail(sorted, tail);
         }
 
@@ -96,124 +86,88 @@ internal sealed unsafe class BufferOrder(Arena arena)
         if (Count >= TailMax && FreshlyMerged() is null && Interlocked.Add(ref _stepsLost, steps) >= 2L * Count
             && steps >= Count / KeysPerStepLostMax && Interlocked.Exchange(ref _stepsLost, 0) >= Count)
         {
-            var keys = SortAll();
-            _merged = [new Run(0, keys.Length, keys)];
+            _merged = [ManagedRun(0, Count)];
         }
     }
 
     /// <summary>All keys so far, in order.</summary>
-    public nint[] SortAll()
+    public nint[] SortAll() => Sort(0, Count);
+
+    /// <summary>Sorts the next large run.</summary>
+    void IThreadPoolWorkItem.Execute()
     {
-        var keys = CopyOfKeys(0, Count);
-        KeySorter.Sort(keys, new ulong[keys.Length]);
-        return keys;
+        var pin = BufferPins.ForJob;
+        if (!pins.TryTake(pin))
+        {
+            return;
+        }
+
+        lock (_sorting)
+        {
+            var run = new Run(EndOf(_large), LargeRun, _rooms[_large.Length]);
+            var keys = new Span<nint>((void*)run.Keys, run.Count);
+            _keys.CopyTo(keys, run.From);
+            KeySorter.Sort(keys, new Span<ulong>(_scratch, KeySorter.ScratchWordsOf(LargeRun)));
+            _large = [.. _large, run];
+        }
+
+        pins.Release(pin);
+    }
+
+    private static int EndOf(Run[] runs) => runs is [.., var last] ? last.From + last.Count : 0;
+
+    private void RequestLargeRun()
+    {
+        if (_scratch == null)
+        {
+            _scratch = (ulong*)arena.Allocate(KeySorter.ScratchWordsOf(LargeRun) * sizeof(ulong));
+        }
+
+        _rooms = [.. _rooms, (nint)arena.Allocate(LargeRun * sizeof(nint))];
+        _ = ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+    }
+
+    /// <summary>Runs of all keys but the last few.</summary>
+    private Run[] CatchUp()
+    {
+        // The count comes last, so it covers both.
+        var (known, large, count) = (_runs, _large, Count);
+        if (known.Large == large.Length && count - EndOf(known.Runs) < SmallRun)
+        {
+            return known.Runs;
+        }
+
+        List<Run> runs = [.. large];
+        var old = known.Runs.AsSpan();
+        for (var from = EndOf(large); count - from >= SmallRun; from += runs[^1].Count)
+        {
+            while (!old.IsEmpty && old[0].From < from)
+            {
+                old = old[1..];
+            }
+
+            var size = count - from >= MediumRun ? MediumRun : SmallRun;
+            runs.Add(!old.IsEmpty && old[0].From == from && old[0].Count == size ? old[0] : ManagedRun(from, size));
+        }
+
+        return (_runs = new SortedRuns([.. runs], large.Length)).Runs;
     }
 
     private Run[]? FreshlyMerged() => _merged is [var all] merged && Count - all.Count < TailMax ? merged : null;
 
-    private nint[] CopyOfKeys(int from, int to)
+    private Run ManagedRun(int from, int count) => new(from, count, Keys: 0, Sort(from, count));
+
+    private nint[] Sort(int from, int count)
     {
-        var keys = new nint[to - from];
+        var keys = GC.AllocateUninitializedArray<nint>(count);
         _keys.CopyTo(keys, from);
+        KeySorter.Sort(keys);
         return keys;
     }
 
-    private void SortTail()
-    {
-        var keys = new Span<nint>(arena.Allocate(SmallRun * sizeof(nint)), SmallRun);
-        _keys.CopyTo(keys, _sorted);
-        KeySorter.Sort(keys, _windows);
-        _sorted += SmallRun;
-        Publish([.. _runs, RunOf(keys)]);
-    }
+    /// <param name="Large">So many of the runs are large.</param>
+    private sealed record SortedRuns(Run[] Runs, int Large);
 
-    // Whenever the last eight runs have one size, one run of them all takes their place.
-    private void Publish(Run[] runs)
-    {
-        while (runs.Length >= Fan && runs[^1].Count < LargeRun && runs[^Fan].Count == runs[^1].Count)
-        {
-            var total = runs[^1].Count * Fan;
-            var keys = new Span<nint>(arena.Allocate((long)total * sizeof(nint)), total);
-            for (var i = 0; i < Fan; i++)
-            {
-                runs[runs.Length - Fan + i].Span.CopyTo(keys[(i * runs[^1].Count)..]);
-            }
-
-            if (_windows.Length < total)
-            {
-                _windows = new ulong[total];
-            }
-
-            KeySorter.Sort(keys, _windows);
-            runs = [.. runs[..^Fan], RunOf(keys)];
-        }
-
-        _runs = runs;
-    }
-
-    private static Run RunOf(Span<nint> keys)
-    {
-        fixed (nint* pointer = keys)
-        {
-            return new Run((nint)pointer, keys.Length);
-        }
-    }
-}
-
-/// <summary>Keys in the order in which something happened to them, in chunks that never move. One thread adds, any thread
-/// reads.</summary>
-internal sealed unsafe class KeyLog(Arena arena)
-{
-    private const int ChunkKeys = 4096;
-
-    private nint[] _chunks = new nint[16];
-    private int _count;
-
-    /// <summary>Keys so far.</summary>
-    public int Count => Volatile.Read(ref _count);
-
-    /// <summary>The key at a position below <see cref="Count"/>.</summary>
-    public BufferKey* this[int at] => ((BufferKey**)Volatile.Read(ref _chunks)[at / ChunkKeys])[at % ChunkKeys];
-
-    public void Add(BufferKey* key)
-    {
-        var chunk = _count / ChunkKeys;
-        if (_count % ChunkKeys == 0)
-        {
-            AddChunk(chunk);
-        }
-
-        ((nint*)_chunks[chunk])[_count % ChunkKeys] = (nint)key;
-        Volatile.Write(ref _count, _count + 1);
-    }
-
-    /// <summary>Begins again, with the same chunks. Only for a log that no other thread reads.</summary>
-    public void Clear() => _count = 0;
-
-    /// <summary>Copies the keys from one position to another.</summary>
-    public void CopyTo(Span<nint> target, int from)
-    {
-        var chunks = Volatile.Read(ref _chunks);
-        for (var i = 0; i < target.Length; i++)
-        {
-            var at = from + i;
-            target[i] = ((nint*)chunks[at / ChunkKeys])[at % ChunkKeys];
-        }
-    }
-
-    private void AddChunk(int chunk)
-    {
-        if (chunk == _chunks.Length)
-        {
-            // Readers keep the array they have: it holds all chunks they may look into.
-            var larger = new nint[chunk * 2];
-            _chunks.CopyTo(larger, 0);
-            Volatile.Write(ref _chunks, larger);
-        }
-
-        if (_chunks[chunk] == 0)
-        {
-            _chunks[chunk] = (nint)arena.Allocate(ChunkKeys * sizeof(nint));
-        }
-    }
+    /// <param name="From">The position in the log of keys at which the tail begins.</param>
+    private sealed record SortedTail(int From, nint[] Keys);
 }

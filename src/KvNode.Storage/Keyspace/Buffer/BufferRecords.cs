@@ -44,6 +44,38 @@ internal unsafe struct BufferKey
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ReadOnlySpan<byte> Sorted(BufferKey* key) => new(&key->Table, key->Length + 1);
 
+    /// <summary>Begins to fetch the record and the bytes of a short key.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static void Prefetch(BufferKey* key)
+    {
+        const int ShortKeyBytes = 24;
+        CacheLine.Prefetch(key);
+        CacheLine.Prefetch(&key->Table + ShortKeyBytes);
+    }
+
+    /// <summary>For each step of a walk over sorted keys, which lie anywhere in memory. It fetches keys and their newest versions in groups,
+    /// so that their cache misses overlap.</summary>
+    public static void FetchAhead(ReadOnlySpan<nint> keys, int at)
+    {
+        const int Group = 32;
+        if (at % Group != 0)
+        {
+            return;
+        }
+
+        // The last call has fetched this group's keys.
+        var next = Math.Min(at + Group, keys.Length);
+        for (var i = at; i < next; i++)
+        {
+            CacheLine.PrefetchValue((byte*)((BufferKey*)keys[i])->Newest);
+        }
+
+        for (var i = next; i < Math.Min(next + Group, keys.Length); i++)
+        {
+            Prefetch((BufferKey*)keys[i]);
+        }
+    }
+
     /// <summary>Order of a key against one that stands elsewhere.</summary>
     public static int Compare(BufferKey* left, byte table, ReadOnlySpan<byte> key) =>
         left->Table != table ? left->Table - table : Bytes(left).SequenceCompareTo(key);

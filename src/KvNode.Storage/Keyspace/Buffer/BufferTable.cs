@@ -1,11 +1,13 @@
+using System.Numerics;
 using System.Runtime.CompilerServices;
 using KvNode.Native;
 
 namespace KvNode.Storage;
 
-/// <summary>The hash table of a write buffer: open addressing with linear probing, at most half full.</summary>
+/// <summary>A hash table of one size: open addressing with linear probing.</summary>
 /// <remarks>A slot is 8 bytes: 16 bits of the hash and 48 bits of address, or 0 if it is empty. So nearly every probe that is not a hit ends within
-/// the table's cache line.</remarks>
+/// the table's cache line. Tables of all sizes have their keys in the same order, so a copy fills its target page by page.</remarks>
+/// <param name="capacity">A power of two.</param>
 internal sealed unsafe class BufferTable(SpillingMemory memory, int capacity)
 {
     /// <summary>So many slots are fetched from memory together.</summary>
@@ -15,12 +17,13 @@ internal sealed unsafe class BufferTable(SpillingMemory memory, int capacity)
     private const ulong AddressMask = (1UL << TagShift) - 1;
 
     private readonly uint _mask = (uint)capacity - 1;
+    private readonly int _shift = BitOperations.LeadingZeroCount((uint)capacity - 1);
 
-    private ulong* Slots { get; } = (ulong*)memory.Map((long)capacity * sizeof(ulong));
+    private ulong* Slots { get; } = (ulong*)memory.Map(BytesOf(capacity));
 
     public int Capacity { get; } = capacity;
 
-    public int Count { get; set; }
+    public static long BytesOf(int capacity) => (long)capacity * sizeof(ulong);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static ulong Slot(ulong hash, BufferKey* key) => (hash & ~AddressMask) | (ulong)key;
@@ -29,7 +32,7 @@ internal sealed unsafe class BufferTable(SpillingMemory memory, int capacity)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public BufferKey* Find(byte table, ReadOnlySpan<byte> key, ulong hash, out ulong* empty)
     {
-        for (var i = (uint)hash & _mask; ; i = (i + 1) & _mask)
+        for (var i = (uint)hash >> _shift; ; i = (i + 1) & _mask)
         {
             var slot = Volatile.Read(ref Slots[i]);
             if (slot == 0)
@@ -50,40 +53,49 @@ internal sealed unsafe class BufferTable(SpillingMemory memory, int capacity)
         }
     }
 
-    public ulong* FirstSlot(ulong hash) => &Slots[(uint)hash & _mask];
+    public ulong* FirstSlot(ulong hash) => &Slots[(uint)hash >> _shift];
 
-    /// <summary>The key in the first slot if it may be the one with this hash, as it nearly always is; else null.</summary>
-    public BufferKey* FirstKey(ulong hash)
+    /// <summary>The first key that may be the one with this hash, as it nearly always is; else null. It touches no key.</summary>
+    public BufferKey* LikelyKey(ulong hash)
     {
-        var slot = *FirstSlot(hash);
-        return slot != 0 && ((slot ^ hash) & ~AddressMask) == 0 ? (BufferKey*)(slot & AddressMask) : null;
-    }
-
-    /// <summary>A table of twice the size with the same keys. This one stays as it is: a reader may still be probing it.</summary>
-    public BufferTable Doubled()
-    {
-        var larger = new BufferTable(memory, Capacity * 2) { Count = Count };
-        for (var i = 0; i < Capacity; i++)
+        var i = (uint)hash >> _shift;
+        while (Volatile.Read(ref Slots[i]) is var slot and not 0)
         {
-            if (i + SlotsAhead < Capacity && Slots[i + SlotsAhead] is var ahead and not 0)
+            if (((slot ^ hash) & ~AddressMask) == 0)
             {
-                CacheLine.Prefetch((void*)(ahead & AddressMask));
+                return (BufferKey*)(slot & AddressMask);
             }
 
-            var slot = Slots[i];
-            if (slot != 0)
-            {
-                var key = (BufferKey*)(slot & AddressMask);
-                larger.Insert(KeyHash.Of(key->Table, BufferKey.Bytes(key)), slot);
-            }
+            i = (i + 1) & _mask;
         }
 
-        return larger;
+        return null;
     }
 
-    private void Insert(ulong hash, ulong slot)
+    public int PositionOf(ulong* slot) => (int)(slot - Slots);
+
+    /// <summary>Adds the keys of some slots to a table that no reader has yet.</summary>
+    public void CopyTo(BufferTable target, int from, int count)
     {
-        var i = (uint)hash & _mask;
+        for (var i = from; i < from + count; i++)
+        {
+            if (Slots[(i + (2 * SlotsAhead)) & _mask] is var ahead and not 0)
+            {
+                BufferKey.Prefetch((BufferKey*)(ahead & AddressMask));
+            }
+
+            if (Slots[i] is var slot and not 0)
+            {
+                var key = (BufferKey*)(slot & AddressMask);
+                target.Insert(KeyHash.Of(key->Table, BufferKey.Bytes(key)), slot);
+            }
+        }
+    }
+
+    /// <summary>Adds a key that is not here, while no reader has the table.</summary>
+    public void Insert(ulong hash, ulong slot)
+    {
+        var i = (uint)hash >> _shift;
         while (Slots[i] != 0)
         {
             i = (i + 1) & _mask;

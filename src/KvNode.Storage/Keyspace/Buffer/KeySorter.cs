@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using KvNode.Native;
 
 namespace KvNode.Storage;
 
@@ -9,11 +11,36 @@ namespace KvNode.Storage;
 /// </summary>
 internal static unsafe class KeySorter
 {
-    // Keys that differ only in their trailing zeros have equal numbers in every round.
-    private const int RoundsMax = 6;
+    // Each round passes all its keys, and chosen keys could lose only one of them in each.
+    private const int RoundsMax = 10;
 
-    /// <summary>Sorts pointers to <see cref="BufferKey"/> by table and key, in byte order. <paramref name="windows"/> is scratch.</summary>
-    public static void Sort(Span<nint> keys, Span<ulong> windows) => Sort(keys, windows, RoundsMax);
+    // For fewer keys, comparisons cost less than the counters of a radix sort.
+    private const int RadixKeysMin = 256;
+
+    // More scratch would stay on the large object heap until a full collection.
+    private const int ManagedScratchKeysMax = 4096;
+
+    // Each key would cost a cache miss.
+    private const int FetchedAhead = 32;
+
+    /// <summary>Sorts pointers to <see cref="BufferKey"/> by table and key, in byte order.</summary>
+    public static void Sort(Span<nint> keys)
+    {
+        var words = ScratchWordsOf(keys.Length);
+        if (keys.Length <= ManagedScratchKeysMax)
+        {
+            Sort(keys, GC.AllocateUninitializedArray<ulong>(words));
+            return;
+        }
+
+        using var scratch = new SpillingMemory(spill: null);
+        Sort(keys, new Span<ulong>(scratch.Map((long)words * sizeof(ulong)), words));
+    }
+
+    /// <param name="scratch">At least <see cref="ScratchWordsOf"/> long.</param>
+    public static void Sort(Span<nint> keys, Span<ulong> scratch) => Sort(keys, scratch[..keys.Length], scratch.Slice(keys.Length, keys.Length), RoundsMax);
+
+    public static int ScratchWordsOf(int keys) => 2 * keys;
 
     public static bool IsSorted(ReadOnlySpan<nint> keys)
     {
@@ -71,37 +98,53 @@ internal static unsafe class KeySorter
         return low;
     }
 
-    private static void Sort(Span<nint> keys, Span<ulong> windows, int rounds)
+    private static void Sort(Span<nint> keys, Span<ulong> windows, Span<ulong> spare, int rounds)
     {
-        if (keys.Length < 2)
+        if (rounds == 0 || keys.Length < 2)
         {
-            return;
-        }
-
-        if (rounds == 0)
-        {
-            keys.Sort(static (left, right) => Key(left).SequenceCompareTo(Key(right)));
+            keys.Sort(static (left, right) => left == right ? 0 : Key(left).SequenceCompareTo(Key(right)));
             return;
         }
 
         var shared = SharedPrefix(keys);
         for (var i = 0; i < keys.Length; i++)
         {
+            FetchAhead(keys, i, shared);
             windows[i] = Window(Key(keys[i]), shared);
         }
 
-        windows = windows[..keys.Length];
-        windows.Sort(keys);
-        for (var start = 0; start < keys.Length;)
+        if (keys.Length < RadixKeysMin)
         {
-            var end = start + 1;
+            windows.Sort(keys);
+        }
+        else
+        {
+            RadixSort.SortRoughly(windows, keys, spare);
+        }
+
+        for (var (start, end) = (0, 1); start < keys.Length; start = end++)
+        {
             while (end < keys.Length && windows[end] == windows[start])
             {
                 end++;
             }
 
-            Sort(keys[start..end], windows[start..end], rounds - 1);
-            start = end;
+            if (end - start > 1)
+            {
+                // Keys that are equal, or differ only in their trailing zeros, have equal numbers in every round.
+                Sort(keys[start..end], windows[start..end], spare[start..end], end - start == keys.Length ? 0 : rounds - 1);
+            }
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static void FetchAhead(ReadOnlySpan<nint> keys, int at, int offset)
+    {
+        if (at + FetchedAhead < keys.Length)
+        {
+            var key = (BufferKey*)keys[at + FetchedAhead];
+            CacheLine.Prefetch(&key->Length);
+            CacheLine.Prefetch(&key->Table + offset + sizeof(ulong) - 1);
         }
     }
 
@@ -112,25 +155,30 @@ internal static unsafe class KeySorter
     {
         var first = Key(keys[0]);
         var shared = first.Length;
-        foreach (var key in keys[1..])
+        for (var i = 1; i < keys.Length && shared > 0; i++)
         {
-            shared = Math.Min(shared, first[..shared].CommonPrefixLength(Key(key)));
+            FetchAhead(keys, i, shared);
+            if (!Key(keys[i]).StartsWith(first[..shared]))
+            {
+                shared = first[..shared].CommonPrefixLength(Key(keys[i]));
+            }
         }
 
         return shared;
     }
 
+    /// <summary>Eight bytes from an offset on, with zeros behind the key's end.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Window(ReadOnlySpan<byte> key, int from)
     {
-        var rest = key[from..];
-        if (rest.Length >= 8)
+        var missing = from + sizeof(ulong) - key.Length;
+        if (missing <= 0)
         {
-            return BinaryPrimitives.ReadUInt64BigEndian(rest);
+            return BinaryPrimitives.ReadUInt64BigEndian(key[from..]);
         }
 
-        Span<byte> padded = stackalloc byte[8];
-        padded.Clear();
-        rest.CopyTo(padded);
-        return BinaryPrimitives.ReadUInt64BigEndian(padded);
+        // The word that ends with the key may begin in its BufferKey.
+        var last = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(key)) + key.Length - sizeof(ulong);
+        return missing == sizeof(ulong) ? 0 : BinaryPrimitives.ReadUInt64BigEndian(new ReadOnlySpan<byte>(last, sizeof(ulong))) << (8 * missing);
     }
 }

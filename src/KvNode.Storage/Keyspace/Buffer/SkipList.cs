@@ -64,10 +64,11 @@ internal static unsafe class SkipList
         return true;
     }
 
-    /// <summary>Takes out the fresh items that are deleted. No view may be older than the last write.</summary>
+    /// <summary>Takes out the fresh items that are deleted for all views.</summary>
     /// <remarks>A key keeps its own links, so a walk that stands on it goes on to all keys that its view has.</remarks>
+    /// <param name="oldestView">No view shows less than this sequence number.</param>
     /// <returns>The number of keys that it visited.</returns>
-    public static int Sweep(BufferKey* list)
+    public static int Sweep(BufferKey* list, ulong oldestView)
     {
         if (CountsOf(list)->Keys > SweptListKeysMax)
         {
@@ -77,11 +78,12 @@ internal static unsafe class SkipList
 
         var before = stackalloc BufferKey*[HeightMax];
         new Span<nint>(before, HeightMax).Fill((nint)list);
-        var (visited, kept) = (CountsOf(list)->Keys, 0);
+        var (visited, left) = (CountsOf(list)->Keys, default(Counts));
         for (var key = Next(list); key != null; key = Next(key))
         {
             var newest = (BufferVersion*)key->Newest;
-            var isDead = key->Place == ItemPlace.Fresh && (newest == null || newest->Length == BufferVersion.Tombstone);
+            var isDeleted = key->Place == ItemPlace.Fresh && (newest == null || newest->Length == BufferVersion.Tombstone);
+            var isDead = isDeleted && (newest == null || newest->Sequence <= oldestView);
             for (var level = 0; level < key->Height; level++)
             {
                 if (isDead)
@@ -100,11 +102,12 @@ internal static unsafe class SkipList
             }
             else
             {
-                kept++;
+                left.Keys++;
+                left.Deleted += isDeleted ? 1 : 0;
             }
         }
 
-        *CountsOf(list) = new Counts { Keys = kept };
+        *CountsOf(list) = left;
         return visited;
     }
 
@@ -203,7 +206,7 @@ internal static unsafe class SkipList
     {
         public int Keys;
 
-        /// <summary>Deletions of fresh items since the last sweep.</summary>
+        /// <summary>Deletions of fresh items that no sweep has taken out.</summary>
         public int Deleted;
 
         /// <summary>The list waits for a sweep.</summary>

@@ -302,9 +302,10 @@ internal sealed class DiskKeyspace : IDisposable
     /// <summary>A reader of the state that the write transaction began with. It ends with the transaction.</summary>
     internal DiskReader ReaderOf(LmdbTransaction write) => new(write, _environment, _databases, _verifier);
 
-    /// <summary>The disk takes writes.</summary>
+    /// <summary>The disk takes writes. Readers that are rented from now on show the new state.</summary>
     internal void OnCommitted()
     {
+        _pool.NoteCommit();
         _isUnexplained = false;
         _leaves = NewLeaves();
         CoverAllPages();
@@ -433,6 +434,7 @@ internal sealed class DiskKeyspace : IDisposable
     {
         var reader = new DiskReader(_environment.BeginRead(), _environment, _databases, _verifier, this);
         reader.End();
+        reader.DropSnapshot();
         return reader;
     }
 }

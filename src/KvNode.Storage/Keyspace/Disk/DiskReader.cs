@@ -17,6 +17,8 @@ internal sealed class DiskReader(
     // More are open at one time only where a command reads thousands of collections together.
     private const int IdleCursorsMax = 64;
 
+    private const long NoSnapshot = -1;
+
     private readonly LmdbTransaction _transaction = transaction;
     private readonly TreeReader _trees = new(environment.Map, transaction, Tables.Names, environment.Damaged);
     private readonly DiskDatabases _databases = databases;
@@ -24,6 +26,12 @@ internal sealed class DiskReader(
     private readonly List<DiskCursor> _idleCursors = [];
     private bool _open = true;
     private int _cursorsOut;
+
+    // The number of the transaction that committed the snapshot.
+    private nuint _state;
+
+    /// <summary>The pool's count of commits before the reader took its snapshot.</summary>
+    internal long Commits { get; private set; }
 
     /// <summary>Null: there is none for this picture.</summary>
     public LeafIndex? Leaves { get; private set; }
@@ -213,18 +221,24 @@ internal sealed class DiskReader(
         }
     }
 
-    /// <summary>Takes the newest snapshot. Pool only.</summary>
-    internal void Begin()
+    /// <summary>Takes the newest snapshot, unless it still has that one. Pool only.</summary>
+    /// <param name="commits">The pool's count of commits.</param>
+    internal void Begin(long commits)
     {
-        _transaction.Renew();
-        var state = _transaction.Number;
-        _trees.Begin(state);
-        Leaves = owner?.LeavesOf(state);
+        if (Commits != commits)
+        {
+            DropSnapshot();
+            _transaction.Renew();
+            (_state, Commits) = (_transaction.Number, commits);
+        }
+
+        _trees.Begin(_state);
+        Leaves = owner?.LeavesOf(_state);
         IsPrompt = false;
         _open = true;
     }
 
-    /// <summary>Lets the snapshot go. Pool only.</summary>
+    /// <summary>Ends the use, and keeps the snapshot. Pool only.</summary>
     internal void End()
     {
         EnsureOpen();
@@ -238,7 +252,16 @@ internal sealed class DiskReader(
         _cursorsOut = 0;
         _open = false;
         Leaves = null;
-        _transaction.Reset();
+    }
+
+    /// <summary>Lets LMDB use the snapshot's pages again. Pool only, and only for a reader that is not rented.</summary>
+    internal void DropSnapshot()
+    {
+        if (Commits != NoSnapshot)
+        {
+            _transaction.Reset();
+            Commits = NoSnapshot;
+        }
     }
 
     /// <summary>Frees the slot. Pool only, and only for a reader that is not rented.</summary>

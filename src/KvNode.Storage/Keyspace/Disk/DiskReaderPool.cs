@@ -8,20 +8,26 @@ internal sealed class ReadersExhaustedException(int readersMax)
 
 /// <summary>Keeps read transactions between uses, and can take all of them in: that is the gate for growing the map.</summary>
 /// <remarks>
-/// <para>Any thread. Renting is one atomic exchange on the thread's own slot, returning one compare-exchange: no counter
+/// <para>Any thread. Renting is one atomic exchange on one of the thread's own slots, returning one compare-exchange: no counter
 /// that all threads write. Nothing asks "may I read?"; instead the one who must exclude readers takes every reader
 /// there is, and who finds none waits in the slow path.</para>
-/// <para>Invariant: every reader created is rented, in a fast slot, or in <c>_idle</c>.</para>
+/// <para>A reader in a fast slot keeps its snapshot until the next commit, because LMDB visits each of its tables to renew one.</para>
+/// <para>Invariant: every reader created is rented, in a fast slot, or in <c>_idle</c>. A reader in <c>_idle</c> has no snapshot.</para>
 /// </remarks>
 /// <param name="readersMax">Most readers that may exist.</param>
 /// <param name="create">Begins a new reader; called under the pool's lock.</param>
 internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
 {
-    private const int FastSlots = 64;
-    private const int SlotStride = 16; // references per slot: two cache lines, so that neighbours do not share one
+    private const int Threads = 64;
+
+    // A pass over a client's commands may have two views open, and apply a batch meanwhile.
+    private const int SlotsOfThread = 3;
+
+    // Two cache lines of references, so that neighbours do not share one. The first stride stays empty: all threads read the array's length.
+    private const int SlotStride = 16;
     private const int CloseLookAgainMs = 1;
 
-    private readonly DiskReader?[] _fast = new DiskReader?[FastSlots * SlotStride];
+    private readonly DiskReader?[] _fast = new DiskReader?[(1 + Threads) * SlotStride];
     private readonly Stack<DiskReader> _idle = [];
     private readonly object _gate = new();
     private volatile bool _closed;
@@ -31,6 +37,7 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
     // Owed once the last reader of a retired pool is gone.
     private Action? _whenEmpty;
     private int _created;
+    private long _commits;
 
     /// <summary>Readers rented at this moment.</summary>
     public int InUse
@@ -40,7 +47,7 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
             lock (_gate)
             {
                 var resting = _idle.Count;
-                for (var i = 0; i < _fast.Length; i += SlotStride)
+                for (var i = 0; i < _fast.Length; i++)
                 {
                     resting += Volatile.Read(ref _fast[i]) is null ? 0 : 1;
                 }
@@ -55,7 +62,7 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
     /// <exception cref="ObjectDisposedException">The store is closed.</exception>
     public DiskReader? TryRent()
     {
-        var reader = Interlocked.Exchange(ref OwnSlot(), null) ?? RentSlowly();
+        var reader = TakeOwn() ?? RentSlowly();
         if (reader is null)
         {
             return null;
@@ -63,7 +70,7 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
 
         try
         {
-            reader.Begin();
+            reader.Begin(Volatile.Read(ref _commits));
             return reader;
         }
         catch
@@ -91,8 +98,10 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
     public void Return(DiskReader reader)
     {
         reader.End();
-        if (_closed || Interlocked.CompareExchange(ref OwnSlot(), reader, null) is not null)
+        var commits = reader.Commits;
+        if (_closed || commits != Volatile.Read(ref _commits) || !TryKeepOwn(reader))
         {
+            reader.DropSnapshot();
             lock (_gate)
             {
                 _idle.Push(reader);
@@ -100,13 +109,24 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
                 Monitor.PulseAll(_gate);
             }
         }
-        else if (_retired)
+        else if (_retired || commits != Volatile.Read(ref _commits))
         {
-            // Retired between the two: either its sweep of the slots has found this reader, or this look finds it.
+            // That happened between the two: either its sweep of the slots has found this reader, or this one does.
             lock (_gate)
             {
+                SweepFastSlots();
                 DestroyIdleIfRetired();
             }
+        }
+    }
+
+    /// <summary>LMDB has a newer state. No reader that is not rented keeps an older one.</summary>
+    public void NoteCommit()
+    {
+        lock (_gate)
+        {
+            _ = Interlocked.Increment(ref _commits);
+            SweepFastSlots();
         }
     }
 
@@ -185,7 +205,33 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
         }
     }
 
-    private ref DiskReader? OwnSlot() => ref _fast[(Environment.CurrentManagedThreadId & (FastSlots - 1)) * SlotStride];
+    private Span<DiskReader?> OwnSlots() => _fast.AsSpan((1 + (Environment.CurrentManagedThreadId & (Threads - 1))) * SlotStride, SlotsOfThread);
+
+    private DiskReader? TakeOwn()
+    {
+        foreach (ref var slot in OwnSlots())
+        {
+            if (slot is not null && Interlocked.Exchange(ref slot, null) is { } reader)
+            {
+                return reader;
+            }
+        }
+
+        return null;
+    }
+
+    private bool TryKeepOwn(DiskReader reader)
+    {
+        foreach (ref var slot in OwnSlots())
+        {
+            if (slot is null && Interlocked.CompareExchange(ref slot, reader, null) is null)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     private DiskReader? RentSlowly()
     {
@@ -257,10 +303,11 @@ internal sealed class DiskReaderPool(int readersMax, Func<DiskReader> create)
 
     private void SweepFastSlots()
     {
-        for (var i = 0; i < _fast.Length; i += SlotStride)
+        for (var i = 0; i < _fast.Length; i++)
         {
-            if (Interlocked.Exchange(ref _fast[i], null) is { } reader)
+            if (Volatile.Read(ref _fast[i]) is not null && Interlocked.Exchange(ref _fast[i], null) is { } reader)
             {
+                reader.DropSnapshot();
                 _idle.Push(reader);
             }
         }

@@ -266,8 +266,9 @@ internal sealed partial class DiskWriter : IDisposable
             _owner.ThrowCommitFailed(error);
         }
 
-        _watcher?.Committed();
+        // The watcher may read the new state at once.
         _owner.OnCommitted();
+        _watcher?.Committed();
     }
 
     /// <summary>Forgets the transaction. Does nothing when there is none.</summary>

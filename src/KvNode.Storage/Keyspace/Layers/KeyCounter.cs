@@ -143,9 +143,16 @@ internal sealed class KeyCounter(bool isOfTimed)
         var ranges = layers.RangesBetween(since, layers.Sequence);
         var hasRanges = layers.RangesBetween(0, layers.Sequence).Count > 0;
         var change = default(KeyCounts);
+        if (keys.Length == 0)
+        {
+            return change;
+        }
+
+        using var disk = new SortedLookups(layers.Disk, table, keys.Length);
         for (var i = 0; i < keys.Length; i++)
         {
-            if (i % ColdPages.ReadsMax == 0 && layers.Disk is { Cold: null, HasColdPages: true })
+            BufferKey.FetchAhead(keys, i);
+            if (i % ColdPages.ReadsMax == 0 && !disk.IsWalking && layers.Disk is { Cold: null, HasColdPages: true })
             {
                 Warm(layers.Disk, table, keys.AsSpan(i, Math.Min(ColdPages.ReadsMax, keys.Length - i)));
             }
@@ -173,7 +180,7 @@ internal sealed class KeyCounter(bool isOfTimed)
             }
 
             layers.Steps++;
-            var isStored = found == BufferLookup.Missing ? layers.Disk.TryGetStored(table, key, KeyHash.Of(table, key), out stored) : found == BufferLookup.Value;
+            var isStored = found == BufferLookup.Missing ? disk.TryGet(key, out stored) : found == BufferLookup.Value;
             return isStored && !ValueHead.IsDue(stored, clockMs) ? CountOf(stored) : default;
         }
     }

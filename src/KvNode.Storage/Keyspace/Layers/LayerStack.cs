@@ -10,6 +10,7 @@ namespace KvNode.Storage;
 internal sealed class LayerStack
 {
     private Layers _layers = null!;
+    private Pin _pin;
     private int _addedItems;
 
     // False: no buffer has a range tombstone of user keys, or of items, that this stack sees.
@@ -86,9 +87,10 @@ internal sealed class LayerStack
     public long Steps { get; set; }
 
     /// <summary>Takes over pinned layers and a rented reader.</summary>
-    public void Open(Layers layers, DiskReader reader, in PublishedState state, bool isWriter)
+    public void Open(Layers layers, Pin pin, DiskReader reader, in PublishedState state, bool isWriter)
     {
         _layers = layers;
+        _pin = pin;
         Disk = reader;
         Sequence = state.Sequence;
         Changes = state.Changes;
@@ -102,7 +104,7 @@ internal sealed class LayerStack
     public void Close()
     {
         _layers.Disk.ReturnReader(Disk);
-        _layers.Unpin();
+        _layers.Unpin(_pin);
         Disk = null!;
         _layers = null!;
     }
@@ -173,9 +175,9 @@ internal sealed class LayerStack
     public MergedCursor ScanItems(ulong collectionId, in KeyRange range)
     {
         var flushing = collectionId < Top.FirstCollectionId ? _layers.Sealed : null;
-        var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.AddedItems, ClockMs: 0);
-        return new MergedCursor(this, Top.OpenItems(Sequence, collectionId), flushing?.OpenItems(Sequence, collectionId),
-            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.DeadItems, Tables.Items, moment, range.Descending))
+        var moment = new WalkMoment(Sequence, IsPublished ? _addedItems : Top.Items.Added.Count, ClockMs: 0);
+        return new MergedCursor(this, Top.Items.OpenCursor(Sequence, collectionId), flushing?.Items.OpenCursor(Sequence, collectionId),
+            MayBeOnDisk(collectionId) ? Disk.OpenCursor(Tables.Items) : null, range, new DeadRun(Top.Items.Dead, Tables.Items, moment, range.Descending))
         {
             Ranges = _hasItemRanges && ItemRanges.HasItemsOf(collectionId) ? new MergedCursor.RangeView(Tables.Items, ItemRanges, Top.FirstSequence) : null,
         };

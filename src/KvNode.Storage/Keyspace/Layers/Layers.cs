@@ -3,27 +3,28 @@ namespace KvNode.Storage;
 /// <summary>The layers of one moment, newest first. Immutable; replaced as a whole.</summary>
 internal sealed record Layers(WriteBuffer Active, WriteBuffer? Sealed, DiskKeyspace Disk)
 {
-    /// <summary>Keeps the buffers' memory; false when one of them is already gone. A reader rented from the disk keeps
-    /// that.</summary>
-    public bool TryPin()
+    /// <summary>Keeps the buffers' memory; false when one of them is retired. A reader rented from the disk keeps that.</summary>
+    public bool TryPin(out Pin pin)
     {
-        if (!Active.TryAddReference())
+        pin = Active.Pins.ForView;
+        if (!Active.Pins.TryTake(pin))
         {
             return false;
         }
 
-        if (Sealed is null || Sealed.TryAddReference())
+        if (Sealed is null || Sealed.Pins.TryTake(pin))
         {
             return true;
         }
 
-        Active.Release();
+        Active.Pins.Release(pin);
         return false;
     }
 
-    public void Unpin()
+    /// <summary>Any thread.</summary>
+    public void Unpin(Pin pin)
     {
-        Active.Release();
-        Sealed?.Release();
+        Active.Pins.Release(pin);
+        Sealed?.Pins.Release(pin);
     }
 }

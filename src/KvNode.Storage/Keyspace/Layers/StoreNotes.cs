@@ -15,6 +15,13 @@ internal sealed class StoreNotes
 
     public DueKeys DueKeys { get; } = new();
 
+    /// <summary>See <see cref="KeyspaceView.KeepTime"/>.</summary>
+    public long KeptTimeMs
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = long.MaxValue;
+
     /// <summary>False: no value in a view that is opened now is as long as <see cref="StoreLimits.LongValueBytes"/>.</summary>
     public bool HoldsLongValues
     {

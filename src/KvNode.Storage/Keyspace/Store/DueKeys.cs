@@ -15,6 +15,10 @@ internal sealed class DueKeys
     private byte[] _from = [];
     private long _fromMs = long.MaxValue;
 
+    // Keys before that place that were written later, as an import does. The index would not show them after a flush.
+    private readonly SortedSet<byte[]> _overdue = new(KeyComparer.Instance);
+    private long _overdueMs = long.MaxValue;
+
     // No key expires earlier that was not found.
     private long _nextMs;
 
@@ -25,7 +29,7 @@ internal sealed class DueKeys
     }
 
     /// <summary>The flush may remove keys that expired before. Any thread.</summary>
-    public long KeepFromMs => IsOn ? Volatile.Read(ref _fromMs) : long.MaxValue;
+    public long KeepFromMs => IsOn ? Math.Min(Volatile.Read(ref _fromMs), Volatile.Read(ref _overdueMs)) : long.MaxValue;
 
     /// <summary>Called when <see cref="NextMs"/> has become earlier. Apply thread; must not block.</summary>
     public Action Moved { get; set; } = static () => { };
@@ -47,13 +51,15 @@ internal sealed class DueKeys
         var top = view.Layers.Top;
         if (top.Expiring is null && top.Keys == 0)
         {
-            top.Expiring = new SortedSet<byte[]>(KeyComparer.Instance);
+            top.Expiring = new ExpiringKeys();
         }
 
         if (!_hasBegun)
         {
             _hasBegun = true;
             _nextMs = 0;
+            _overdue.Clear();
+            Volatile.Write(ref _overdueMs, long.MaxValue);
             MoveTo(view.ClockMs + 1);
         }
     }
@@ -62,7 +68,14 @@ internal sealed class DueKeys
     {
         if (buffer.Expiring is not null && table < Tables.KeyTables)
         {
-            buffer.AddExpiring(ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], expireAtMs, table, key).ToArray());
+            var place = ExpiryKey.Write(new byte[ExpiryKey.PrefixBytes + key.Length], expireAtMs, table, key).ToArray();
+            buffer.Expiring.Add(place);
+            if (_hasBegun && expireAtMs <= _fromMs && KeyComparer.Instance.Compare(place, _from) < 0)
+            {
+                _ = _overdue.Add(place);
+                Volatile.Write(ref _overdueMs, Math.Min(_overdueMs, expireAtMs));
+            }
+
             if (expireAtMs < _nextMs)
             {
                 Volatile.Write(ref _nextMs, expireAtMs);
@@ -84,8 +97,9 @@ internal sealed class DueKeys
         var flushing = view.Layers.Flushing?.Expiring;
         while (true)
         {
-            var next = Earlier(Earlier(top.Min, flushing?.Min), isOnDisk ? disk.Key.ToArray() : null);
+            var next = Earlier(Earlier(_overdue.Min, Earlier(top.Min, flushing?.Min)), isOnDisk ? disk.Key.ToArray() : null);
             Volatile.Write(ref _nextMs, next is null ? long.MaxValue : ExpiryKey.ExpireAt(next));
+            Volatile.Write(ref _overdueMs, _overdue.Count > 0 ? _nextMs : long.MaxValue);
             if (_nextMs > view.ClockMs)
             {
                 MoveTo(view.ClockMs + 1);
@@ -94,12 +108,13 @@ internal sealed class DueKeys
 
             if (expired.Count == most)
             {
-                MoveTo(next!);
+                MoveTo(_overdue.Count > 0 ? _from : next!);
                 return;
             }
 
-            _ = top.Remove(next!);
-            _ = flushing?.Remove(next!);
+            _ = _overdue.Remove(next!);
+            top.Remove(next!);
+            flushing?.Remove(next!);
             isOnDisk = isOnDisk && (!disk.Key.SequenceEqual(next) || disk.MoveNext());
             if (view.DatabaseOf(ExpiryKey.Table(next)) is { } database && IsTimeOf(view, next))
             {

@@ -135,17 +135,16 @@ internal sealed class FlushPass
 
     private void WriteKeys(WriteBuffer buffer, RangeFlush ranges, Action<long> progress)
     {
-        var keys = buffer.OpenFlush();
-        var ahead = keys.Copy();
+        var (keys, used) = (buffer.OpenFlush(), _databases.Mask);
         for (var done = 0; keys.MoveNext(); done++)
         {
             if (done % FlushWarmer.Keys == 0)
             {
-                _warmer.Warm(ahead);
+                _warmer.Warm(keys);
             }
 
             ReportIfDue(progress, done, keys.IsTombstone ? 0 : keys.Value.Length);
-            var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || _databases.Contains(keys.Table)) && !ranges.Deletes(keys);
+            var isThere = !keys.IsTombstone && (keys.Table >= Tables.KeyTables || (used & (1UL << keys.Table)) != 0) && !ranges.Deletes(keys);
             if (isThere && ValueHead.IsDue(keys.Value, _clockMs))
             {
                 isThere = false;

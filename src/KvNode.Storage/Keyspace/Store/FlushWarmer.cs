@@ -9,20 +9,15 @@ internal sealed class FlushWarmer(DiskKeyspace disk, DiskWriter writer)
     private readonly ColdPages _cold = new();
     private readonly KeyList _next = new();
 
-    /// <summary>Warms the next keys of a buffer, and moves the cursor over them.</summary>
-    public void Warm(FlushCursor ahead)
+    /// <summary>Warms the keys of a buffer from a position on.</summary>
+    public void Warm(FlushCursor position)
     {
-        var isCold = disk.HasColdPages;
-        _next.Clear();
-        for (var i = 0; i < Keys && ahead.MoveNext(); i++)
+        if (disk.HasColdPages)
         {
-            if (isCold)
-            {
-                _next.Add(ahead.Table, ahead.Key);
-            }
+            _next.Clear();
+            position.ListAhead(_next, Keys);
+            Warm(_next, 0);
         }
-
-        Warm(_next, 0);
     }
 
     /// <summary>Warms the items from a position on. Items of a new collection go behind all others, so they need no old page.</summary>
@@ -104,7 +99,7 @@ internal sealed class FlushItems(WriteBuffer buffer, List<ulong> ids)
         var more = _items?.MoveNext() ?? false;
         while (!more && ++_at < ids.Count)
         {
-            _items = buffer.OpenItems(ulong.MaxValue, ids[_at]);
+            _items = buffer.Items.OpenCursor(ulong.MaxValue, ids[_at]);
             more = _items?.SeekAtOrAfter(default) ?? false;
         }
 
@@ -116,7 +111,7 @@ internal sealed class FlushItems(WriteBuffer buffer, List<ulong> ids)
     public bool MoveTo(FlushItems other)
     {
         _at = other._at;
-        _items = buffer.OpenItems(ulong.MaxValue, ids[_at]);
+        _items = buffer.Items.OpenCursor(ulong.MaxValue, ids[_at]);
         return _items!.SeekAtOrAfter(other.Current.Key);
     }
 }

@@ -43,6 +43,13 @@ public sealed class LiveSize
     /// <summary>The part of <see cref="KeyBytes"/> that expires.</summary>
     public long ExpiringBytes => Volatile.Read(ref _expiringBytes);
 
+    /// <summary>About so many of the <see cref="Bytes"/> are keys that are being imported, and that no client can see. The importer sets it.</summary>
+    public long ImportedBytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>False: the flush thread is still counting data that an earlier program has stored.</summary>
     public bool IsCounted => _isCounted;
 
@@ -62,6 +69,9 @@ public sealed class LiveSize
             FlushUncounted();
         }
     }
+
+    /// <summary>The bytes that count against a limit. An import must cost the clients neither keys nor writes.</summary>
+    public long BytesUnder(long limit) => Bytes - Math.Min(ImportedBytes, limit);
 
     /// <summary>Takes keys that expire by this time out of the count. It may wait for the disk.</summary>
     /// <param name="enoughBytes">It may leave some once the count is so low.</param>

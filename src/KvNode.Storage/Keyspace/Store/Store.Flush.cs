@@ -11,6 +11,10 @@ public sealed partial class Store
     private const int BatchWaitMilliseconds = 100;
 
     private readonly FlushPace _pace;
+
+    // Held during each attempt to flush.
+    private readonly Lock _attempt = new();
+    private volatile string? _outsideRefusal;
     private DurableState _durable;
 
     // LMDB's state after the flush in progress, or after the last one.
@@ -49,7 +53,14 @@ public sealed partial class Store
     /// Only new proposals are refused: committed entries must still be applied.
     /// </summary>
     public string? WriteRefusal =>
-        Volatile.Read(ref _flushError) is { } error && _layers.Active.Bytes >= _options.WriteBufferBytes / 2 ? error : null;
+        Volatile.Read(ref _flushError) is { } error && _layers.Active.Bytes >= _options.WriteBufferBytes / 2 ? error : _outsideRefusal;
+
+    /// <summary>A further reason for <see cref="WriteRefusal"/>, from an owner that needs the rest of the disk.</summary>
+    public string? OutsideRefusal
+    {
+        get => _outsideRefusal;
+        set => _outsideRefusal = value;
+    }
 
     /// <summary>The same for committed entries: by now they would fill the memory.</summary>
     public string? EntryRefusal =>
@@ -117,6 +128,18 @@ public sealed partial class Store
                 _sealRequested = true;
                 Monitor.PulseAll(_gate);
             }
+        }
+    }
+
+    /// <summary>Begins a flush of what is published, and of the present batch. It returns at once.</summary>
+    public void RequestFlush() => RequestSeal();
+
+    /// <summary>Runs an action while no flush writes. A flush that waits for disk space would take all that the action frees.</summary>
+    public void WithoutFlush(Action action)
+    {
+        lock (_attempt)
+        {
+            action();
         }
     }
 
@@ -198,12 +221,12 @@ public sealed partial class Store
         buffer = null;
         while (true)
         {
-            bool mustSeal;
+            bool mustSeal, isDue = false;
             lock (_gate)
             {
                 if (!_sealRequested && !_stopping && !_hasRemovals)
                 {
-                    Monitor.Wait(_gate, _options.FlushInterval);
+                    isDue = !Monitor.Wait(_gate, _options.FlushInterval);
                 }
 
                 // While something is left to remove, no pass waits. A small buffer still does.
@@ -220,6 +243,12 @@ public sealed partial class Store
                 }
 
                 _flushing = true;
+            }
+
+            if (isDue)
+            {
+                // Writes are too few to fill a buffer.
+                _spares.Clear();
             }
 
             buffer = mustSeal ? TrySeal() : null;
@@ -280,7 +309,7 @@ public sealed partial class Store
             return null;
         }
 
-        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index, _spill)
+        var fresh = new WriteBuffer(_published.NextCollectionId, _published.Sequence, _published.Index, _spill, active.Records)
         {
             Notes = _layers.Active.Notes,
         };
@@ -364,6 +393,11 @@ public sealed partial class Store
         if (buffer is not null)
         {
             LetGo(buffer);
+            if (_layers.Active.Keys == 0)
+            {
+                // No write came during the flush.
+                _spares.Clear();
+            }
         }
     }
 
@@ -379,6 +413,7 @@ public sealed partial class Store
         try
         {
             FlushFailpoint?.Invoke();
+            using var attempt = _attempt.EnterScope();
             while (!TryWriteToDisk(buffer))
             {
                 _layers.Disk.GrowMap();
@@ -420,7 +455,7 @@ public sealed partial class Store
         try
         {
             writer.Urgency = FindUrgency;
-            var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), _notes.DueKeys.KeepFromMs - 1);
+            var dueMs = Math.Min(Math.Min(state.ClockMs, ImportClock.After(buffer, writer)), Math.Min(_notes.KeptTimeMs, _notes.DueKeys.KeepFromMs - 1));
             var pass = new FlushPass(_layers.Disk, writer, Layouts, dueMs, state.Databases);
             if (buffer is not null)
             {

@@ -226,8 +226,6 @@ public sealed partial class Store
         }
     }
 
-    internal void RequestFlush() => RequestSeal();
-
     internal void DeleteCompactionFolder() => DeleteIfThere(CompactionFolder);
 
     /// <summary>Waits for the flush in progress. No other one begins, and nobody else pauses, until <see cref="ResumeFlushing"/>.</summary>

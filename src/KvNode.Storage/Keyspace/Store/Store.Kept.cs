@@ -30,8 +30,7 @@ public sealed partial class Store
     /// <summary>Disk that the flushed keys and values take, without the free pages between them.</summary>
     public long LiveBytes => DiskStatistics().LiveBytes;
 
-    /// <summary>Gives back the layers' reference to a buffer. Its memory lasts until the last view has given back its
-    /// own.</summary>
+    /// <summary>Retires a buffer that has left the layers. Its memory lasts until the last view of it is closed.</summary>
     private void LetGo(WriteBuffer buffer)
     {
         _ = Interlocked.Add(ref _replacedBytes, buffer.Bytes);
@@ -41,7 +40,7 @@ public sealed partial class Store
             _replacedBuffers.Add(buffer);
         }
 
-        buffer.Release();
+        buffer.Pins.Retire();
     }
 
     private void CountReplacedOnDisk(long bytes) => Interlocked.Add(ref _replacedBytes, bytes);
@@ -49,19 +48,11 @@ public sealed partial class Store
     // Under _gate. Forgets the buffers whose memory is gone.
     private long CountKeptBuffers()
     {
+        _ = _replacedBuffers.RemoveAll(static buffer => buffer.Pins.IsFreed);
         var bytes = 0L;
-        for (var i = _replacedBuffers.Count - 1; i >= 0; i--)
+        foreach (var buffer in _replacedBuffers)
         {
-            var buffer = _replacedBuffers[i];
-            if (buffer.TryAddReference())
-            {
-                bytes += buffer.Bytes;
-                buffer.Release();
-            }
-            else
-            {
-                _replacedBuffers.RemoveAt(i);
-            }
+            bytes += buffer.Bytes;
         }
 
         return bytes;

@@ -24,6 +24,7 @@ public sealed partial class Store : IDisposable
     private readonly string _directory;
     private readonly DirectoryLock _lock;
     private readonly MemorySpill _spill;
+    private readonly SpareMemory _spares;
 
     // Held by the applying thread from BeginBatch to Publish, and by the flush thread while it seals: a buffer is only
     // ever sealed between batches.
@@ -67,7 +68,7 @@ public sealed partial class Store : IDisposable
     /// <exception cref="IOException">It could not be deleted.</exception>
     public static void Delete(string directory)
     {
-        Directory.Delete(Path.Combine(directory, DiskFolder), recursive: true);
+        DeleteIfThere(Path.Combine(directory, DiskFolder));
         Libc.SyncDirectory(directory);
     }
 
@@ -94,7 +95,8 @@ public sealed partial class Store : IDisposable
         _directory = directory;
         _options = options;
         _pace = new FlushPace(options.WriteBufferBytes);
-        _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory);
+        _spares = new SpareMemory(2 * _pace.BytesMax);
+        _spill = new MemorySpill(directory, _pace.BytesMax + options.BatchBytesInMemory, _spares);
         _lock = directoryLock;
         _durable = _sealedState = ReadDurable(disk, out _tablesTaken, out var sizes, _notes);
         Size = new LiveSize(this);
@@ -190,9 +192,9 @@ public sealed partial class Store : IDisposable
         _batchLock.Enter();
         _isBatchOpen = true;
         var tablesTaken = Volatile.Read(ref _tablesTaken);
-        var layers = PinLayers();
+        var layers = PinLayers(out var pin);
         Size.Begin(layers.Active, _published.Sequence);
-        _writer.Begin(layers, layers.Disk.RentReader(), _published, tablesTaken);
+        _writer.Begin(layers, pin, layers.Disk.RentReader(), _published, tablesTaken);
         return _writer;
     }
 
@@ -210,7 +212,7 @@ public sealed partial class Store : IDisposable
         {
             Sequence = _writer.Sequence,
             Changes = _layers.Active.Changes,
-            AddedItems = _layers.Active.AddedItems,
+            AddedItems = _layers.Active.Items.Added.Count,
             Index = index,
             Term = term,
             ClockMs = clockMs,
@@ -223,7 +225,7 @@ public sealed partial class Store : IDisposable
         Size.Add(_layers.Active, state.Sequence, state.Databases, _writer.Sizes is { } sizes ? sizes.Changes : default);
         _writer.End();
         SetPublished(state);
-        _layers.Active.SweepItems();
+        _layers.Active.Items.Sweep(state.Sequence);
         _publishedEngine.Set(engineState);
         var full = _layers.Active.Bytes >= _options.WriteBufferBytes * (_sealedAt == 0 ? _options.FirstBufferPart : 1) || _layers.Active.IsWornOut;
         _isBatchOpen = false;
@@ -274,8 +276,8 @@ public sealed partial class Store : IDisposable
         while (true)
         {
             var version = Volatile.Read(ref _publishedVersion);
-            var layers = PinLayers();
-            var reader = RentReader(layers);
+            var layers = PinLayers(out var pin);
+            var reader = RentReader(layers, pin);
             var state = _published;
             Volatile.ReadBarrier();
             if ((version & 1) == 0 && version == Volatile.Read(ref _publishedVersion) && ReferenceEquals(layers, _layers) &&
@@ -283,7 +285,7 @@ public sealed partial class Store : IDisposable
             {
                 // Nothing was published and no layer came or went meanwhile: LMDB holds nothing of the active buffer,
                 // and the state is the one these layers show.
-                view.Open(layers, reader, state);
+                view.Open(layers, pin, reader, state);
                 return view;
             }
 
@@ -292,7 +294,7 @@ public sealed partial class Store : IDisposable
                 layers.Disk.ReturnReader(reader);
             }
 
-            layers.Unpin();
+            layers.Unpin(pin);
             spin.SpinOnce();
         }
     }
@@ -309,6 +311,23 @@ public sealed partial class Store : IDisposable
         }
 
         return keys;
+    }
+
+    /// <summary>Whether some database has a key. It ends at the first one, while <see cref="CountKeys"/> may look up all keys of the buffers.</summary>
+    public bool HasKeys()
+    {
+        using var view = OpenView();
+        for (var database = 0; database < StoreLimits.Databases; database++)
+        {
+            view.Database = database;
+            using var keys = view.Scan();
+            if (keys.MoveNext())
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     public StoreStatus Status
@@ -361,9 +380,10 @@ public sealed partial class Store : IDisposable
             _writer.Abandon();
         }
 
+        _spares.Dispose();
         var layers = _layers;
-        layers.Active.Release();
-        layers.Sealed?.Release();
+        layers.Active.Pins.Retire();
+        layers.Sealed?.Pins.Retire();
         CloseReplaced();
         layers.Disk.Dispose();
         _lock.Dispose();
@@ -371,21 +391,24 @@ public sealed partial class Store : IDisposable
 
     internal StoreNotes Notes => _notes;
 
+    /// <summary>Memory of flushed buffers that waits for the next ones.</summary>
+    internal long SpareBytes => _spares.SpareBytes;
+
     internal ValueLayouts Layouts => _options.Layouts;
 
     internal void ReturnView(StoreReadView view) => (t_view, t_secondView) = (view, t_view);
 
-    private Layers PinLayers()
+    private Layers PinLayers(out Pin pin)
     {
         while (true)
         {
             var layers = _layers;
-            if (layers.TryPin())
+            if (layers.TryPin(out pin))
             {
                 return layers;
             }
 
-            // Taken out of the layers and freed between the two lines: there is a newer set already.
+            // Taken out of the layers between the two lines: there is a newer set already.
         }
     }
 
@@ -428,7 +451,7 @@ public sealed partial class Store : IDisposable
     }
 
     // Null when the layers are no longer the store's, which the caller then sees for itself.
-    private static DiskReader? RentReader(Layers layers)
+    private static DiskReader? RentReader(Layers layers, Pin pin)
     {
         try
         {
@@ -436,7 +459,7 @@ public sealed partial class Store : IDisposable
         }
         catch
         {
-            layers.Unpin();
+            layers.Unpin(pin);
             throw;
         }
     }

@@ -68,11 +68,14 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
     /// <summary>The same, but the view's clock stays if no key is due: the store remembers its last count of keys for that clock.</summary>
     public void HideExpired(long timeMs) => ShowTime(ExpiresUntil(timeMs) ? timeMs : ClockMs);
 
+    /// <summary>Shows the keys that have expired since the time of <see cref="KeyspaceView.KeepTime"/> as alive.</summary>
+    public void ShowKeptTime() => ClockMs = Math.Min(ClockMs, Notes.KeptTimeMs);
+
     internal bool BelongsTo(Store store) => ReferenceEquals(_store, store);
 
-    internal void Open(Layers layers, DiskReader reader, in PublishedState state)
+    internal void Open(Layers layers, Pin pin, DiskReader reader, in PublishedState state)
     {
-        Layers.Open(layers, reader, state, isWriter: false);
+        Layers.Open(layers, pin, reader, state, isWriter: false);
         _open = true;
         Index = state.Index;
         Term = state.Term;

@@ -125,7 +125,7 @@ public struct ChunkedString
 
     private void Put(ReadOnlySpan<byte> name, ReadOnlySpan<byte> chunk, bool isNew)
     {
-        _view.Layers.Top.PutItem(++_view.Layers.Sequence, name, chunk, isNew);
+        _view.Layers.Top.Items.Put(++_view.Layers.Sequence, name, chunk, isNew);
         _chunks += isNew ? 1 : 0;
     }
 }

@@ -208,7 +208,7 @@ public ref struct Collection
     public readonly bool TryGet(byte kind, scoped ReadOnlySpan<byte> member, out ReadOnlySpan<byte> value)
     {
         var isFound = TryGet(_view, _id, _inline, kind, member, out value);
-        value = _inline.Draft is null || value.IsEmpty ? value : _view.Layers.Top.Keep(value);
+        value = _inline.Draft is null || value.IsEmpty ? value : _view.Layers.Top.Writer.Keep(value);
         return isFound;
     }
 
@@ -405,7 +405,7 @@ public ref struct Collection
         var items = _inline;
         if (items.Draft is not null)
         {
-            items.MoveTo(_view.Layers.Top.Keep(items.Bytes));
+            items.MoveTo(_view.Layers.Top.Writer.Keep(items.Bytes));
         }
 
         return items;

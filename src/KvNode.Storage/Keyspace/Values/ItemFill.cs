@@ -3,13 +3,13 @@ namespace KvNode.Storage;
 /// <summary>See <see cref="WriteView.Fill"/>.</summary>
 public readonly ref struct ItemFill
 {
-    private readonly WriteBuffer _buffer;
+    private readonly BufferItems _items;
 
-    internal ItemFill(WriteBuffer buffer)
+    internal ItemFill(BufferItems items)
     {
-        _buffer = buffer;
-        buffer.BeginFill();
+        _items = items;
+        items.BeginFill();
     }
 
-    public void Dispose() => _buffer.EndFill();
+    public void Dispose() => _items.EndFill();
 }

@@ -44,7 +44,7 @@ internal sealed class ItemRemoval(LayerStack layers)
             }
         }
 
-        layers.Top.DeleteItem(layers.Sequence, name);
+        layers.Top.Items.Delete(layers.Sequence, name);
     }
 
     public void EndRun()

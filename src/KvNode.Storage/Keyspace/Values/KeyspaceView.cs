@@ -196,7 +196,7 @@ public abstract class KeyspaceView
     {
         var hash = KeyHash.Of(Table, key);
         _expected[_expectedCount++] = hash;
-        Layers.Top.PrefetchSlot(hash);
+        Layers.Top.Index.PrefetchSlot(hash);
         LeavesToFetch?.PrefetchSlots(hash);
     }
 
@@ -204,24 +204,24 @@ public abstract class KeyspaceView
     {
         var hashes = _expected.AsSpan(0, _expectedCount);
         _expectedCount = 0;
-        foreach (var hash in hashes)
+        Span<nint> keys = stackalloc nint[ExpectedKeysMax];
+        var (index, leaves) = (Layers.Top.Index, LeavesToFetch);
+        for (var i = 0; i < hashes.Length; i++)
         {
-            Layers.Top.PrefetchKey(hash);
-        }
-
-        if (LeavesToFetch is { } leaves)
-        {
-            foreach (var hash in hashes)
+            if ((keys[i] = index.PrefetchKey(hashes[i])) == 0)
             {
-                leaves.PrefetchRecord(Table, hash);
+                leaves?.PrefetchRecord(Table, hashes[i]);
             }
         }
 
-        foreach (var hash in hashes)
+        foreach (var key in keys[..hashes.Length])
         {
-            Layers.Top.PrefetchValue(hash);
+            BufferIndex.PrefetchValue(key);
         }
     }
+
+    /// <summary>No later flush removes a key that is alive at this time. <see cref="long.MaxValue"/> ends that. It is no part of the state.</summary>
+    public void KeepTime(long timeMs) => Notes.KeptTimeMs = timeMs;
 
     /// <summary>Notes in <see cref="Cold"/> the next page that a lookup of the key lacks. Of a collection it notes the pages at the ends too, where
     /// pops, ranges and all reads of a small one begin. It throws nothing for a cold page.</summary>

@@ -118,7 +118,7 @@ public sealed partial class WriteView : KeyspaceView
         Revision += _isRevisionHeld ? 0 : 1;
         if (!Meter.IsOn)
         {
-            Layers.Top.Unmark();
+            Layers.Top.Writer.Unmark();
         }
     }
 
@@ -129,7 +129,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <inheritdoc cref="WorkMeter.Start"/>
     public WriteMark BeginBudget(long workMax, long bytesMax, bool sparesRemovals = false)
     {
-        Layers.Top.Unmark();
+        Layers.Top.Writer.Unmark();
         Meter.Start(workMax, bytesMax, sparesRemovals);
         _revisionBeforeBudget = Revision;
         return Mark();
@@ -199,7 +199,7 @@ public sealed partial class WriteView : KeyspaceView
     /// <returns>False when nothing was done. <see cref="SetString"/> with the whole string has the same effect, and the same charge.</returns>
     public bool TrySetPart(ReadOnlySpan<byte> key, int offset, ReadOnlySpan<byte> part)
     {
-        if (!Layers.Top.TryGetOwn(_published, Table, key, KeyHash.Of(Table, key), out var stored)
+        if (!Layers.Top.Writer.TryGetOwn(_published, Table, key, KeyHash.Of(Table, key), out var stored)
             || !ValueHead.IsWholeString(stored) || ValueHead.IsDue(stored, ClockMs)
             || ValueHead.Payload(stored).Length - offset < part.Length)
         {
@@ -422,12 +422,12 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Until the result is disposed, the caller only adds items to one new collection, each once. No lookup or walk finds them before.
     /// The buffer then indexes them together, which is several times as fast.</summary>
-    public ItemFill Fill() => new(Layers.Top);
+    public ItemFill Fill() => new(Layers.Top.Items);
 
     /// <summary>From here on the writes of the present command can be taken back.</summary>
     public WriteMark Mark()
     {
-        Layers.Top.Mark(Sequence);
+        Layers.Top.Writer.Mark(Sequence);
         return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Pinned = Pinned, Watched = ValueWatcher?.Mark() ?? 0, Sized = Sizes?.Mark() ?? 0 };
     }
 
@@ -529,12 +529,12 @@ public sealed partial class WriteView : KeyspaceView
         var timeMs = times.IndexedMs(expireAtMs);
         if (indexedMs != 0 && indexedMs != timeMs)
         {
-            Layers.Top.DeleteItem(++Layers.Sequence, TimedIndex.NameEntry(indexedMs, table, key));
+            Layers.Top.Items.Delete(++Layers.Sequence, TimedIndex.NameEntry(indexedMs, table, key));
         }
 
         if (timeMs != 0 && indexedMs != timeMs)
         {
-            Layers.Top.PutItem(++Layers.Sequence, TimedIndex.NameEntry(timeMs, table, key), default, isNew: true);
+            Layers.Top.Items.Put(++Layers.Sequence, TimedIndex.NameEntry(timeMs, table, key), default, isNew: true);
         }
 
         return timeMs;
@@ -550,11 +550,11 @@ public sealed partial class WriteView : KeyspaceView
         }
     }
 
-    /// <inheritdoc cref="WriteBuffer.PutItem"/>
+    /// <inheritdoc cref="BufferItems.Put"/>
     internal void PutItem(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
     {
         Sizes?.ChangeItem(name, value.Length, isNew);
-        Layers.Top.PutItem(++Layers.Sequence, name, value, isNew);
+        Layers.Top.Items.Put(++Layers.Sequence, name, value, isNew);
     }
 
     /// <summary>Stores the tombstone of a key, and nothing else.</summary>
@@ -568,14 +568,14 @@ public sealed partial class WriteView : KeyspaceView
     {
         var before = Sizes?.Find(table, key) ?? default;
         Layers.Top.Put(++Layers.Sequence, table, key, KeyHash.Of(table, key), head, tail);
-        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.LastValue));
+        Sizes?.Replace(table, before, HeadSize.Of(key.Length, Layers.Top.Writer.LastValue));
     }
 
-    /// <inheritdoc cref="WriteBuffer.TryOverwrite"/>
+    /// <inheritdoc cref="RecordWriter.TryOverwrite"/>
     private bool TryOverwrite(byte table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> head)
     {
         var before = Sizes?.Find(table, key) ?? default;
-        if (!Layers.Top.TryOverwrite(_published, table, key, KeyHash.Of(table, key), head))
+        if (!Layers.Top.Writer.TryOverwrite(_published, table, key, KeyHash.Of(table, key), head))
         {
             return false;
         }
@@ -586,7 +586,7 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>An item to change in place, if nobody can need its present value any more.</summary>
     internal bool TryGetOwnItem(scoped ReadOnlySpan<byte> name, out Span<byte> value) =>
-        Layers.Top.TryGetOwn(_published, Tables.Items, name, KeyHash.Of(Tables.Items, name), out value);
+        Layers.Top.Writer.TryGetOwn(_published, Tables.Items, name, KeyHash.Of(Tables.Items, name), out value);
 
     /// <summary>Stores a whole string. The caller has called <see cref="BeginPut"/>, and charges the meter.</summary>
     internal void PutWhole(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)
@@ -643,13 +643,13 @@ public sealed partial class WriteView : KeyspaceView
         var length = ValueHead.WriteInline(head, info, items.Items, metadata);
         PutKey(Table, key, head[..length], items.Bytes);
         Drafts.Return(items.Draft);
-        items.MoveTo(Layers.Top.LastValue[length..]);
+        items.MoveTo(Layers.Top.Writer.LastValue[length..]);
         WrittenKeys?.Note(Database, key);
     }
 
-    internal void Begin(Layers layers, DiskReader reader, in PublishedState state, ulong tablesTaken)
+    internal void Begin(Layers layers, Pin pin, DiskReader reader, in PublishedState state, ulong tablesTaken)
     {
-        Layers.Open(layers, reader, state, isWriter: true);
+        Layers.Open(layers, pin, reader, state, isWriter: true);
         Layers.Top.Notes.Ranked.BeginBatch();
         TablesTaken = tablesTaken;
         Sizes = Layers.Top.Sizes is null ? null : _sizes;
@@ -667,7 +667,7 @@ public sealed partial class WriteView : KeyspaceView
     internal void End()
     {
         Sizes?.Clear();
-        Layers.Top.Unmark();
+        Layers.Top.Writer.Unmark();
         Layers.Top.Notes.Ranked.EndBatch(Sequence);
         Layers.Close();
     }

@@ -94,6 +94,8 @@ internal sealed class CopyWalk : IDisposable
             return;
         }
 
+        // The target tells of the keys that expire after SEAL, so it must get and keep them.
+        view.ShowKeptTime();
         _pieces.ClockMs = view.ClockMs;
         SendOwed(view, keysMax);
         if (_isAtEnd)

@@ -37,9 +37,15 @@ internal sealed class TrimWalk(SlotSet slots)
     private byte[]? _mark;
     private bool _isAtEnd;
 
+    /// <summary>Sees each key of a stretch, in the view that has it.</summary>
+    public Action<StoreReadView, ReadOnlySpan<byte>>? Found { get; init; }
+
+    /// <summary>The number of keys in the last stretch.</summary>
+    public int Keys { get; private set; }
+
     /// <summary>The next stretch, for <see cref="SlotTrim.Apply"/>. Stretches may be applied in any order.</summary>
     /// <returns>Null at the end. Empty: the walk has passed only keys that stay.</returns>
-    public byte[]? Next(Store store)
+    public byte[]? Next(Store store, int keysMax = TransferLimits.SlotKeysMax)
     {
         if (_isAtEnd)
         {
@@ -47,24 +53,26 @@ internal sealed class TrimWalk(SlotSet slots)
         }
 
         _stretch.ResetWrittenCount();
-        ColdWalk.Step(store, Walk);
+        Keys = 0;
+        ColdWalk.Step(store, view => Walk(view, keysMax));
         return _stretch.WrittenSpan.ToArray();
     }
 
-    private void Walk(StoreReadView view)
+    private void Walk(StoreReadView view, int keysMax)
     {
         using var keys = view.Scan(new KeyRange { Start = _mark, StartExclusive = _mark is not null });
-        for (int passed = 1, taken = 0; keys.Step(); passed++)
+        for (var passed = 1; keys.Step(); passed++)
         {
             if (keys.IsLive && slots.ContainsKey(keys.Key))
             {
                 BinaryPrimitives.WriteInt32LittleEndian(_stretch.GetSpan(sizeof(int)), keys.Key.Length);
                 _stretch.Advance(sizeof(int));
                 _stretch.Write(keys.Key);
-                taken++;
+                Found?.Invoke(view, keys.Key);
+                Keys++;
             }
 
-            if (taken == TransferLimits.SlotKeysMax || passed == TransferLimits.CopyStretchKeysMax || _stretch.WrittenCount >= TransferLimits.CopyPieceBytes)
+            if (Keys == keysMax || passed == TransferLimits.CopyStretchKeysMax || _stretch.WrittenCount >= TransferLimits.CopyPieceBytes)
             {
                 _mark = keys.Key.ToArray();
                 return;

@@ -1,7 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
-using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;
 using KvNode.Transfer.Shards.Records;
 
@@ -65,57 +64,16 @@ internal sealed class MoveLeader(IFeatureHost host, TimeProvider time) : IMoveHo
 
     public IMoveLink Connect(ulong shard) => new MoveLink(host, shard, Watch);
 
-    public IMoveCopy StartCopy(SlotSet slots) => new StoreCopy(host, SlotCopy.Start(host.Store, host.State, slots));
+    public IMoveCopy StartCopy(ulong target, SlotSet slots) => new StoreCopy(host, time, target, slots);
 
+    /// <summary>A full disk must not keep slots sealed, nor an import open.</summary>
     private async Task<long> ProposeAsync(byte[] step) =>
-        ServerReply.Parse(await host.ProposeAsync(step, isLong: true)) is { Type: ':', Text: var number } ? MoveWords.Number(number) : 0;
+        ServerReply.Parse(await host.ProposeUrgentAsync(step)) is { Type: ':', Text: var number } ? MoveWords.Number(number) : 0;
 
     /// <summary>Lets the driver be polled when the task has ended.</summary>
     private Task<T> Watch<T>(Task<T> task)
     {
         _ = task.ContinueWith(_ => host.State.Moves.Wake(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return task;
-    }
-
-    private sealed class StoreCopy : IMoveCopy
-    {
-        private readonly IFeatureHost _host;
-        private readonly SlotCopy _copy;
-
-        public StoreCopy(IFeatureHost host, SlotCopy copy)
-        {
-            (_host, _copy) = (host, copy);
-            _ = WatchAsync();
-        }
-
-        public bool IsWalkDone => _copy.IsWalkDone;
-
-        public long BytesQueued => _copy.BytesQueued;
-
-        public long KeysSent => _copy.KeysSent;
-
-        public double Fraction => _copy.Fraction;
-
-        // The state in memory has the SEAL before its batch has ended, and the copy gets a batch at its end. The published table is behind both.
-        public bool IsComplete => SlotTable.Of(_host.Store) is { HasSealed: true } && _copy.IsDrained;
-
-        public MoveFailure? Failure => _copy.IsVoid ? new MoveFailure("all keys of the source were deleted", IsFinal: false)
-            : _copy.Problem is { } problem ? new MoveFailure(problem, IsFinal: _host.IsLeader)
-            : null;
-
-        public byte[]? Take() => _copy.TryTake(out var piece) ? piece : null;
-
-        public void Dispose() => _copy.Dispose();
-
-        /// <summary>The last wait never ends, and is collected with the copy.</summary>
-        private async Task WatchAsync()
-        {
-            while (true)
-            {
-                var changed = _copy.Changed;
-                _host.State.Moves.Wake();
-                await changed;
-            }
-        }
     }
 }

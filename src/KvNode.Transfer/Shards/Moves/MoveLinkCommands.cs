@@ -2,6 +2,7 @@ using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Transfer.Shards.Moves.Room;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Moves;
@@ -9,10 +10,13 @@ namespace KvNode.Transfer.Shards.Moves;
 /// <summary>The leader checks the commands that a shard link brings for a move, and gives them to its log.</summary>
 internal static class MoveLinkCommands
 {
+    private const int RetryMilliseconds = 100;
+
     public static ShardCommand[] Table { get; } =
     [
         new(MoveWords.Add, -3, AddAsync) { Caller = ShardCaller.OwnMember },
-        new(MoveWords.Cancel, 1, LogAsync) { Caller = ShardCaller.OwnMember },
+        new(MoveWords.Cancel, 1, LogUrgentAsync) { Caller = ShardCaller.OwnMember },
+        new(MoveWords.Room, 2, RoomAsync),
         .. MoveLogCommands.OfTarget.Select(static row => new ShardCommand(row.Name, row.Arity, StepAsync)),
     ];
 
@@ -34,8 +38,26 @@ internal static class MoveLinkCommands
         return LogAsync(request);
     }
 
-    /// <summary>It proposes before it waits, so the steps of a link reach the log in their order.</summary>
+    /// <summary>It proposes before it waits, so steps reach the log in the order of the calls.</summary>
     private static Task<byte[]> LogAsync(ShardRequest request) => request.Host.ProposeAsync(CommandArgs.Encode(request.Args), isLong: true).WaitAsync(request.Gone);
+
+    /// <summary>For a step that ends a move. A full log first needs a moment to take its <see cref="LogReserve"/>.</summary>
+    private static async Task<byte[]> LogUrgentAsync(ShardRequest request)
+    {
+        for (var waitedMs = 0; ; waitedMs += RetryMilliseconds)
+        {
+            var reply = await request.Host.ProposeUrgentAsync(CommandArgs.Encode(request.Args)).WaitAsync(request.Gone);
+            if (!reply.AsSpan().StartsWith("-MISCONF"u8) || waitedMs >= RoomLimits.LogResumeMilliseconds)
+            {
+                return reply;
+            }
+
+            await Task.Delay(RetryMilliseconds, request.Gone);
+        }
+    }
+
+    private static async Task<byte[]> RoomAsync(ShardRequest request) =>
+        await request.Host.State.Moves.Gate.RefusalOfAsync(MoveWords.Number(request.Args[1]), request.Gone) is { } refusal ? MoveWords.Encode(refusal) : MoveWords.Encode();
 
     private static async Task<byte[]> StepAsync(ShardRequest request)
     {
@@ -45,12 +67,7 @@ internal static class MoveLinkCommands
             throw new IOException("a step of a move names another source than its link");
         }
 
-        if (step is TargetStep.Piece && host.IsFull)
-        {
-            return MoveWords.Encode(new TargetAnswer(ImportStatus.Error, Message: "the target is full: its keys take more than its maxmemory"));
-        }
-
-        var reply = ServerReply.Parse(await LogAsync(request));
+        var reply = ServerReply.Parse(await (step is TargetStep.Drop ? LogUrgentAsync(request) : host.State.Moves.Gate.PassAsync(step, () => LogAsync(request), request.Gone)));
         if (reply.IsError && reply.ToString().Split(' ', 2) is ["MISCONF", var reason])
         {
             return MoveWords.Encode(new TargetAnswer(ImportStatus.Error, Message: $"the target's log takes no writes: {reason}"));

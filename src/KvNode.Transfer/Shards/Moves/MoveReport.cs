@@ -14,7 +14,7 @@ internal static class MoveReport
     {
         var (state, map, progress) = (host.State.Moves.State, host.State.Shards, host.State.Moves.Progress);
         var exports = state.Jobs.Reverse().Select(job => new Migration(
-            NameOf(map.Own?.Id ?? 0, job.Id), "EXPORT", job.Slots, job.TargetNode, LeaderOf(map.Own), job.CreatedMs, job.UpdatedMs, StateOf(job.Phase), job.Message)
+            NameOf(map.Own?.Id ?? 0, job.Id), "EXPORT", job.Slots, job.TargetNode, LeaderOf(map.Own), job.CreatedMs, job.UpdatedMs, StateOf(job.Phase), MessageOf(job, host))
         {
             Progress = !job.IsOver && progress?.Job == job.Id ? progress : null,
         });
@@ -37,7 +37,7 @@ internal static class MoveReport
             to.Add("move_state", StateOf(current.Phase));
             to.Add("move_slots", current.Slots.ToString());
             to.Add("move_target", ShardRecord.NameOf(current.Target));
-            to.Add("move_message", progress is { Obstacle.Length: > 0 } ? progress.Obstacle : current.Message);
+            to.Add("move_message", progress is { Obstacle.Length: > 0 } ? progress.Obstacle : MessageOf(current, host));
         }
 
         if (progress is not null)
@@ -101,6 +101,8 @@ internal static class MoveReport
             reply.Pair("seconds_left"u8, progress.SecondsLeft);
         }
     }
+
+    private static string MessageOf(MoveJob job, IFeatureHost host) => job.Phase == JobPhase.Trimming ? host.State.Moves.TrimObstacle : job.Message;
 
     /// <summary>Forty digits, and the same at both shards.</summary>
     private static string NameOf(ulong source, long job) => $"{source:x16}{job:x24}";

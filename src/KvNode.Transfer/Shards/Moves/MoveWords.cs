@@ -28,6 +28,9 @@ internal static class MoveWords
     public const string Trim = "MOVE.TRIM";
     public const string Trimmed = "MOVE.TRIMMED";
 
+    /// <summary>No step, and in no log. The reply to <c>MOVE.ROOM bytes</c> is an array of the reason why they do not fit, or an empty one.</summary>
+    public const string Room = "MOVE.ROOM";
+
     public static byte[] Encode(SourceStep step) => step switch
     {
         SourceStep.End end => Encode(End, end.Job, end.Attempt, (long)end.Decision, end.Fails ? 1L : 0L, end.Message),

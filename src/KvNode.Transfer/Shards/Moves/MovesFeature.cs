@@ -3,6 +3,7 @@ using KvNode.Commands.Table;
 using KvNode.Storage;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Transfer.Shards.Moves.Room;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Moves;
@@ -22,6 +23,12 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     // A cluster that has never moved a slot has no timer. Null before the start, and after the stop.
     private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
     private LeaderJobs<ulong, ShardJob>? _jobs;
+    private Func<ShardJob>? _startReserve;
+    private ShardJob? _reserve;
+
+    // Null before the start.
+    private volatile IFeatureHost? _host;
+    private volatile ImportGate? _gate;
 
     // The apply thread's.
     private WriteView? _view;
@@ -43,11 +50,21 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         set => _progress = value;
     }
 
+    /// <summary>Says why this leader cannot delete the leftovers now; empty: it can.</summary>
+    public string TrimObstacle { get; set; } = "";
+
+    /// <exception cref="ShardErrorException">The node has not started yet.</exception>
+    public ImportGate Gate => _gate ?? throw new ShardErrorException("TRYAGAIN the node is starting");
+
     /// <summary>Completes at the next change of the state, or at <see cref="Wake"/>. Read it before the state.</summary>
     public Task News => Volatile.Read(ref _news).Task;
 
     /// <summary>Made at the first step of a move. The apply thread's.</summary>
     public MovedExpiry Expiry => field ??= new MovedExpiry();
+
+    public SlotSet Hidden => _state.Leftovers.Slots.Union(_state.Leftovers.Kept);
+
+    public ulong SealEpoch => _state.Current?.Seal.Epoch ?? 0;
 
     public IKeyIndex KeyIndex => this;
 
@@ -58,7 +75,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
 
     public void Attach(ClusterState state) => _cluster = state;
 
-    public void Load(KeyspaceView view) => Publish(MoveRecords.Load(view));
+    public void Load(KeyspaceView view) => Publish(view, MoveRecords.Load(view));
 
     /// <summary>A FLUSHALL that is taken back has dropped no import.</summary>
     public void Undo(WriteView view)
@@ -77,6 +94,11 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
             cluster.SwitchedOff?.Invoke("the moves of slots");
         }
 
+        Recover(view);
+    }
+
+    public void Recover(WriteView view)
+    {
         var steps = BeginSteps(view);
         steps.Recover();
         EndSteps(view, steps);
@@ -89,10 +111,15 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         lock (_lock)
         {
             _startJobs = () => new(host, time, PollPeriod, () => wanted, job => new ShardJob(jobs[job], host.Fail));
+            _startReserve = () => new ShardJob(new LogReserve(host, time).RunAsync, host.Fail);
         }
 
+        (_host, _gate) = (host, new ImportGate(host, time));
+        host.Store.Size.ImportedBytes = _state.ImportedBytes;
         StartJobs();
     }
+
+    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => _host is { } host ? MemberRoom.Answer(host, question) : null;
 
     public void WriteMetrics(MetricsText text, IFeatureHost host)
     {
@@ -106,10 +133,13 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
     {
         lock (_lock)
         {
-            _startJobs = null;
+            (_startJobs, _startReserve) = (null, null);
         }
 
         _jobs?.Stop();
+        using var reserve = Interlocked.Exchange(ref _reserve, null);
+        reserve?.Stop();
+        reserve?.Wait();
     }
 
     /// <summary>Any thread.</summary>
@@ -138,7 +168,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         }
 
         MoveRecords.Save(view, steps.State, _state);
-        Publish(steps.State);
+        Publish(view, steps.State);
     }
 
     public bool IsBusy(KeyspaceView view) => _state is not { Current: null, OpenImport: null, Leftovers.Slots.IsEmpty: true };
@@ -194,8 +224,19 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
 
     public void Swapping(int first, int second) => Clearing(Math.Min(first, second));
 
-    private void Publish(MoveState state)
+    private void Publish(KeyspaceView view, MoveState state)
     {
+        view.KeepTime(state.Current is { Phase: JobPhase.Sealed } job ? job.Seal.ClockMs : long.MaxValue);
+        if (_host?.Store is { } store)
+        {
+            store.Size.ImportedBytes = state.ImportedBytes;
+            if ((IsOn && state.OpenImport is null) || (state.Leftovers.Slots.IsEmpty && !_state.Leftovers.Slots.IsEmpty))
+            {
+                // Without maxmemory, only a flush counts the keys that have come or gone.
+                store.RequestFlush();
+            }
+        }
+
         (_state, IsOn) = (state, state.OpenImport is not null);
         Wake();
         StartJobs();
@@ -208,6 +249,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
             lock (_lock)
             {
                 _jobs ??= _startJobs?.Invoke();
+                _reserve ??= _startReserve?.Invoke();
             }
         }
     }

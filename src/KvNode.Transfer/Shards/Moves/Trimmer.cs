@@ -2,6 +2,7 @@ using KvNode.Commands.Table;
 using KvNode.Protocol.Client;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;
+using KvNode.Transfer.Shards.Moves.Room;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Moves;
@@ -11,8 +12,14 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
 {
     private const int RetryMilliseconds = 250;
 
+    // The members are asked for their room again after so many keys.
+    private const int CreditKeysMax = 250_000;
+
+    private readonly RoomSurvey _survey = new(host, time);
+
     public async Task RunAsync(CancellationToken stop)
     {
+        using var end = stop.Register(() => host.State.Moves.TrimObstacle = "");
         while (true)
         {
             var news = host.State.Moves.News;
@@ -41,17 +48,33 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
     private void Trim(Leftovers leftovers, CancellationToken stop)
     {
         var (walk, inFlight) = (new TrimWalk(leftovers.Slots), new Queue<Task<byte[]>>());
-        while (walk.Next(host.Store) is { } keys)
+        var credit = 0;
+        while (true)
         {
             stop.ThrowIfCancellationRequested();
+            if (credit == 0)
+            {
+                WaitUntil(count: 0);
+                credit = FindCredit(stop);
+            }
+
+            if (walk.Next(host.Store, Math.Min(credit, TransferLimits.SlotKeysMax)) is not { } keys)
+            {
+                break;
+            }
+
             if (keys.Length > 0)
             {
+                credit -= walk.Keys;
+                _survey.Spend(walk.Keys * RoomLimits.RecordBytes);
                 inFlight.Enqueue(host.ProposeAsync(MoveWords.Encode(MoveWords.Trim, keys), isLong: true));
                 WaitUntil(TransferLimits.TrimEntriesInFlightMax - 1);
             }
         }
 
+        // The job is a success when used_memory shows it, and the pages are free.
         WaitUntil(count: 0);
+        host.Store.Checkpoint();
         inFlight.Enqueue(host.ProposeAsync(MoveWords.Encode(MoveWords.Trimmed, leftovers.Version), isLong: true));
         WaitUntil(count: 0);
 
@@ -62,5 +85,23 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
                 _ = ShardWords.Require(ServerReply.Parse(inFlight.Dequeue().WaitAsync(stop).GetAwaiter().GetResult()));
             }
         }
+    }
+
+    /// <summary>A deletion needs disk space too, because a flush writes new pages before it frees the old ones. So a member that is short of
+    /// space flushes after few keys.</summary>
+    /// <returns>The number of keys that may be deleted before the next call.</returns>
+    /// <exception cref="IOException">This node's disk is full.</exception>
+    private int FindCredit(CancellationToken stop)
+    {
+        var rooms = _survey.LookAsync(static room => room.TrimBytes >= TransferLimits.SlotKeysMax * RoomLimits.RecordBytes, stop).GetAwaiter().GetResult();
+        var (moves, obstacle) = (host.State.Moves, host.Store.FlushError ?? host.RaftStatus.WriteRefusal);
+        if (obstacle is not null && moves.TrimObstacle.Length == 0)
+        {
+            TransferLog.TrimWaits(host.Logger, obstacle);
+        }
+
+        moves.TrimObstacle = obstacle is null ? "" : $"the deletion of the moved keys needs some free disk space: {obstacle}";
+        var bytes = rooms.Where(static room => !room.IsFull).Select(static room => room.TrimBytes).DefaultIfEmpty(long.MaxValue).Min();
+        return obstacle is null ? (int)Math.Clamp(bytes / RoomLimits.RecordBytes, RoomLimits.TrimKeysMin, CreditKeysMax) : throw new IOException(obstacle);
     }
 }

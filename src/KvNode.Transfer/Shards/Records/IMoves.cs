@@ -9,6 +9,12 @@ internal interface IMoves
     /// <summary>The commands that other shards send for a move.</summary>
     ShardCommand[] ShardCommands { get; }
 
+    /// <summary>The foreign slots that may still have keys here.</summary>
+    SlotSet Hidden { get; }
+
+    /// <inheritdoc cref="ShardStanding.SealEpoch"/>
+    ulong SealEpoch { get; }
+
     /// <summary>This shard has a job, an import, or leftover keys to delete.</summary>
     bool IsBusy(KeyspaceView view);
 
@@ -18,6 +24,9 @@ internal interface IMoves
 
     /// <summary>The slots have become foreign without a move, and their keys must go. The apply thread's.</summary>
     void Trim(WriteView view, SlotSet slots);
+
+    /// <summary>The shard has been suspended. Its moves end, and it claims its sealed slots again. The apply thread's.</summary>
+    void Recover(WriteView view);
 
     /// <summary>The shard is about to leave the others. Its moves end, and a later import deletes the keys that it hides from now on. The apply thread's.</summary>
     void Leave(WriteView view);

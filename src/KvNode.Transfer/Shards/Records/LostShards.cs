@@ -32,15 +32,23 @@ internal static class LostShards
 
         // Tools send the command to every node, and the first one has removed the shard everywhere.
         var map = host.State.Shards;
-        if (map.OfNode(node) is null && host.State.Records.HasForgotten(ShardMember.IdOf(node)))
+        var record = map.OfNode(node);
+        if (record is null || record.Id == map.Own?.Id)
         {
-            return ShardWords.Ok;
+            return record is not null || host.State.Records.HasForgotten(ShardMember.IdOf(node)) ? ShardWords.Ok : throw new IOException($"Unknown node {node}");
         }
 
-        var record = map.OfNode(node) is { } found && found.Id != map.Own?.Id ? found : throw new IOException($"Unknown node {node}");
+        if (map.HeldBy is not null)
+        {
+            throw new IOException($"this cluster is {ShardServer.OnHold}");
+        }
+
         try
         {
-            await DismissAsync(host, record, request.Gone);
+            if (!await TryDismissAsync(host, record, ShardMember.IdOf(node), request.Gone))
+            {
+                return ShardWords.Ok;
+            }
         }
         catch (IOException e) when (e is ShardErrorException { Code: ShardServer.CalledGone } || host.State.Shards.Find(record.Id) is null)
         {
@@ -55,8 +63,9 @@ internal static class LostShards
         return ShardWords.Ok;
     }
 
-    /// <summary>A shard that answers leaves by its own log, so no move can slip in between. Of a silent one only the operator knows that it is gone.</summary>
-    private static async Task DismissAsync(IFeatureHost host, ShardRecord record, CancellationToken gone)
+    /// <summary>A shard that answers leaves by its own log, so no move can slip in between. A silent one may only be restarting: see <see cref="Comeback"/>.</summary>
+    /// <returns>False: the node has left that shard, which stays.</returns>
+    private static async Task<bool> TryDismissAsync(IFeatureHost host, ShardRecord record, ulong node, CancellationToken gone)
     {
         ShardConnection other;
         try
@@ -70,11 +79,20 @@ internal static class LostShards
                 throw new IOException($"its member {address} runs, but no leader answers. Wait for one, or stop all its nodes", e);
             }
 
-            return;
+            return Array.Find(await Witnesses.AskAsync(host, record.Id, gone), static sighting => sighting.Address is not null) is { } seen
+                ? throw new IOException($"its member {seen.Address} runs, and answers another shard. Mend the network, or stop all its nodes", e)
+                : true;
         }
 
         using (other)
         {
+            var (present, _) = await RecordExchange.ClaimsAsync(other, gone);
+            if (!Array.Exists(present.Members, member => member.Id == node))
+            {
+                await RecordExchange.AcceptAsync(host, present, gone);
+                return false;
+            }
+
             // The source of a move must learn that the target has dropped the slots.
             if (record.Slots.IsEmpty && (SlotTable.Of(host.Store) is { HasSealed: true } || host.State.Shards.Others.Values.Any(static shard => !shard.Pending.IsEmpty)))
             {
@@ -82,15 +100,28 @@ internal static class LostShards
             }
 
             _ = await other.RequireAsync([ShardWords.Of("LEAVE")], gone);
+            return true;
         }
     }
 
     private static async Task<byte[]> LeaveAsync(ShardRequest request)
     {
+        // The operator may mean only the one member. The step itself refuses a shard with slots or a move.
+        if (request.Host.Members.Skip(1).Any() && request.Host.State.Shards.Own is { Slots.IsEmpty: true } && HasKeptKeys(request.Host))
+        {
+            throw new IOException("it has hidden keys of a failed hand-over: CLUSTER ADDSLOTSRANGE there serves them, and FLUSHALL deletes them");
+        }
+
         var own = request.Host.State.Shards.Own?.Id ?? 0;
         _ = await request.Host.LogAsync([ShardWords.Of("SHARD.LEAVE"), ShardWords.Of(own), ShardWords.Of((ulong)LeaveReason.Asked)], request.Gone);
         TransferLog.ShardLeft(request.Host.Logger, $"shard {ShardRecord.NameOf(request.Shard)} has got CLUSTER FORGET");
         return ShardWords.Ok;
+    }
+
+    private static bool HasKeptKeys(IFeatureHost host)
+    {
+        using var view = host.OpenView();
+        return host.State.Records.Moves?.IsBusy(view) == false && view.Count > 0;
     }
 
     /// <summary>The own record shows the wish before the others are asked. So of two shards that want one slot, at least one sees the other.</summary>

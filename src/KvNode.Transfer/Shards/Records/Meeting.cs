@@ -8,6 +8,7 @@ namespace KvNode.Transfer.Shards.Records;
 /// <remarks>ON THE WIRE:
 /// <code>
 /// MEET address        from a member to its leader
+/// INVITE address      to an empty cluster, which then meets the caller
 /// ADMIT level record  -> shared forgotten record ...
 /// </code></remarks>
 internal static class Meeting
@@ -15,6 +16,7 @@ internal static class Meeting
     public static ShardCommand[] Table { get; } =
     [
         new("MEET", 2, MeetAsync) { Caller = ShardCaller.OwnMember },
+        new("INVITE", 2, InvitedAsync) { Caller = ShardCaller.AnyNode },
         new("ADMIT", 3, AdmitAsync) { Caller = ShardCaller.AnyNode },
     ];
 
@@ -28,11 +30,48 @@ internal static class Meeting
             throw new IOException($"{address} is a member of this cluster. CLUSTER MEET names a node of another one");
         }
 
-        if (host.State.Shards.HasOthers)
+        var hasOthers = host.State.Shards.HasOthers;
+        if (hasOthers || host.Store.HasKeys())
         {
-            return await MeetAgainAsync(host, other, address, gone);
+            var list = ShardWords.In(await AboutAsync(address, other.RequireAsync([ShardWords.Of("LIST")], gone)));
+            var records = list.Skip(1).Select(static record => ShardRecord.Parse(record)).ToArray();
+            if (records.Length <= 1)
+            {
+                return await InviteAsync(host, other, address, gone);
+            }
+
+            if (hasOthers)
+            {
+                return await MeetAgainAsync(host, records, address, gone);
+            }
         }
 
+        return await JoinAsync(host, other, address, gone);
+    }
+
+    private static async Task<byte[]> InviteAsync(IFeatureHost host, ShardConnection other, string address, CancellationToken gone)
+    {
+        try
+        {
+            _ = await other.RequireAsync([ShardWords.Of("INVITE"), ShardWords.Of(host.LeaderAddress ?? "")], gone, 2 * TransferLimits.ShardChangeMilliseconds);
+            return ShardWords.Ok;
+        }
+        catch (ShardErrorException e)
+        {
+            throw new IOException($"this cluster has keys or other shards, so the one at {address} must join it, and answers: {e.Detail}", e);
+        }
+    }
+
+    private static async Task<byte[]> InvitedAsync(ShardRequest request)
+    {
+        var (host, address) = (request.Host, request.Text(1));
+        await host.CatchUpAsync();
+        using var other = await AboutAsync(address, ShardConnection.OpenAsync(host, address, shard: 0, request.Gone));
+        return await JoinAsync(host, other, address, request.Gone);
+    }
+
+    private static async Task<byte[]> JoinAsync(IFeatureHost host, ShardConnection other, string address, CancellationToken gone)
+    {
         if (await Obstacles.OfMembersAsync(host, gone) is { } obstacle)
         {
             throw new IOException($"this cluster cannot become a new shard: {obstacle}");
@@ -58,15 +97,10 @@ internal static class Meeting
     }
 
     /// <summary>A shard learns the new address of one that it knows. Restored shards find each other in this way.</summary>
-    private static async Task<byte[]> MeetAgainAsync(IFeatureHost host, ShardConnection other, string address, CancellationToken gone)
+    /// <param name="records">The list of the cluster at that address, its own record first.</param>
+    private static async Task<byte[]> MeetAgainAsync(IFeatureHost host, ShardRecord[] records, string address, CancellationToken gone)
     {
-        var records = ShardWords.In(await AboutAsync(address, other.RequireAsync([ShardWords.Of("LIST")], gone))).Skip(1).Select(static record => ShardRecord.Parse(record)).ToArray();
         var map = host.State.Shards;
-        if (records.Length <= 1)
-        {
-            throw new IOException($"this cluster has met others, and the one at {address} has not. Send CLUSTER MEET to that one, with the address of this one");
-        }
-
         if (records[0].Id == map.Own?.Id)
         {
             throw new IOException($"the cluster at {address} is another copy of this shard");
@@ -95,7 +129,8 @@ internal static class Meeting
         await host.CatchUpAsync();
         var obstacle = await Obstacles.OfMembersAsync(host, request.Gone)
             ?? (request.Number(1) == (ulong)host.Level ? null : $"it is at cluster level {host.Level}, and this cluster at {request.Number(1)}: upgrade the older one");
-        var shared = obstacle is null ? SharedState.Read(host) : throw new IOException(obstacle);
+        await (obstacle is null ? ScriptRuleFeature.ChooseForFirstShardAsync(host, request.Gone) : throw new IOException(obstacle));
+        var shared = SharedState.Read(host);
         var draft = ShardRecord.Draft(host, RecordsFeature.NewId(), SharedState.Digest(host));
         _ = await host.LogAsync([ShardWords.Of("SHARD.ADMIT"), draft.Encode(), record.Encode()], request.Gone);
         _ = await OwnRecord.UpdateAsync(host, draft.Digest, request.Gone);

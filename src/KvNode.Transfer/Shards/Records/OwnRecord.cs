@@ -2,7 +2,7 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Shards.Records;
 
-/// <summary>The leader's job for its own shard. It keeps the record true, and aborts the intent of an earlier leader.</summary>
+/// <summary>The leader's job for its own shard. It keeps the record true, aborts the intent of an earlier leader, and ends a detachment.</summary>
 internal sealed class OwnRecord(IFeatureHost host)
 {
     private const int PollMilliseconds = 50;
@@ -25,6 +25,13 @@ internal sealed class OwnRecord(IFeatureHost host)
         return host.State.Shards.Own ?? throw new IOException("this cluster is no shard");
     }
 
+    /// <summary>Gives up all slots. The keys stay hidden.</summary>
+    public static async Task LeaveAsync(IFeatureHost host, ShardRecord own, LeaveReason reason, string text, CancellationToken cancellation)
+    {
+        TransferLog.ShardLeft(host.Logger, text);
+        _ = await host.LogAsync([ShardWords.Of("SHARD.LEAVE"), ShardWords.Of(own.Id), ShardWords.Of((ulong)reason)], cancellation);
+    }
+
     public async Task KeepAsync(CancellationToken stop)
     {
         for (var poll = 0L; ; poll++)
@@ -35,6 +42,11 @@ internal sealed class OwnRecord(IFeatureHost host)
                 if (host.IsLeader && map.Intent is { } intent && !host.State.Records.IsRunning(intent))
                 {
                     _ = await host.LogAsync([ShardWords.Of("SHARD.ABORT"), ShardWords.Of(intent.Token)], stop);
+                }
+
+                if (host.IsLeader && map.IsDetaching && !IsTrimming())
+                {
+                    _ = await host.LogAsync([ShardWords.Of(SuspensionSteps.Detach)], stop);
                 }
 
                 if (host.IsLeader && map.HasOthers)
@@ -49,5 +61,11 @@ internal sealed class OwnRecord(IFeatureHost host)
 
             await Task.Delay(PollMilliseconds, stop);
         }
+    }
+
+    private bool IsTrimming()
+    {
+        using var view = host.OpenView();
+        return host.State.Records.Moves?.IsBusy(view) == true;
     }
 }

@@ -15,29 +15,32 @@ internal static class RecordExchange
     /// <summary>The code of an error that has the life in which another cluster is the caller's shard.</summary>
     public const string Replaced = "REPLACED";
 
+    // ON THE WIRE: the refusal of a restored cluster has the address of the old one's member between these words.
+    private const string BeforeRunning = " still has a member at ";
+    private const string AfterRunning = ": stop all its nodes";
+
     public static ShardCommand[] Table { get; } =
     [
         new("EXCHANGE", 5, ExchangeAsync) { Caller = ShardCaller.AnyNode },
         new("LIST", 1, static request => Task.FromResult(CommandArgs.Encode(ListOf(request.Host.State.Shards)))) { Caller = ShardCaller.AnyNode },
-        new("CLAIMS", 1, ClaimsAsync),
+        new("CLAIMS", 1, AnswerClaimsAsync),
     ];
 
     public static byte[][] ListOf(ShardMap map) => [RecordSteps.Encode(map.Forgotten), .. map.All.Select(static record => record.Encode())];
+
+    /// <returns>The called shard's own record is the first. A cluster that is no shard has none.</returns>
+    public static async Task<(ulong[] Forgotten, ShardRecord[] Records)> ListAsync(ShardConnection other, CancellationToken cancellation)
+    {
+        var list = ShardWords.In(await other.RequireAsync([ShardWords.Of("LIST")], cancellation));
+        return (RecordSteps.Decode(list[0]), [.. list.Skip(1).Select(static record => ShardRecord.Parse(record))]);
+    }
 
     /// <summary>Sends the own record, and takes the other shard's.</summary>
     /// <param name="seen">The digest of the last exchange. Empty: the other shard answers at once.</param>
     /// <returns>The other shard's digest.</returns>
     public static async Task<string> ExchangeAsync(IFeatureHost host, ShardConnection other, string seen, CancellationToken cancellation)
     {
-        var map = host.State.Shards;
-        if (map.Own is not { } own || map.Find(other.Shard) is not { } known)
-        {
-            throw new IOException("one of the two shards is forgotten");
-        }
-
-        var (record, digest) = Parse(await other.RequireAsync(
-            [ShardWords.Of("EXCHANGE"), own.Encode(), ShardWords.Of(known.Life), ShardWords.Of(known.Version), ShardWords.Of(seen)],
-            cancellation, TransferLimits.ShardPollMilliseconds + TransferLimits.ShardAnswerMilliseconds));
+        var (record, digest) = await ShowOwnAsync(host, other, seen, cancellation);
         try
         {
             await AcceptAsync(host, record, cancellation);
@@ -50,14 +53,14 @@ internal static class RecordExchange
 
         if (digest != seen && digest != host.State.Shards.Digest())
         {
-            var list = ShardWords.In(await other.RequireAsync([ShardWords.Of("LIST")], cancellation));
-            await LearnAsync(host, RecordSteps.Decode(list[0]), [.. list.Skip(1).Select(static record => ShardRecord.Parse(record))], cancellation);
+            var (forgotten, records) = await ListAsync(other, cancellation);
+            await LearnAsync(host, forgotten, records, cancellation);
         }
 
         return digest;
     }
 
-    /// <summary>Takes a record from its own shard. A restored cluster replaces the old one only when no member of that runs, so a trial restore does no harm.</summary>
+    /// <summary>Takes a record from its own shard. A restored cluster replaces the old one only when no member of that runs.</summary>
     /// <exception cref="ShardErrorException">Another cluster is that shard.</exception>
     public static async Task AcceptAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
     {
@@ -70,7 +73,7 @@ internal static class RecordExchange
 
             if (await ShardConnection.FindRunningAsync(host, known, cancellation) is { } address)
             {
-                throw new ShardErrorException($"ERR the old cluster of shard {known.Name} still has a member at {address}: stop all its nodes");
+                throw new ShardErrorException($"ERR the old cluster of shard {known.Name}{BeforeRunning}{address}{AfterRunning}");
             }
         }
 
@@ -78,20 +81,30 @@ internal static class RecordExchange
     }
 
     /// <summary>Logs what is new.</summary>
+    /// <exception cref="ShardErrorException">This shard is among the forgotten ones. Its link decides what follows.</exception>
     public static async Task LearnAsync(IFeatureHost host, ulong[] forgotten, ShardRecord[] records, CancellationToken cancellation)
     {
         var map = host.State.Shards;
         (forgotten, records) = (Array.FindAll(forgotten, shard => !map.IsForgotten(shard)), [.. records.Select(record => record.AtLevel(host.Level)).Where(map.IsNews)]);
+        if (map.Own is { } own && forgotten.Contains(own.Id))
+        {
+            throw new ShardErrorException(ShardServer.ForgottenError);
+        }
+
         if (forgotten.Length + records.Length > 0)
         {
             _ = await host.LogAsync([ShardWords.Of("SHARD.LEARN"), RecordSteps.Encode(forgotten), .. records.Select(static record => record.Encode())], cancellation);
         }
 
-        foreach (var shard in forgotten.Where(shard => shard == map.Own?.Id || map.Find(shard) is not null))
+        foreach (var shard in forgotten.Where(shard => map.Find(shard) is not null))
         {
             TransferLog.ShardForgotten(host.Logger, ShardRecord.NameOf(shard));
         }
     }
+
+    /// <summary>The called shard's record as it is now.</summary>
+    public static async Task<(ShardRecord Record, string Digest)> ClaimsAsync(ShardConnection other, CancellationToken cancellation) =>
+        Parse(await other.RequireAsync([ShardWords.Of("CLAIMS")], cancellation));
 
     /// <summary>The records of all other shards, as they all were at one moment during the call.</summary>
     /// <remarks>A slot can move from a shard that is asked later to one that was asked before. So all are asked twice, and no version may differ.</remarks>
@@ -110,12 +123,48 @@ internal static class RecordExchange
             try
             {
                 using var other = await ShardConnection.OpenAsync(host, shard, cancellation);
-                return Parse(await other.RequireAsync([ShardWords.Of("CLAIMS")], cancellation));
+                return await ClaimsAsync(other, cancellation);
             }
             catch (ShardErrorException e)
             {
                 throw new IOException($"shard {ShardRecord.NameOf(shard)} refuses: {e.Detail}", e);
             }
+        }
+    }
+
+    /// <summary>This is the only place where a record leaves its shard unasked, so a suspended shard makes its checks here.</summary>
+    private static async Task<(ShardRecord Record, string Digest)> ShowOwnAsync(IFeatureHost host, ShardConnection other, string seen, CancellationToken cancellation)
+    {
+        var (map, watch) = (host.State.Shards, host.State.Records.Watch);
+        if (map.Own is not { } own || map.Find(other.Shard) is not { } known)
+        {
+            throw new IOException("one of the two shards is forgotten");
+        }
+
+        if (own.IsSuspended)
+        {
+            await watch.RequireGoneAsync(cancellation);
+            await Comeback.RequireUnclaimedAsync(host, other, cancellation);
+
+            // Another link may have made it leave meanwhile.
+            if (host.State.Shards.Own?.Id != own.Id)
+            {
+                throw new IOException("this cluster is not that shard any more");
+            }
+        }
+
+        try
+        {
+            var answer = Parse(await other.RequireAsync(
+                [ShardWords.Of("EXCHANGE"), own.Encode(), ShardWords.Of(known.Life), ShardWords.Of(known.Version), ShardWords.Of(seen)],
+                cancellation, TransferLimits.ShardPollMilliseconds + TransferLimits.ShardAnswerMilliseconds));
+            watch.IsAccepted |= !answer.Record.IsSuspended;
+            return answer;
+        }
+        catch (ShardErrorException e) when (own.IsSuspended && e.Detail.Split([BeforeRunning, AfterRunning], StringSplitOptions.None) is [_, var address, ""])
+        {
+            await watch.HearAsync(address, cancellation);
+            throw;
         }
     }
 
@@ -146,7 +195,7 @@ internal static class RecordExchange
         }
     }
 
-    private static async Task<byte[]> ClaimsAsync(ShardRequest request)
+    private static async Task<byte[]> AnswerClaimsAsync(ShardRequest request)
     {
         await request.Host.CatchUpAsync();
         var own = await OwnRecord.UpdateAsync(request.Host, digest: null, request.Gone);

@@ -11,7 +11,8 @@ internal static class RecordSteps
     private const string NoShard = "this cluster is no shard any more";
     private const string Aborted = "the leader has changed, and nothing was changed; try again";
 
-    private delegate string? Step(ref WriteContext cx, ShardMap map);
+    /// <returns>Null, or the reason for a refusal.</returns>
+    public delegate string? Step(ref WriteContext cx, ShardMap map);
 
     public static CommandSpec[] Table { get; } =
     [
@@ -33,7 +34,7 @@ internal static class RecordSteps
     public static ulong[] Decode(ReadOnlySpan<byte> shards) =>
         Array.ConvertAll(TextOf(shards).Split(' ', StringSplitOptions.RemoveEmptyEntries), static shard => ShardWords.NumberOf(ShardWords.Of(shard)));
 
-    private static WriteCommand Row(string name, int arity, string syntax, string summary, Step step) =>
+    public static WriteCommand Row(string name, int arity, string syntax, string summary, Step step, int level = ClusterLevel.Second) =>
         new(name, arity, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "cluster", summary, (ref WriteContext cx) =>
         {
             if (step(ref cx, cx.State.Shards) is { } refusal)
@@ -48,7 +49,7 @@ internal static class RecordSteps
         {
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
-            Level = ClusterLevel.Second,
+            Level = level,
             AppliesSlowly = true,
             IsSecret = static (_, at) => at > 0,
         };
@@ -56,7 +57,13 @@ internal static class RecordSteps
     private static string? Own(ref WriteContext cx, ShardMap map)
     {
         cx.State.Records.ChooseRelay(ShardWords.NumberOf(cx.Args[2]), cx.Channels);
-        cx.State.Records.Change(cx.Db, map, SlotTable.In(cx.Db), RecordAt(ref cx, 1));
+        var draft = RecordAt(ref cx, 1);
+        if (cx.Level >= ClusterLevel.Third && map is { Own: { IsSuspended: true } own, Original: null } && own.Cluster != draft.Cluster)
+        {
+            map = map with { Original = own };
+        }
+
+        cx.State.Records.Change(cx.Db, map, SlotTable.In(cx.Db), draft);
         return null;
     }
 
@@ -115,6 +122,7 @@ internal static class RecordSteps
         var (draft, record) = (RecordAt(ref cx, 1), RecordAt(ref cx, 2));
         var refusal = map.Intent is { IsMeeting: true } ? "it is meeting a cluster itself; try again"
             : SlotTable.In(cx.Db) is { IsSuspended: true } ? "it was recovered or restored, and waits for the other shards"
+            : map.IsDetaching ? "it was detached, and still deletes the keys of other shards; try again"
             : map.Others.Count + 1 >= TransferLimits.ShardsMax ? $"a Redis Cluster has at most {TransferLimits.ShardsMax} shards"
             : Obstacles.OfState(cx.Db, cx.State);
         if (refusal is null)
@@ -194,14 +202,14 @@ internal static class RecordSteps
     private static string? Resume(ref WriteContext cx, ShardMap map)
     {
         var (kept, givenUp, unowned) = (SlotSet.Parse(TextOf(cx.Args[2])), SlotSet.Parse(TextOf(cx.Args[3])), SlotSet.Parse(TextOf(cx.Args[4])));
-        if (SlotTable.In(cx.Db) is not { IsSuspended: true, HasSealed: false } table || map.Digest() != TextOf(cx.Args[1])
+        if (SlotTable.In(cx.Db) is not { IsSuspended: true, HasSealed: false } table || map.Digest() != TextOf(cx.Args[1]) || map.HeldBy is not null
             || !table.SlotsIn(SlotState.Served).Equals(kept.Union(givenUp)))
         {
             return "the shards or their slots have changed meanwhile";
         }
 
         table = table.With(givenUp.Union(unowned.Intersect(table.SlotsIn(SlotState.Foreign))), SlotState.Foreign).WithSuspended(isSuspended: false);
-        cx.State.Records.Change(cx.Db, map, WithNextEpoch(table, map));
+        cx.State.Records.Change(cx.Db, map with { Original = null }, WithNextEpoch(table, map));
         if (!givenUp.IsEmpty)
         {
             cx.State.Records.Moves?.Trim(cx.Db, givenUp);
@@ -221,7 +229,8 @@ internal static class RecordSteps
     private static string? WhyNotAdd(ref WriteContext cx, SlotSet slots)
     {
         var table = SlotTable.In(cx.Db) ?? SlotTable.AllServed;
-        return table.IsSuspended ? "this shard was recovered or restored, and waits for the other shards"
+        return cx.State.Shards.HeldBy is not null ? $"this cluster is {ShardServer.OnHold}"
+            : table.IsSuspended ? "this shard was recovered or restored, and waits for the other shards"
             : slots.Except(table.SlotsIn(SlotState.Foreign)) is { IsEmpty: false } busy ? $"Slot {busy.Ranges.First().First} is already busy"
             : cx.State.Records.Moves?.IsBusy(cx.Db) == true ? "this shard takes part in a move, or deletes the keys of one; try again afterwards"
             : null;

@@ -9,7 +9,7 @@ using KvNode.Storage;
 namespace KvNode.Transfer.Shards.Records;
 
 /// <summary>The shards know each other by their records. The leader keeps the own record true, and has a link to each other shard.</summary>
-internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
+internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRestoredShard
 {
     // The other jobs are links, and have the id of their shard. No shard has these.
     private const ulong OwnRecordJob = 0;
@@ -28,12 +28,15 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
     private LeaderJobs<ulong, ShardJob>? _jobs;
 
-    public static CommandSpec[] Commands => MembershipCommands.Table;
+    public static CommandSpec[] Commands => SuspensionCommands.Subcommands;
 
-    public static CommandSpec[] NodeCommands => [.. RecordSteps.Table, MessageRelay.Step];
+    public static CommandSpec[] NodeCommands => [.. RecordSteps.Table, .. SuspensionSteps.Table, MessageRelay.Step];
 
     /// <summary>The map that this node has applied last. Any thread.</summary>
     public ShardMap Map => _map;
+
+    /// <summary>The last one that had other shards. A tool may name one of them just after this shard was removed. Any thread.</summary>
+    public ShardMap LastWithOthers { get; private set; } = ShardMap.Empty;
 
     /// <summary>Completes at the next change of the map. Read it before the map.</summary>
     public Task Changed => _changed.Task;
@@ -47,24 +50,38 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     /// <inheritdoc cref="Server"/>
     public MessageRelay Relay { get; private set; } = null!;
 
+    /// <inheritdoc cref="Server"/>
+    public OriginalWatch Watch { get; private set; } = null!;
+
     /// <summary>Names this process in the log. An entry that is replayed after a restart names another one.</summary>
     public ulong Token { get; } = NewId();
 
     /// <summary>The log has named this process last, so no other one passes on the same messages.</summary>
     public bool IsRelay => _isRelay;
 
-    bool IShardRelay.IsOn => _isRelay && Map.HasOthers;
+    bool IShardRelay.IsOn => _isRelay && Map is { HasOthers: true, HeldBy: null };
 
-    public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map);
+    public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map.Shown);
 
     public ulong? OwnShard => Map is { HasOthers: true, Own: { } own } ? own.Id : null;
+
+    public ShardStanding? Standing => Map is { HasOthers: true, Own: { } own } map
+        ? new(own.Id, [.. map.Others.Keys], [.. map.Forgotten], Array.ConvertAll(own.Members, static member => member.Address), Moves?.SealEpoch ?? 0)
+        : null;
 
     public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
 
     public static ulong NewId() => Math.Max(ResumptionJob + 1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
 
-    /// <summary>This process has seen the node's shard go. Any thread.</summary>
+    /// <summary>This process has seen the node leave its shard, or that shard go. Any thread.</summary>
     public bool HasForgotten(ulong node) => _forgottenNodes.Contains(node);
+
+    /// <summary>Any thread.</summary>
+    public void NoteForgotten(ulong node)
+    {
+        _forgottenNodes.Enqueue(node);
+        _ = _forgottenNodes.Count > TransferLimits.ForgottenNodesMax && _forgottenNodes.TryDequeue(out _);
+    }
 
     public void Attach(ClusterState state) => Moves = state.Features.OfType<IMoves>().SingleOrDefault();
 
@@ -80,21 +97,24 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
         if (Map.HasOthers)
         {
             Change(view, Map with { Intent = null }, SlotTable.In(view)!.WithSuspended(isSuspended: true));
-            cluster.SwitchedOff?.Invoke("all slots of this shard, until the other shards have answered");
+            cluster.SwitchedOff?.Invoke(IRestoredShard.Suspension);
         }
     }
 
+    public IEnumerable<byte[]> FirstWrites(ulong[] forgotten, SlotSet yielded, bool detaches, string? heldBy) => SuspensionSteps.OfRestore(forgotten, yielded, detaches, heldBy);
+
     public void Start(IFeatureHost host, TimeProvider time)
     {
-        Server = new ShardServer(host, [.. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, MessageRelay.Row, .. Moves?.ShardCommands ?? []]);
-        Relay = new MessageRelay(host);
+        Server = new ShardServer(
+            host, [.. RecordExchange.Table, .. Meeting.Table, .. LostShards.Table, .. SuspensionCommands.Table, Witnesses.Row, MessageRelay.Row, .. Moves?.ShardCommands ?? []]);
+        (Relay, Watch) = (new MessageRelay(host), new OriginalWatch(host));
         if (host.ShardTransport is not { } transport)
         {
             return;
         }
 
         Poll(host);
-        transport.ServeShard = Server.ServeAsync;
+        transport.ServeForeign = Server.ServeAsync;
         lock (_lock)
         {
             _startJobs = () => new(host, time, PollPeriod, () => Wanted(host), job => new ShardJob(job switch
@@ -135,7 +155,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     public void Change(WriteView view, ShardMap map, SlotTable? table, ShardRecord? draft = null)
     {
         table = map.HasOthers ? table ?? SlotTable.AllServed : table;
-        table = table is null ? null : SlotOwners.Update(table, Map, map);
+        table = table is null ? null : SlotOwners.Update(table, Map.Shown, map.Shown);
         table = !map.HasOthers && table is { ServesAll: true } ? null : table;
         if (table is null && SlotTable.In(view) is not null)
         {
@@ -148,10 +168,9 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
 
         map = map with { Own = map.Own?.Next(draft ?? map.Own, table, map.Wanted) };
         map.Save(view, Map);
-        foreach (var member in Map.Others.Values.Where(record => map.Find(record.Id) is null).SelectMany(static record => record.Members))
+        foreach (var node in NodesOf(Map, unless: map).Except(NodesOf(map, unless: Map)))
         {
-            _forgottenNodes.Enqueue(member.Id);
-            _ = _forgottenNodes.Count > TransferLimits.ForgottenNodesMax && _forgottenNodes.TryDequeue(out _);
+            NoteForgotten(node);
         }
 
         Publish(map);
@@ -189,8 +208,14 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     /// <summary>A command of this process still works on it.</summary>
     public bool IsRunning(Intent intent) => _intents.ContainsKey(intent.Token);
 
+    /// <summary>The members in those records of a map that the other map does not have.</summary>
+    private static IEnumerable<ulong> NodesOf(ShardMap map, ShardMap unless) => map.All
+        .Where(record => !ReferenceEquals(record, unless.Own) && !ReferenceEquals(record, unless.Find(record.Id)))
+        .SelectMany(static record => record.Members, static (_, member) => member.Id);
+
     private void Publish(ShardMap map)
     {
+        LastWithOthers = map.HasOthers ? map : LastWithOthers;
         _map = map;
         Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         StartJobs();
@@ -200,15 +225,15 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay
     {
         lock (_lock)
         {
-            _jobs ??= Map is { Own: null, Intent: null } ? null : _startJobs?.Invoke();
+            _jobs ??= Map is { Own: null, Intent: null, IsDetaching: false } ? null : _startJobs?.Invoke();
         }
     }
 
-    /// <summary>The links wait until the own record names this cluster.</summary>
+    /// <summary>The links wait until the own record names this cluster. A shard on hold has none.</summary>
     private Dictionary<string, ulong> Wanted(IFeatureHost host)
     {
         var map = Map;
-        var links = map.Own?.Cluster == host.ClusterId ? map.Others.Keys : [];
+        var links = map.Own?.Cluster == host.ClusterId && map.HeldBy is null ? map.Others.Keys : [];
         return links.Concat(map.Own is { IsSuspended: true } ? [OwnRecordJob, ResumptionJob] : [OwnRecordJob]).ToDictionary(ShardRecord.NameOf, StringComparer.Ordinal);
     }
 }

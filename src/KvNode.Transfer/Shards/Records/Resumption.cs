@@ -2,7 +2,7 @@ using KvNode.Commands.Table;
 
 namespace KvNode.Transfer.Shards.Records;
 
-/// <summary>Lets a recovered or restored shard serve again. It closes its lost attempts at all other shards, and gives up the slots that these have.</summary>
+/// <summary>Lets a suspended shard serve again. It closes its lost attempts at all other shards, and gives up the slots that these have.</summary>
 internal sealed class Resumption(IFeatureHost host)
 {
     private const int RetryMilliseconds = 250;
@@ -24,20 +24,32 @@ internal sealed class Resumption(IFeatureHost host)
             }
             catch (IOException e)
             {
-                if (e.Message != _problem)
-                {
-                    _problem = e.Message;
-                    TransferLog.ShardSuspended(host.Logger, e.Message);
-                }
+                Report(e.Message);
             }
 
             await Task.Delay(RetryMilliseconds, stop);
         }
     }
 
+    private void Report(string problem)
+    {
+        var map = host.State.Shards;
+        var isNew = _problem != (map.HeldBy ?? problem);
+        _problem = map.HeldBy ?? problem;
+        if (isNew && map is { Own: { } own, HeldBy: { } address })
+        {
+            TransferLog.ShardHeld(host.Logger, own.Name, address);
+        }
+        else if (isNew && map.Own is not null)
+        {
+            TransferLog.ShardSuspended(host.Logger, problem);
+        }
+    }
+
     private async Task TryResumeAsync(CancellationToken stop)
     {
         var own = await OwnRecord.UpdateAsync(host, digest: null, stop);
+        await host.State.Records.Watch.RequireGoneAsync(stop);
         var map = host.State.Shards;
         await Task.WhenAll(map.Others.Values.Select(record => DropAsync(record, stop)));
         var others = await RecordExchange.TryCollectAsync(host, map, stop) ?? throw new IOException("the records of the shards are changing");
@@ -48,6 +60,7 @@ internal sealed class Resumption(IFeatureHost host)
             throw new IOException("a move has not ended");
         }
 
+        await Comeback.RequireUnclaimedAsync(host, others, stop);
         var kept = Kept(own, others);
         var (givenUp, unowned) = (own.Slots.Except(kept), others.Aggregate(SlotSet.All.Except(kept), static (rest, other) => rest.Except(other.Slots).Except(other.Pending)));
         await RecordExchange.LearnAsync(host, [], others, stop);

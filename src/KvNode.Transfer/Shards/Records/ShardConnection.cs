@@ -76,7 +76,7 @@ internal sealed class ShardConnection : IDisposable
     /// <exception cref="IOException">It does not answer, or one end refuses the other.</exception>
     public static async Task<ShardConnection> CallAsync(IFeatureHost host, string address, CancellationToken cancellation)
     {
-        var (channel, peer) = await WithinAsync(TransferLimits.ShardAnswerMilliseconds, token => host.ShardTransport!.CallShardAsync(address, token).OnPoolAsync(), cancellation);
+        var (channel, peer) = await WithinAsync(TransferLimits.ShardAnswerMilliseconds, token => host.ShardTransport!.CallForeignAsync(address, token).OnPoolAsync(), cancellation);
         return new ShardConnection(channel, peer, address);
     }
 

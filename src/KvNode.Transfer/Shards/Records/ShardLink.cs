@@ -35,6 +35,7 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
 
     private async Task RunAsync(CancellationToken stop)
     {
+        var caller = host.State.Shards.Own?.Id;
         try
         {
             using var other = await ShardConnection.OpenAsync(host, host.State.Shards.Find(shard) ?? throw new IOException("it is forgotten"), stop);
@@ -50,7 +51,8 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
         }
         catch (IOException e)
         {
-            await TakeFailureAsync(e, stop);
+            // An answer to the id that this shard had before its comeback says nothing of the new one.
+            await (host.State.Shards.Own?.Id == caller ? TakeFailureAsync(e, stop) : Task.CompletedTask);
         }
     }
 
@@ -63,14 +65,14 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
                 await RecordExchange.LearnAsync(host, [shard], [], stop);
                 break;
             case ShardServer.CallerForgotten when own is not null:
-                await LeaveAsync(own, LeaveReason.Forgotten, error.Detail, stop);
+                await Comeback.BeginAsync(host, own, error.Detail, stop);
                 break;
             case RecordExchange.Replaced when own is { IsSuspended: true }:
                 var life = ShardWords.NumberOf(ShardWords.Of(error.Detail)) + 1;
                 _ = await host.LogAsync([ShardWords.Of("SHARD.LIFE"), ShardWords.Of(life)], stop);
                 break;
             case RecordExchange.Replaced when own is not null:
-                await LeaveAsync(own, LeaveReason.Replaced, "a recovered or restored cluster has taken its place", stop);
+                await OwnRecord.LeaveAsync(host, own, LeaveReason.Replaced, "a recovered or restored cluster has taken its place", stop);
                 break;
             default:
                 await NoteSilenceAsync(error?.Detail ?? failure.Message, stop);
@@ -92,12 +94,6 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
         }
 
         await MarkAsync(isSilent: true, stop);
-    }
-
-    private async Task LeaveAsync(ShardRecord own, LeaveReason reason, string text, CancellationToken stop)
-    {
-        TransferLog.ShardLeft(host.Logger, text);
-        _ = await host.LogAsync([ShardWords.Of("SHARD.LEAVE"), ShardWords.Of(own.Id), ShardWords.Of((ulong)reason)], stop);
     }
 
     private async Task MarkAsync(bool isSilent, CancellationToken stop)

@@ -26,6 +26,9 @@ internal sealed record Intent(ulong Token, SlotSet Slots)
 /// 'h' 'f' shard 8   -> nothing: that shard is forgotten, for good
 /// 'h' 'p' shard 8   -> nothing: this cluster was that shard, and a restored one is now
 /// 'h' 'i' token 8   -> the slots of the intent, as text
+/// 'h' 'g' shard 8   -> the own record from before the suspension; from cluster level 3 on, as the next two
+/// 'h' 't' 0 8       -> the address at which the original was heard
+/// 'h' 'd' 0 8       -> nothing: this cluster is detached, and deletes its hidden keys
 /// </code></remarks>
 internal sealed record ShardMap
 {
@@ -51,6 +54,17 @@ internal sealed record ShardMap
 
     public Intent? Intent { get; init; }
 
+    /// <summary>The own record before this shard was suspended. A restored shard had another cluster then, and a forgotten one another id.</summary>
+    public ShardRecord? Original { get; init; }
+
+    /// <summary>The address at which a member of the original has run. Only CLUSTER TAKEOVER ends the hold. Null: this shard is not on hold.</summary>
+    public string? HeldBy { get; init; }
+
+    public bool IsDetaching { get; init; }
+
+    /// <summary>The map for clients. A copy on hold must not send them to the real shards.</summary>
+    public ShardMap Shown => HeldBy is null ? this : Empty with { Own = Own };
+
     public bool HasOthers => !Others.IsEmpty;
 
     /// <summary>The own record and those of the others.</summary>
@@ -72,6 +86,9 @@ internal sealed record ShardMap
                 'f' => map with { Forgotten = map.Forgotten.Add(id) },
                 'p' => map with { Replaced = map.Replaced.Add(id) },
                 'i' => map with { Intent = new Intent(id, SlotSet.Parse(Encoding.ASCII.GetString(value))) },
+                'g' => map with { Original = ShardRecord.Parse(value) },
+                't' => map with { HeldBy = Encoding.UTF8.GetString(value) },
+                'd' => map with { IsDetaching = true },
                 _ => throw new InvalidDataException("the records of shards are malformed"),
             };
         }
@@ -123,6 +140,7 @@ internal sealed record ShardMap
                 {
                     ShardRecord record => record.Encode(),
                     Intent intent => Encoding.ASCII.GetBytes(intent.Slots.ToString()),
+                    string text => Encoding.UTF8.GetBytes(text),
                     _ => [],
                 });
             }
@@ -148,5 +166,8 @@ internal sealed record ShardMap
         .. Forgotten.Select(static id => ('f', id, (object?)null)),
         .. Replaced.Select(static id => ('p', id, (object?)null)),
         .. Intent is null ? [] : ((char, ulong, object?)[])[('i', Intent.Token, Intent)],
+        .. Original is null ? [] : ((char, ulong, object?)[])[('g', Original.Id, Original)],
+        .. HeldBy is null ? [] : ((char, ulong, object?)[])[('t', 0, HeldBy)],
+        .. IsDetaching ? ((char, ulong, object?)[])[('d', 0, null)] : [],
     ];
 }

@@ -21,15 +21,22 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
     public const string OtherLeader = "LEADER";
 
     public const string CallerForgotten = "FORGOTTEN";
+    public const string ForgottenError = $"{CallerForgotten} the other shards have forgotten it";
 
     /// <summary>This cluster has left the others, or has aborted its MEET. That counts only if the caller's record names this cluster.</summary>
     public const string CalledGone = "GONE";
+
+    public const string OnHold = "a restored copy of a shard, and on hold until it gets CLUSTER TAKEOVER or CLUSTER DETACH";
 
     private const int ReadBytes = 32 * 1024;
 
     private static readonly RespLimits Limits = new() { ValueBytesMax = TransferLimits.ShardCommandBytesMax, CommandBytesMax = TransferLimits.ShardCommandBytesMax };
 
-    private readonly Dictionary<string, ShardCommand> _commands = commands.ToDictionary(static command => command.Name, StringComparer.Ordinal);
+    private readonly Dictionary<string, ShardCommand> _commands = commands.Concat(host.State.Features.OfType<IShardService>().SelectMany(static service => service.LinkCommands))
+        .ToDictionary(static command => command.Name, StringComparer.Ordinal);
+
+    /// <summary>Hears of each caller that expects a certain shard at this address. Any thread.</summary>
+    public Action<PeerIdentity>? Expected { get; set; }
 
     /// <summary>Ends when all its commands have ended, so that none outlives the store.</summary>
     public async Task ServeAsync(PeerChannel channel, PeerIdentity peer, CancellationToken stopping)
@@ -48,7 +55,7 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
                 {
                     var reply = Encoding.ASCII.GetString(words[0]) switch
                     {
-                        Hello when words.Length == 3 => GreetAsync(shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2])),
+                        Hello when words.Length == 3 => GreetAsync(peer, shard = ShardWords.NumberOf(words[1]), ShardWords.NumberOf(words[2])),
                         Flags => Task.FromResult(CommandArgs.Encode([ShardWords.Of(host.ShardRefusal ?? "")])),
                         _ => RunAsync(words, shard, peer.ClusterId, gone.Token),
                     };
@@ -120,13 +127,15 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
         }
     }
 
-    private async Task<byte[]> GreetAsync(ulong caller, ulong called)
+    private async Task<byte[]> GreetAsync(PeerIdentity peer, ulong caller, ulong called)
     {
+        (called == 0 ? null : Expected)?.Invoke(peer);
+
         // Only a leader that is certainly current can say that its cluster is not the called shard.
         var isCurrent = host.IsLeader && called != 0 && called != host.State.Shards.Own?.Id && await host.ReadBarrierAsync();
         var map = host.State.Shards;
         var isCalled = called == 0 || called == map.Own?.Id;
-        var refusal = isCalled && map.IsForgotten(caller) ? $"{CallerForgotten} the other shards have forgotten it"
+        var refusal = isCalled && map.IsForgotten(caller) ? ForgottenError
             : !host.IsLeader ? host.LeaderAddress is { } leader ? $"{OtherLeader} {leader}" : "TRYAGAIN its cluster has no leader"
             : isCalled ? null
             : $"{(isCurrent && called != map.Intent?.Token && !map.Replaced.Contains(called) ? CalledGone : "TRYAGAIN")} the cluster there is not that shard";
@@ -137,6 +146,7 @@ internal sealed class ShardServer(IFeatureHost host, IEnumerable<ShardCommand> c
     {
         _ when !host.IsLeader => "TRYAGAIN the leader has changed",
         ShardCaller.OwnMember when cluster != host.ClusterId => "ERR the caller is no member of this cluster",
+        not ShardCaller.OwnMember when host.State.Shards.HeldBy is not null => $"ERR it is {OnHold}",
         ShardCaller.OtherShard when host.State.Shards.Find(shard)?.Cluster != cluster => $"TRYAGAIN it does not know this cluster as shard {ShardRecord.NameOf(shard)}",
         _ => null,
     };

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands;
+using KvNode.Commands.Table;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Sync.Files;
@@ -26,6 +27,9 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     private SyncPhase _phase;
     private long _bytesAtBegin;
     private bool _isLineOpen;
+
+    // For people: the slots of a source that is one shard of several.
+    private string? _slots;
 
     public void Dispose() => _stopping.Dispose();
 
@@ -57,6 +61,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             Report();
             var result = file is { IsOneOfSeveral: true } ? "the target has this one file of the directory"
                 : _scan is not null ? "the target has each key as it was read"
+                : _slots is not null ? $"the target has the keys of this one shard ({_slots})"
                 : "the target has everything";
             Say(_refusals.HasAny ? $"{result} except what was left out: {_refusals.Text}" : result);
             return ExitCodes.Ok;
@@ -93,7 +98,7 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
     {
         try
         {
-            new SyncJob(options, Path.GetTempPath(), progress, _refusals).Run();
+            new SyncJob(options, Path.GetTempPath(), progress, _refusals) { SourceHasSlots = NoteSlots }.Run();
             return true;
         }
         catch (PsyncForbiddenException e) when (!options.Pair.IsOnce)
@@ -105,6 +110,18 @@ internal sealed class SyncTool(SyncOptions options, TextWriter output, bool isTe
             Say("the source forbids PSYNC, so its keys are copied by SCAN. Its writers must rest until the end");
             Say($"the source: {e.Message}");
             return false;
+        }
+    }
+
+    private void NoteSlots(SlotSet? slots)
+    {
+        var before = _slots;
+        _slots = slots is null ? "CLUSTER NODES does not tell its slots"
+            : slots.Count < ClusterSlots.Count ? $"{slots.Count} of {ClusterSlots.Count} slots: {(slots.IsEmpty ? "none" : slots)}"
+            : null;
+        if (_slots is not null && _slots != before)
+        {
+            Say($"WARNING: {options.Source} is one shard ({_slots}). This copy lacks the keys of the others, and each of them needs its own kvnode sync");
         }
     }
 

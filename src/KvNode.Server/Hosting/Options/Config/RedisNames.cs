@@ -23,7 +23,7 @@ internal static class RedisNames
         cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled
         crash-log-enabled crash-memcheck-enabled daemonize databases dbfilename
         debug-context disable-thp dual-channel-replication-enabled enable-debug-assert enable-module-command enable-protected-configs
-        events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode io-threads
+        events-per-io-thread extended-redis-compatibility gopher-enabled hash-seed hide-user-data-from-log ignore-warnings import-mode
         io-threads-always-active io-threads-do-reads jemalloc-bg-thread key-load-delay key-memory-histograms
         lazyexpire-nested-arbitrary-keys list-max-ziplist-entries list-max-ziplist-value loading-process-events-interval-bytes loadmodule
         locale-collate log-timestamp-format logfile lookahead lua-enable-deprecated-api lua-enable-insecure-api lua-replicate-commands

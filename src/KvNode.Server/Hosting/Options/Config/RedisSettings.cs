@@ -19,7 +19,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
     private static readonly string[] Names =
     [
         "dir", "aclfile", "unixsocket", "maxclients", "maxmemory-clients", "proto-max-bulk-len", "client-query-buffer-limit", "cluster-enabled", "loglevel",
-        "user", "include", "sentinel", "requirepass", "timeout", "tcp-keepalive", "protected-mode", "enable-debug-command", "log-format",
+        "user", "include", "sentinel", "requirepass", "timeout", "tcp-keepalive", "protected-mode", "enable-debug-command", "log-format", "io-threads",
     ];
 
     private readonly ClusterLines _cluster = new(lines, warnings);
@@ -133,6 +133,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         "tls-key-file" when hasTls => ("--tls-key", PathOf(line)),
         "tls-ca-cert-file" when hasTls => ("--tls-ca", PathOf(line)),
         "maxclients" => ("--max-clients", Within(line, Limits.Clients)),
+        "io-threads" => ("--threads", Within(line, Limits.Threads)),
         "proto-max-bulk-len" => ("--max-value", Within(line, CommandLimits.ValueBytes, isSize: true)),
         "client-query-buffer-limit" => ("--query-buffer", Within(line, Limits.QueryBufferBytes, isSize: true)),
         "cluster-enabled" => ("--cluster-mode", line.Value()),

@@ -27,7 +27,7 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
         {
             LastIndex = last,
             Entries = history.EntriesAfter(backup, last),
-            OldCluster = history.Id.Cluster,
+            History = history,
             OldClusterMs = history.ActiveUntilMs,
         };
     }
@@ -38,12 +38,13 @@ internal sealed class ArchiveSource(RestoreOptions options, TextWriter output) :
     {
         var chosen = Histories.Choose(_store, options.History, options.ToTimeMs);
         var index = options.BeforeEntry ?? options.SkippedEntry.Index;
-        if (options.History is not null || Histories.In(_store).Count == 1)
+        var named = Histories.Named(_store, options.History);
+        if (named is [_])
         {
             return chosen;
         }
 
-        var all = Histories.LoadAll(_store);
+        var all = Histories.LoadAll(_store).FindAll(history => named.Contains(history.Id));
         var others = all.FindAll(history => history.Id != chosen.Id);
         if (options.ToTimeMs is null && index > 0)
         {

@@ -1,3 +1,4 @@
+using KvNode.Archive.Reading;
 using KvNode.Raft;
 
 namespace KvNode.Server.Hosting;
@@ -19,8 +20,8 @@ internal sealed record RestorePlan(VerifiedBackup Backup)
     /// <summary>The entries behind the backup, up to <see cref="LastIndex"/>.</summary>
     public IEnumerable<LoggedEntry> Entries { get; init; } = [];
 
-    /// <summary>The old cluster's id; 0: not known.</summary>
-    public ulong OldCluster { get; init; }
+    /// <summary>Null: the source is one backup.</summary>
+    public History? History { get; init; }
 
     /// <summary>The latest time that is known of the old cluster, also beyond the restored moment.</summary>
     public long OldClusterMs { get; init; } = Backup.ClockMs;

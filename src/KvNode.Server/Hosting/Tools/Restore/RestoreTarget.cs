@@ -89,6 +89,21 @@ internal sealed class RestoreTarget(string dataDirectory, string logDirectory) :
         }
     }
 
+    /// <summary>Takes back <see cref="Begin"/> for a state that turns out not to be wanted. Other files in the directories stay.</summary>
+    public void Discard()
+    {
+        Abandon();
+        Dispose();
+        File.Delete(Mark);
+        foreach (var directory in ((string[])[logDirectory, dataDirectory]).Where(Directory.Exists))
+        {
+            if (Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories).All(static file => Path.GetFileName(file) == DirectoryLock.FileName))
+            {
+                Directory.Delete(directory, recursive: true);
+            }
+        }
+    }
+
     public void Dispose() => _logLock?.Dispose();
 
     /// <returns>0: there is no mark.</returns>

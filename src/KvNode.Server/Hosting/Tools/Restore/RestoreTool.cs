@@ -1,12 +1,8 @@
-using KvNode.Archive;
 using KvNode.Archive.Format;
+using KvNode.Archive.Reading;
 using KvNode.Commands;
-using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
-using KvNode.Commands.Types;
 using KvNode.Native;
-using KvNode.Raft.Engine;
-using KvNode.Server.Execution;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;
@@ -23,6 +19,11 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
     /// <returns>The process's exit code.</returns>
     public int Run()
     {
+        if (options.IsOfAllShards)
+        {
+            return new ShardsRestoreTool(options, Time, output).Run();
+        }
+
         using var target = new RestoreTarget(options.DataDirectory, options.LogDirectory);
         target.RequireUnused();
         using var source = (IRestoreSource?)BackupFile.TryOpen(options, output) ?? new ArchiveSource(options, output);
@@ -37,7 +38,13 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         target.Begin();
         try
         {
-            Build(plan, target);
+            using var state = new RestoredState(options, target, plan.Backup, output);
+            state.Replay(plan);
+            Replayed?.Invoke(state.Store);
+            var living = LivingOriginal(plan, state.Standing);
+            var report = state.BeginCluster(plan, Time.GetUtcNow().ToUnixTimeMilliseconds(), forgotten: [], yielded: SlotSet.Empty, living);
+            target.Finish();
+            output.Write(report);
         }
         catch
         {
@@ -48,56 +55,7 @@ internal sealed class RestoreTool(RestoreOptions options, TextWriter output)
         return ExitCodes.Ok;
     }
 
-    private void Build(RestorePlan plan, RestoreTarget target)
-    {
-        using var store = Store.Open(target.DataDirectory, new StoreOptions
-        {
-            Layouts = DataTypes.Layouts,
-            WriteBufferBytes = options.WriteBufferBytes,
-            Fatal = new FatalExit().End,
-        });
-        plan.Backup.Install(store, output);
-        var executor = new Executor(CommandTable.Default, new ServerStats());
-        using var machine = new KvStateMachine(store, executor) { SkippedEntry = options.SkippedEntry };
-        machine.LoadState();
-        var restore = new ClusterRestore(machine, ClusterLevel.OfThisProgram, store.ClockMs);
-        Replay(plan, restore, store);
-        Replayed?.Invoke(store);
-
-        // A restore or a recovery of the old cluster may stand among the replayed entries. Only this one is reported.
-        List<string> switchedOff = [];
-        executor.State.Feature<NewCluster>().SwitchedOff = switchedOff.Add;
-        var (last, lastMs) = (store.Status, store.ClockMs);
-        var jump = new RevisionJump(Time.GetUtcNow().ToUnixTimeMilliseconds(), Math.Max(plan.OldClusterMs, lastMs));
-        var cluster = restore.BeginCluster(target.DataDirectory, target.LogDirectory, target.NodeId, options.Advertise, jump.FirstWrite(isRestored: true));
-        if (plan.OldCluster != 0)
-        {
-            Origin.Write(target.DataDirectory, cluster, plan.OldCluster);
-        }
-
-        target.Finish();
-
-        output.WriteLine($"restored {store.CountKeys()} keys as they were after entry {last.AppliedIndex}@{last.AppliedTerm}, of {Moment.Text(lastMs)}");
-        switchedOff.ForEach(text => output.WriteLine($"switched off: {text}"));
-        jump.Report(output);
-        output.WriteLine($"'{target.DataDirectory}' is now cluster {cluster:x16}, alone; start a node on it, and let the others join with new directories");
-    }
-
-    private void Replay(RestorePlan plan, ClusterRestore restore, Store store)
-    {
-        var first = plan.Backup.Position.Index;
-        var progress = new RestoreProgress(output, "replaying the log", (long)(plan.LastIndex - first), "entries");
-        foreach (var entry in plan.Entries)
-        {
-            if (store.WriteRefusal is { } refusal)
-            {
-                throw new IOException(refusal);
-            }
-
-            restore.Apply(entry);
-            progress.Note((long)(entry.Id.Index - first));
-        }
-
-        Invariant.Check(store.AppliedIndex == plan.LastIndex, "a restore applies all that it has verified", store.AppliedIndex, plan.LastIndex);
-    }
+    private HistoryId? LivingOriginal(RestorePlan plan, ShardStanding? shard) =>
+        !options.Detaches && shard is not null && plan.History is { } history
+        && LivingShards.Among(history.Store, new() { [shard.Id] = history }, Time).TryGetValue(shard.Id, out var living) ? living : null;
 }

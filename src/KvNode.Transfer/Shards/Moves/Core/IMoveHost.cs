@@ -32,7 +32,8 @@ internal interface IMoveHost
 
     IMoveLink Connect(ulong shard);
 
-    IMoveCopy StartCopy(SlotSet slots);
+    /// <summary>The copy fails before its first piece if the target has no room for the keys.</summary>
+    IMoveCopy StartCopy(ulong target, SlotSet slots);
 }
 
 /// <summary>One connection to the target's leader.</summary>

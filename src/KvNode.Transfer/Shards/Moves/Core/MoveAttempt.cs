@@ -229,7 +229,7 @@ internal sealed class MoveAttempt(IMoveHost host, MoveJob order, long number) : 
         else if (!_isOpen)
         {
             _isOpen = true;
-            Copy ??= host.StartCopy(order.Slots);
+            Copy ??= host.StartCopy(order.Target, order.Slots);
             foreach (var again in _unconfirmed)
             {
                 _calls.Ask(again);

@@ -112,4 +112,8 @@ internal sealed record MoveState(ImmutableList<MoveJob> Jobs, ImmutableSortedDic
     public MoveJob? Current => Jobs.Find(static job => !job.IsOver);
 
     public Import? OpenImport => Imports.Values.FirstOrDefault(static import => import.IsOpen);
+
+    /// <summary>The pieces whose keys are here and are not served: those of the open import, and those of dropped ones until they are trimmed.</summary>
+    public long ImportedBytes =>
+        Imports.Values.Where(import => import.IsOpen || (import.Status != ImportStatus.Taken && import.Slots.Overlaps(Leftovers.Slots))).Sum(static import => import.Offset);
 }

@@ -1,0 +1,69 @@
+using KvNode.Archive.Stores;
+
+namespace KvNode.Archive.Reading;
+
+/// <summary>The histories of one Redis Cluster at one moment. Their notes tell only the latest state, so the restored states decide who belongs to it.</summary>
+internal sealed class ShardHistories
+{
+    private readonly List<History> _shards;
+
+    /// <param name="name">The value of <c>--history</c>: any history of the Redis Cluster that is meant.</param>
+    /// <param name="timeMs">Null: the last moment that all shards with slots have.</param>
+    /// <exception cref="FileNotFoundException">No history is a shard's.</exception>
+    /// <exception cref="HistoryChoiceException">The location has several Redis Clusters.</exception>
+    /// <exception cref="InvalidDataException">The end of a history is lost.</exception>
+    public ShardHistories(IObjectStore store, string? name, long? timeMs)
+    {
+        var named = Histories.Named(store, name);
+        var all = Histories.LoadAll(store);
+        var shards = all.FindAll(static history => history.Shard is not null);
+        var newest = shards.Where(history => named.Contains(history.Id)).MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))
+            ?? throw new FileNotFoundException(
+                $"{store.Location} has no history of a shard{(name is null ? "" : $" by the name '{name}'")}. Release 1.1.0 does not mark them: restore each of those with --history");
+        _shards = FamilyOf(newest, shards);
+        if (name is null && shards.Except(_shards).Any(static history => !history.Shard!.HasLeft))
+        {
+            throw new HistoryChoiceException($"{store.Location} has the shards of several Redis Clusters", all);
+        }
+
+        newest = _shards.MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))!;
+        Latest = timeMs is not null ? []
+            : [.. newest.Shard!.Others.Append(newest.Shard.Id).Select(id => Of(id, long.MaxValue)).OfType<History>().Where(static history => history.Shard!.Slots.Length > 0)];
+        TimeMs = timeMs ?? Latest.DefaultIfEmpty(newest).Min(static history => history.RangeAtEnd().UntilMs);
+    }
+
+    public long TimeMs { get; }
+
+    /// <summary>The last history of each shard with slots. Empty if the moment was given.</summary>
+    public List<History> Latest { get; }
+
+    /// <summary>The histories that may be of a shard at the moment. The shards that have stayed come first, and among them the oldest.</summary>
+    public IEnumerable<History> Candidates => _shards.Where(history => history == Of(history.Shard!.Id, TimeMs))
+        .OrderBy(static history => history.Shard!.HasLeft).ThenBy(history => history.ActiveUntilMs < TimeMs);
+
+    /// <returns>Null: the location has no history of that shard.</returns>
+    public History? Of(ulong shard) => Of(shard, TimeMs);
+
+    private static List<History> FamilyOf(History first, List<History> shards)
+    {
+        List<History> family = [first];
+        for (var i = 0; i < family.Count; i++)
+        {
+            family.AddRange([.. shards.Except(family).Where(history => history.Shard!.IsRelatedTo(family[i].Shard!))]);
+        }
+
+        return shards.FindAll(family.Contains);
+    }
+
+    /// <summary>A restored shard begins its history only when it has taken the place of the one before.</summary>
+    private History? Of(ulong shard, long timeMs)
+    {
+        var lives = _shards.FindAll(history => history.Shard!.Ids.Contains(shard));
+        var chosen = lives.FindLast(history => history.BegunMs <= timeMs) ?? lives.FirstOrDefault();
+
+        // Copies of all shards can resume among themselves, in a network of their own.
+        var rival = lives.TakeWhile(history => history != chosen)
+            .FirstOrDefault(history => !history.Shard!.HasLeft && history.ActiveUntilMs - chosen!.BegunMs > ArchiveLimits.LateAfter.TotalMilliseconds);
+        return rival is null ? chosen : throw new HistoryChoiceException($"{rival.Id} and {chosen!.Id} were both shard {shard:x16} at the same time", lives, "Move the wrong one away");
+    }
+}

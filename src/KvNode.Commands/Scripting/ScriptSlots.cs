@@ -1,0 +1,72 @@
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Scripts;
+
+namespace KvNode.Commands.Scripting;
+
+/// <summary>Checks the slots of one script's commands, and remembers what the script has met. One thread at a time.</summary>
+/// <remarks>The refusals are a part of the log's meaning.</remarks>
+internal sealed class ScriptSlots
+{
+    private SlotTable? _table;
+    private bool _isStrict;
+    private bool _hasOneSlot;
+
+    /// <summary>The slot of the declared keys, of the transaction, or of the first command with a key. Null: there is none yet.</summary>
+    public int? Slot { get; private set; }
+
+    /// <summary>The first error that a command got from this check; null: none.</summary>
+    public byte[]? FirstRefusal { get; private set; }
+
+    /// <summary>That command may pass when a hand-over has ended.</summary>
+    public bool HasMetHandOver { get; private set; }
+
+    /// <summary>The script has done what <see cref="ScriptSlotRule.Strict"/> refuses.</summary>
+    public bool BreaksStrictRule { get; private set; }
+
+    /// <summary>The script has called a command such as KEYS or FLUSHALL.</summary>
+    public bool ReachesUnnamedKeys { get; private set; }
+
+    /// <param name="table">Null: the cluster is no shard, and nothing is refused.</param>
+    /// <param name="slot">See <see cref="Slot"/>.</param>
+    /// <param name="isClusterMode">A node that is no shard yet finds <see cref="BreaksStrictRule"/> too.</param>
+    /// <returns>The error if the script must not begin; else empty.</returns>
+    public ReadOnlySpan<byte> Begin(IRunnable script, SlotTable? table, ScriptSlotRule rule, int? slot, bool isClusterMode)
+    {
+        var isChecked = table is not null || isClusterMode;
+        (_table, _isStrict, Slot) = (table, table is not null && rule == ScriptSlotRule.Strict, slot);
+        _hasOneSlot = isChecked && script is not Script { HasHeader: false } && !script.Flags.HasFlag(ScriptFlags.AllowCrossSlotKeys);
+        (FirstRefusal, HasMetHandOver, ReachesUnnamedKeys) = (null, false, false);
+        BreaksStrictRule = isChecked && script.Flags.HasFlag(ScriptFlags.NoCluster);
+        return _isStrict && BreaksStrictRule ? "ERR Can not run script on cluster, 'no-cluster' flag is set."u8 : default;
+    }
+
+    /// <returns>Empty when the command may run.</returns>
+    public ReadOnlySpan<byte> Refusal(CommandSpec spec, CommandArgs args, int database, int level)
+    {
+        ReachesUnnamedKeys |= spec.ReachesUnnamedKeys;
+        if (_table is null && !_hasOneSlot)
+        {
+            return default;
+        }
+
+        var check = ShardCheck.Of(spec, args, database, level);
+        var isSecondSlot = _hasOneSlot && (check.IsCrossSlot || (check.Slot is { } slot && slot != (Slot ??= slot)));
+        BreaksStrictRule |= isSecondSlot;
+        if (_table is null)
+        {
+            return default;
+        }
+
+        var isForbidden = isSecondSlot && _isStrict;
+        var refusal = check.RefusalInScript(_table);
+        refusal = refusal.IsEmpty && isForbidden ? ShardCheck.CrossSlotInScript : refusal;
+        if (!refusal.IsEmpty && FirstRefusal is null)
+        {
+            (FirstRefusal, HasMetHandOver) = (refusal.ToArray(), !isForbidden && check.WaitsIn(_table));
+        }
+
+        return refusal;
+    }
+}

@@ -1,0 +1,150 @@
+using KvNode.Commands;
+using KvNode.Raft;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>Fills the batches of one socket loop's connections. The first lane also takes the node's own writes, and those of clients that wait.</summary>
+/// <remarks>
+/// A lane has at most one open batch. It is offered to the engine with its first operation and stays open until the engine
+/// takes it, so whatever arrives while the previous entry is being synced shares the next one: group commit without a
+/// timer. A connection holds the lock for one turn (all commands of one received buffer), not per command.
+/// </remarks>
+internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, int index)
+{
+    private const int PooledBatchesMax = 16;
+
+    // All lanes share the count of the bytes in flight, so a turn adds to it in steps.
+    private const int UncountedBytesMax = 16 << 10;
+
+    private readonly Lock _lock = new();
+    private readonly Stack<CommandBatch> _pool = new();
+    private CommandBatch? _open;
+    private int _uncountedBytes;
+
+    /// <summary>Begins a connection's turn: no other operations of this lane come between. Pair with <see cref="EndTurn"/>.</summary>
+    public void BeginTurn() => _lock.Enter();
+
+    public void EndTurn()
+    {
+        CountBytes();
+        _lock.Exit();
+    }
+
+    /// <summary>Adds a write. Within a turn.</summary>
+    public void AddWrite(IReplySink sink, ReadOnlySpan<byte> raw, in WriteCost cost = default)
+    {
+        var isOpen = IsOpen(makesEntry: true) && _open!.PayloadBytes < CommandLimits.EntryBytesSoft;
+        var batch = isOpen ? _open! : Open();
+        var before = batch.HeldBytes;
+        batch.AddWrite(sink, raw, cost);
+        proposer.NoteCost(batch, raw, cost);
+        EndAdding(batch, before, isNew: !isOpen);
+    }
+
+    /// <summary>
+    /// Lets a read ride behind the operations before it: with writes, or in a batch of reads alone, which is no log entry but
+    /// waits its turn among them. Within a turn.
+    /// </summary>
+    /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
+    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    {
+        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft;
+        var batch = isOpen ? _open! : Open();
+        var before = batch.HeldBytes;
+        batch.AddRead(sink, raw, needsClock);
+        EndAdding(batch, before, isNew: !isOpen);
+    }
+
+    /// <summary>Runs reads again, behind an entry that moves the state's clock. Not within a turn.</summary>
+    /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
+    public bool TryRepeat(IReplySink sink, List<OldReads> runs)
+    {
+        var count = 0;
+        foreach (var reads in runs)
+        {
+            count += reads.Count;
+        }
+
+        lock (_lock)
+        {
+            if (proposer.ExpectsRefusal || !sink.MayRepeat(count))
+            {
+                return false;
+            }
+
+            var isOpen = IsOpen(makesEntry: true);
+            var batch = isOpen ? _open! : Open();
+            var before = batch.HeldBytes;
+            foreach (var reads in runs)
+            {
+                batch.AddAgain(sink, reads);
+            }
+
+            EndAdding(batch, before, isNew: !isOpen);
+            CountBytes();
+            return true;
+        }
+    }
+
+    /// <summary>The engine takes the batch: nothing is added any more.</summary>
+    public ReadOnlyMemory<byte> Seal(CommandBatch batch)
+    {
+        lock (_lock)
+        {
+            if (ReferenceEquals(_open, batch))
+            {
+                _open = null;
+            }
+
+            return batch.Close(engine.ClusterLevel);
+        }
+    }
+
+    /// <summary>The batch has given its replies, and can be used again.</summary>
+    public void Return(CommandBatch batch)
+    {
+        proposer.NoteBytes(-batch.HeldBytes, isLarge: batch.MayBeOvertaken);
+        batch.Reset();
+
+        // Not the lock of the turns: the applier would wait while a loop parses.
+        lock (_pool)
+        {
+            if (_pool.Count < PooledBatchesMax)
+            {
+                _pool.Push(batch);
+            }
+        }
+    }
+
+    private void EndAdding(CommandBatch batch, int bytesBefore, bool isNew)
+    {
+        _uncountedBytes += batch.HeldBytes - bytesBefore;
+        if (_uncountedBytes > UncountedBytesMax)
+        {
+            CountBytes();
+        }
+
+        if (isNew)
+        {
+            engine.Propose(batch);
+        }
+    }
+
+    private void CountBytes()
+    {
+        proposer.NoteBytes(_uncountedBytes);
+        _uncountedBytes = 0;
+    }
+
+    /// <param name="makesEntry">The one who asks is about to make it an entry.</param>
+    private bool IsOpen(bool makesEntry) =>
+        _open is { Sealed: false } && (_open.PayloadBytes > 0 == makesEntry || !proposer.ExpectsRefusal);
+
+    private CommandBatch Open()
+    {
+        lock (_pool)
+        {
+            return _open = _pool.Count > 0 ? _pool.Pop() : new CommandBatch(proposer, index);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+using KvNode.Archive.Format;
+using KvNode.Commands.Table;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>A running shard, as its archiver sees it. Any thread.</summary>
+internal static class ArchivedShard
+{
+    /// <inheritdoc cref="Archive.Writing.IArchiveSource.Shard"/>
+    public static (ShardNote Note, bool IsSuspended) Of(ClusterState state, Store store)
+    {
+        var shard = state.Features.OfType<IRestoredShard>().SingleOrDefault()?.Standing;
+        return SlotTable.Of(store) is { } table
+            ? (new ShardNote(shard is null ? [] : [shard.Id], shard?.Others ?? [], $"{table.SlotsIn(SlotState.Served)}"), table.IsSuspended)
+            : (ShardNote.OfWholeCluster, false);
+    }
+}

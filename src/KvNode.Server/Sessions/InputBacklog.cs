@@ -1,0 +1,30 @@
+namespace KvNode.Server.Sessions;
+
+/// <summary>The input of a connection that can go on receiving while its session waits for the client.</summary>
+/// <remarks>Many libraries send a whole pipeline before they read a reply, and would wait for ever if the node stopped receiving. And the end of a
+/// client that waits in BLPOP comes behind all that it has sent.</remarks>
+internal interface IBackloggedInput
+{
+    /// <summary>Null: the connection keeps no backlog.</summary>
+    BacklogRoom? Room { get; set; }
+
+    /// <summary>The session is in a blocking command, or is no longer.</summary>
+    void NoteBlocked(bool isBlocked);
+}
+
+/// <summary>Counts one client's backlog. When it or all backlogs together are at their limit, the socket's own buffer fills. Any thread.</summary>
+internal sealed class BacklogRoom(long bytesMax, ClientList clients)
+{
+    private long _bytes;
+
+    public long Bytes => Volatile.Read(ref _bytes);
+
+    // The eviction of clients looks only now and then, so the backlogs stop well before its limit.
+    public bool IsFull => Bytes >= bytesMax || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
+
+    public void Add(long bytes)
+    {
+        _ = Interlocked.Add(ref _bytes, bytes);
+        _ = Interlocked.Add(ref clients.BacklogBytes, bytes);
+    }
+}

@@ -1,0 +1,173 @@
+using System.Buffers;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Server.Execution;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>The state of one pass over a client's commands: its views, its replies, and from the first write on the turn of its lane.</summary>
+internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
+{
+    public readonly Session Session = session;
+    public readonly SessionServices Services = session.Services;
+    public readonly ClientState Client = session.Client;
+    public readonly ReplySink Sink = session.Sink;
+    public readonly ref ReadOnlySequence<byte> Received = ref received;
+
+    /// <summary>The replies that are made here.</summary>
+    public readonly RespWriter Reply = session.Connection.BeginThreadReply(CommandLimits.PromptBytesMax, Limits.PromptItemsMax);
+
+    /// <summary>That of <see cref="PendingValues"/>, as it was before the pass opened a view.</summary>
+    public readonly long PendingVersion = session.Services.Proposer.Pending.Version;
+
+    // A read that meets a cold page within a pass runs again on a thread that may wait. So nobody fetches these pages.
+    [ThreadStatic]
+    private static ColdPages? t_unwanted;
+
+    private readonly ReplyQueue _replies = session.Connection.Replies;
+    private StoreReadView? _view;
+
+    // The store's state when the pass began to add: good enough for estimates, too old for answers.
+    private StoreReadView? _estimates;
+    private bool _adding;
+    private bool _hasAddedWrite;
+    private bool _hasAddedRead;
+
+    // Replies that the apply thread will make, before those in Reply, and that the queue does not know of yet.
+    private int _owed;
+
+    // The keys of the commands up to this number have been fetched.
+    private int _fetchedUntil;
+
+    /// <summary>The commands that have been parsed.</summary>
+    public int Commands { get; set; }
+
+    /// <summary>The reads that were answered here.</summary>
+    public int Reads { get; set; }
+
+    /// <summary>A monitor sees the commands, the node holds up or refuses some, or the client does not want or caches replies. Other clients do not pay
+    /// for it: a pass asks once whether there is any of this.</summary>
+    public bool IsSupervised { get; set; }
+
+    /// <summary>The present command may need pages that are not in memory.</summary>
+    public bool MayBeCold { get; set; }
+
+    /// <summary>The command that has ended the pass with <see cref="Turn.Deferred"/>.</summary>
+    public PendingCommand? Pending { get; set; }
+
+    /// <summary>No operation of the client is before the present command, so it may be answered here.</summary>
+    public readonly bool Direct => !_adding && _replies.Outstanding == 0;
+
+    /// <summary>The client's operations that the apply thread has still to answer.</summary>
+    public readonly long Outstanding => _replies.Outstanding + _owed;
+
+    public readonly bool HasView => _view is not null;
+
+    /// <summary>Takes operations after <see cref="Owe"/>.</summary>
+    public readonly ProposerLane Lane => Session.Lane;
+
+    public Turn Defer(CommandSpec spec, scoped CommandArgs args, bool isSlow = false)
+    {
+        Pending = new PendingCommand(spec, args.Raw.ToArray(), isSlow);
+        return Turn.Deferred;
+    }
+
+    /// <summary>The view for answers. The caller has made sure that the client may read locally.</summary>
+    public StoreReadView View()
+    {
+        _view ??= OpenView();
+        _view.Database = Client.Info.Database;
+        return _view;
+    }
+
+    public StoreReadView Estimates()
+    {
+        if (_estimates is null)
+        {
+            // By the state's own clock: it tells which keys are due.
+            _estimates = Services.Store.OpenView();
+            _estimates.DeletedItemsMax = Limits.PromptItemsMax;
+        }
+
+        _estimates.Database = Client.Info.Database;
+        return _estimates;
+    }
+
+    /// <inheritdoc cref="ReadAhead.Fetch"/>
+    public void FetchAhead(scoped CommandArgs args, StoreReadView view)
+    {
+        if (Commands >= _fetchedUntil)
+        {
+            _fetchedUntil = Commands + 1 + ReadAhead.Fetch(args, Received.FirstSpan, view);
+        }
+    }
+
+    /// <summary>The apply thread answers the next command, which is about to be added to the <see cref="Lane"/>.</summary>
+    public void Owe(bool isWrite)
+    {
+        if (Reply.Length > 0)
+        {
+            Settle();
+        }
+
+        _owed++;
+        _hasAddedWrite |= isWrite;
+        _hasAddedRead |= !isWrite;
+        if (!_adding)
+        {
+            _view?.Dispose();
+            _view = null;
+            Lane.BeginTurn();
+            _adding = true;
+        }
+    }
+
+    /// <summary>From here on the apply thread may answer what was added.</summary>
+    public void EndAdding()
+    {
+        _adding = false;
+        Lane.EndTurn();
+    }
+
+    /// <summary>Tells the queue what is owed, and gives it what was answered here after that.</summary>
+    public void Settle()
+    {
+        if (_owed > 0)
+        {
+            _replies.Expect(_owed);
+            _owed = 0;
+        }
+
+        _replies.Answer(Reply.Written);
+        Reply.Reset();
+    }
+
+    /// <summary>Sends what was answered here and lets go of everything the pass held.</summary>
+    public void End()
+    {
+        _view?.Dispose();
+        _view = null;
+        _estimates?.Dispose();
+        _estimates = null;
+        Settle();
+        if (_adding)
+        {
+            EndAdding();
+        }
+
+        if (Reads > 0 || _hasAddedRead)
+        {
+            Session.Reader.MixesWrites = _hasAddedWrite;
+        }
+    }
+
+    private readonly StoreReadView OpenView()
+    {
+        var view = Session.Reader.OpenView();
+        view.DeletedItemsMax = Limits.PromptItemsMax;
+        (view.Cold = t_unwanted ??= new ColdPages()).Clear();
+        return view;
+    }
+}

@@ -1,0 +1,114 @@
+using KvNode.Commands;
+using KvNode.Commands.Table;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Server.Sessions;
+
+/// <summary>Runs MULTI, EXEC, DISCARD and WATCH within a pass, or defers them to <see cref="Transaction"/>.</summary>
+internal static class PassTransactions
+{
+    public static Turn RunStep(ref Pass pass, TransactionCommand command, CommandArgs args)
+    {
+        if (pass.Session.Transaction.TryAnswer(command, pass.Reply))
+        {
+            return Turn.Next;
+        }
+
+        if (command.Step == TransactionStep.Watch)
+        {
+            return Watch(ref pass, command, args);
+        }
+
+        if (pass.Session.Gate.MayMeetHandOver(command) || !TryExecute(ref pass, pass.Client.Queued))
+        {
+            return pass.Defer(command, args);
+        }
+
+        pass.Client.DiscardTransaction();
+        return Turn.Next;
+    }
+
+    private static Turn Watch(ref Pass pass, TransactionCommand command, CommandArgs args)
+    {
+        if (!pass.Direct || CommandCost.IsLong(args) || !pass.Session.Reader.CanReadLocally)
+        {
+            return pass.Defer(command, args, isSlow: CommandCost.IsLong(args));
+        }
+
+        var view = pass.View();
+        try
+        {
+            Transaction.FindKeys(args, view);
+            if (pass.Session.Reader.IsOld(view))
+            {
+                return pass.Defer(command, args);
+            }
+
+            pass.Session.Transaction.Watch(args, view, pass.Reply);
+            return Turn.Next;
+        }
+        catch (ColdPageException)
+        {
+            return pass.Defer(command, args, isSlow: true);
+        }
+    }
+
+    /// <summary>Most transactions enter the log, or are read, within the pass.</summary>
+    /// <returns>False: it is long, costs much, or holds commands about the node or the connection.</returns>
+    private static bool TryExecute(ref Pass pass, QueuedTransaction transaction)
+    {
+        var isPlain = transaction.IsPlain(pass.Services.Store.HoldsLongValues);
+        if (transaction.Locals.Count > 0 || transaction.Length >= CommandLimits.LargeCommandBytes || (!isPlain && transaction.IsLong))
+        {
+            return false;
+        }
+
+        var cost = isPlain ? transaction.CostOfArguments
+            : TransactionCost.Estimate(pass.Services.Table, transaction.Commands, pass.Estimates(), CommandLimits.CostInFlightMax, pass.Session.Gate.Level);
+        return transaction.HasWrites ? TryWrite(ref pass, transaction, cost) : cost <= CommandLimits.PromptCostMax && TryRead(ref pass, transaction);
+    }
+
+    private static bool TryWrite(ref Pass pass, QueuedTransaction transaction, long estimate)
+    {
+        var cost = pass.Session.Transaction.CostOf(estimate, pass.PendingVersion, pass.Sink.AddedBytes);
+        if ((cost.Work > 0 && !PassWrites.HasRoomFor(ref pass, cost)) || pass.Services.Proposer.ExpectsRefusal)
+        {
+            return false;
+        }
+
+        pass.Owe(isWrite: true);
+        pass.Sink.WrittenBytes += transaction.Length + Limits.StoredKeyBytes;
+        pass.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
+        pass.Lane.AddWrite(pass.Sink, transaction.Bytes, cost);
+        return true;
+    }
+
+    private static bool TryRead(ref Pass pass, QueuedTransaction transaction)
+    {
+        if (!pass.Direct || !pass.Session.Reader.CanReadLocally)
+        {
+            var needsClock = pass.Services.Store.HoldsExpiring && DueReads.MayFind(pass.Services.Table, transaction.Bytes, pass.Estimates(), pass.Services.Engine.TimeMs);
+            return PassReads.TryAddRead(ref pass, transaction.Bytes, needsClock);
+        }
+
+        var mark = pass.Reply.Length;
+        try
+        {
+            var view = pass.View();
+            pass.Services.Executor.ReadTransaction(transaction.Bytes, view, pass.Reply);
+            if (!pass.Session.Reader.IsOld(view))
+            {
+                pass.Reads++;
+                return true;
+            }
+        }
+        catch (Exception e) when (e is ReplyTooLargeException or LongWalkException)
+        {
+            // It is read again where it keeps nobody waiting.
+        }
+
+        pass.Reply.Truncate(mark);
+        return false;
+    }
+}

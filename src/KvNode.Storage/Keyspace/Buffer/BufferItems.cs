@@ -1,0 +1,189 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+
+namespace KvNode.Storage;
+
+/// <summary>The items of collections in one write buffer. Each collection has a <see cref="SkipList"/>, which is cheap to seek in.</summary>
+/// <remarks>One thread writes; any thread that holds a pin opens cursors.</remarks>
+internal sealed unsafe class BufferItems
+{
+    // After so many keys the remaining lists wait for the next batch.
+    private const int SweptKeysMax = 64 * 1024;
+
+    // A fill indexes its items when it has so many, so its lists stay short.
+    private const int FilledMax = 512 * 1024;
+
+    private readonly BufferIndex _index;
+    private readonly RecordWriter _writer;
+    private readonly BufferPins _pins;
+
+    // Each with the sequence number of the deletion that made its sweep worth the time.
+    private readonly Queue<(nint List, ulong DueAt)> _listsToSweep = [];
+
+    // Heights in the skip lists. Nobody can know them, and so choose keys that make a list slow.
+    private uint _random = (uint)RandomNumberGenerator.GetInt32(1, int.MaxValue);
+
+    // The new items since BeginFill, which are neither in the hash table nor in a skip list yet.
+    private List<nint>? _filled;
+    private bool _isFilling;
+
+    public BufferItems(Arena arena, BufferIndex index, RecordWriter writer, BufferPins pins)
+    {
+        (_index, _writer, _pins) = (index, writer, pins);
+        Added = new KeyLog(arena);
+        Dead = new DeadStretches(Added);
+        Ranges = new RangeList(Dead);
+    }
+
+    /// <summary>Items that a write may have added; some more than once.</summary>
+    public KeyLog Added { get; }
+
+    /// <summary>For views that have this buffer on top. Their position in the log is the count of <see cref="Added"/>.</summary>
+    public DeadStretches Dead { get; }
+
+    public RangeList Ranges { get; }
+
+    /// <param name="isNew">The collection has no item of this name.</param>
+    public void Put(ulong sequence, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value, bool isNew)
+    {
+        var place = Locate(name);
+        var key = place.Key;
+        _writer.Put(key, sequence, value);
+        Link(place);
+
+        // A lower layer may have an item that a range tombstone hides, and that tombstone may be taken back.
+        if (place.IsNew && isNew && Ranges.All.Length == 0)
+        {
+            key->Place = ItemPlace.Fresh;
+        }
+        else if (key->Place == ItemPlace.Unlinked)
+        {
+            key->Place = ItemPlace.Fresh;
+            SkipList.Insert(ListOf(name), key);
+        }
+
+        if (isNew)
+        {
+            Added.Add(key);
+        }
+
+        if (_filled?.Count >= FilledMax)
+        {
+            IndexFilled();
+        }
+    }
+
+    public void Delete(ulong sequence, ReadOnlySpan<byte> name)
+    {
+        var place = Locate(name);
+        _writer.Delete(place.Key, sequence);
+        Link(place);
+        if (place.Key->Place == ItemPlace.Fresh && ListOf(name) is var list && SkipList.NoteDeleted(list))
+        {
+            _listsToSweep.Enqueue(((nint)list, sequence));
+        }
+    }
+
+    /// <inheritdoc cref="WriteView.Fill"/>
+    public void BeginFill() => _isFilling = true;
+
+    public void EndFill()
+    {
+        _isFilling = false;
+        IndexFilled();
+    }
+
+    /// <summary>Takes the items that no view needs any more out of the lists that have many deleted ones. Between two batches.</summary>
+    /// <param name="published">The sequence number of the state that views get from now on.</param>
+    public void Sweep(ulong published)
+    {
+        var oldestView = _listsToSweep.Count == 0 ? 0 : _pins.FindOldestView(published);
+        for (var visited = 0; visited < SweptKeysMax && _listsToSweep.TryPeek(out var next) && next.DueAt <= oldestView;)
+        {
+            visited += SkipList.Sweep((BufferKey*)_listsToSweep.Dequeue().List, oldestView);
+        }
+    }
+
+    /// <summary>A cursor over a collection's items as of <paramref name="sequence"/>; null when the buffer has none.</summary>
+    public BufferCursor? OpenCursor(ulong sequence, ulong collectionId)
+    {
+        Span<byte> id = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(id, collectionId);
+        var list = _index.Find(Tables.Items, id, KeyHash.Of(Tables.Items, id));
+        return list == null ? null : new SkipListCursor(list, sequence);
+    }
+
+    /// <summary>Finds an item's key, or makes one that no reader finds before <see cref="Link"/>.</summary>
+    private Location Locate(ReadOnlySpan<byte> name)
+    {
+        var place = default(Location);
+        if (!_isFilling)
+        {
+            place.Hash = KeyHash.Of(Tables.Items, name);
+            place.Key = _index.Find(Tables.Items, name, place.Hash, out place.Slot);
+        }
+
+        place.IsNew = place.Key == null;
+        place.Key = place.IsNew ? _writer.NewKey(Tables.Items, name, SkipList.NextHeight(ref _random)) : place.Key;
+        return place;
+    }
+
+    private void Link(in Location place)
+    {
+        if (_isFilling)
+        {
+            (_filled ??= []).Add((nint)place.Key);
+        }
+        else if (place.IsNew)
+        {
+            _index.Insert(place.Slot, place.Hash, place.Key);
+            SkipList.Insert(ListOf(BufferKey.Bytes(place.Key)), place.Key);
+        }
+    }
+
+    private void IndexFilled()
+    {
+        var keys = CollectionsMarshal.AsSpan(_filled);
+        _filled = null;
+        if (keys.IsEmpty)
+        {
+            return;
+        }
+
+        _index.InsertAll(keys);
+        if (!KeySorter.IsSorted(keys))
+        {
+            KeySorter.Sort(keys);
+        }
+
+        var list = ListOf(BufferKey.Bytes((BufferKey*)keys[0]));
+        Invariant.Check(list == ListOf(BufferKey.Bytes((BufferKey*)keys[^1])), "one collection is filled at a time");
+        SkipList.InsertAll(list, keys);
+    }
+
+    // The list is found by the collection's id alone, which no item has as its key.
+    private BufferKey* ListOf(ReadOnlySpan<byte> name)
+    {
+        var id = name[..sizeof(ulong)];
+        var hash = KeyHash.Of(Tables.Items, id);
+        var list = _index.Find(Tables.Items, id, hash, out var slot);
+        if (list == null)
+        {
+            list = _writer.NewKey(Tables.Items, id, SkipList.HeightMax, sizeof(SkipList.Counts));
+            _index.Insert(slot, hash, list);
+        }
+
+        return list;
+    }
+
+    private struct Location
+    {
+        public BufferKey* Key;
+        public bool IsNew;
+
+        // Of a new key outside a fill.
+        public ulong* Slot;
+        public ulong Hash;
+    }
+}

@@ -1,0 +1,124 @@
+namespace KvNode.Storage;
+
+/// <summary>Writes the keys and versions of one buffer, and takes versions back. Writer only.</summary>
+/// <remarks>A version is complete before its key leads to it. The caller makes a new key known to readers after that.</remarks>
+internal sealed unsafe class RecordWriter(Arena arena, BufferIndex index)
+{
+    // Keys written since Mark, so that UndoTo finds them.
+    private readonly KeyLog _marked = new(arena);
+    private bool _isMarked;
+
+    // The sequence number of the newest mark; 0 without one.
+    private ulong _markedAt;
+    private BufferVersion* _last;
+
+    /// <summary>The value that the last <see cref="Put"/> has stored.</summary>
+    public ReadOnlySpan<byte> LastValue => BufferVersion.Value(_last);
+
+    /// <summary>A key without a version. Its first one will lie behind it, so one cache miss finds both.</summary>
+    /// <param name="height">Of its links in a <see cref="SkipList"/>.</param>
+    /// <param name="bytesBehind">Zeros for the caller's own use.</param>
+    public BufferKey* NewKey(byte table, ReadOnlySpan<byte> key, int height = 0, int bytesBehind = 0)
+    {
+        var linkBytes = SkipList.LinkBytes(height);
+        var made = (BufferKey*)(arena.Allocate((long)linkBytes + sizeof(BufferKey) + key.Length + bytesBehind) + linkBytes);
+        made->Length = key.Length;
+        made->Height = (byte)height;
+        made->Table = table;
+        key.CopyTo(new Span<byte>((byte*)made + sizeof(BufferKey), key.Length));
+        return made;
+    }
+
+    /// <summary>Gives a key a value in two pieces. It does not look at the version before, which would be one more cache miss.</summary>
+    public void Put(BufferKey* key, ulong sequence, ReadOnlySpan<byte> head, ReadOnlySpan<byte> tail = default)
+    {
+        _last = NewVersion(key, sequence, head.Length + tail.Length);
+        var value = BufferVersion.Value(_last);
+        head.CopyTo(value);
+        tail.CopyTo(value[head.Length..]);
+        Link(key, _last);
+    }
+
+    public void Delete(BufferKey* key, ulong sequence) => Link(key, NewVersion(key, sequence, BufferVersion.Tombstone));
+
+    /// <summary>Makes a copy that lives as long as the buffer's values.</summary>
+    public ReadOnlySpan<byte> Keep(scoped ReadOnlySpan<byte> bytes)
+    {
+        var copy = new Span<byte>(arena.Allocate(bytes.Length), bytes.Length);
+        bytes.CopyTo(copy);
+        return copy;
+    }
+
+    /// <summary>Writes over the key's newest value where <see cref="TryGetOwn"/> gives it, and it has the length, the tag and the expiry of the new one.</summary>
+    public bool TryOverwrite(ulong published, byte table, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> value)
+    {
+        if (!TryGetOwn(published, table, key, hash, out var own) || own.Length != value.Length || own[0] != value[0]
+            || ValueHead.ExpireAt(own) != ValueHead.ExpireAt(value))
+        {
+            return false;
+        }
+
+        value.CopyTo(own);
+        return true;
+    }
+
+    /// <summary>The key's newest value, to change it in place, if it is of this batch and after every mark. Nobody may hold a span of it.</summary>
+    /// <param name="published">Later writes are of this batch.</param>
+    public bool TryGetOwn(ulong published, byte table, scoped ReadOnlySpan<byte> key, ulong hash, out Span<byte> value)
+    {
+        var found = index.Find(table, key, hash);
+        var newest = found == null ? null : (BufferVersion*)found->Newest;
+        var isOwn = newest != null && newest->Sequence > Math.Max(published, _markedAt) && newest->Length != BufferVersion.Tombstone;
+        value = isOwn ? BufferVersion.Value(newest) : default;
+        return isOwn;
+    }
+
+    /// <summary>Begins to remember what is written, for <see cref="UndoTo"/>.</summary>
+    public void Mark(ulong sequence) => (_isMarked, _markedAt) = (true, sequence);
+
+    /// <summary>The writes so far stay.</summary>
+    public void Unmark()
+    {
+        if (_isMarked)
+        {
+            _marked.Clear();
+            (_isMarked, _markedAt) = (false, 0);
+        }
+    }
+
+    /// <summary>Takes back the versions after a sequence number. There is a mark, and no reader sees them yet.</summary>
+    /// <param name="keys">Gets each user key that has lost a version, because a deleted one may be back.</param>
+    /// <param name="items">The same for items.</param>
+    public void UndoTo(ulong sequence, KeyLog keys, KeyLog items)
+    {
+        for (var i = 0; i < _marked.Count; i++)
+        {
+            var key = _marked[i];
+            var version = (nint)BufferKey.VisibleAt(key, sequence);
+            if (version != key->Newest)
+            {
+                Volatile.Write(ref key->Newest, version);
+                key->IsLasting = false;
+                (key->Table == Tables.Items ? items : keys).Add(key);
+            }
+        }
+    }
+
+    private BufferVersion* NewVersion(BufferKey* key, ulong sequence, int length)
+    {
+        var version = (BufferVersion*)arena.Allocate(sizeof(BufferVersion) + (long)Math.Max(length, 0));
+        version->Older = (BufferVersion*)key->Newest;
+        version->Sequence = sequence;
+        version->Length = length;
+        return version;
+    }
+
+    private void Link(BufferKey* key, BufferVersion* version)
+    {
+        Volatile.Write(ref key->Newest, (nint)version);
+        if (_isMarked)
+        {
+            _marked.Add(key);
+        }
+    }
+}

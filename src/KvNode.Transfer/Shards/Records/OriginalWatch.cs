@@ -1,0 +1,106 @@
+using System.Diagnostics;
+using KvNode.Commands;
+using KvNode.Commands.Table;
+
+namespace KvNode.Transfer.Shards.Records;
+
+/// <summary>Puts a restored shard on hold when it hears that its original runs. Any thread.</summary>
+/// <remarks>One shard that accepts a copy tells all others. So the copy asks all that it reaches, before it shows its record to any.</remarks>
+internal sealed class OriginalWatch(IFeatureHost host)
+{
+    // All links ask at about the same time, and share one answer.
+    private static readonly TimeSpan FreshTime = TimeSpan.FromMilliseconds(100);
+
+    private readonly Lock _lock = new();
+    private Task _check = Task.CompletedTask;
+    private long _checkedAt;
+
+    // The log has not taken it yet.
+    private volatile string? _heard;
+
+    /// <summary>A serving shard knows this cluster as the shard, so the original has lost its place. A hold would leave the slots to nobody.</summary>
+    public bool IsAccepted { get; set; }
+
+    /// <summary>Returns if this cluster may show its record to other shards.</summary>
+    /// <exception cref="IOException">It is on hold.</exception>
+    public async Task RequireGoneAsync(CancellationToken cancellation)
+    {
+        if (host.Level >= ClusterLevel.Third && !IsAccepted && host.State.Shards is { Own.IsSuspended: true, HeldBy: null })
+        {
+            await SharedCheckAsync(cancellation).WaitAsync(cancellation);
+        }
+
+        if ((host.State.Shards.HeldBy ?? _heard) is { } address)
+        {
+            throw new IOException($"the original had a running member at {address}");
+        }
+    }
+
+    /// <summary>Another shard has refused this one, because the original has a member at that address.</summary>
+    public Task HearAsync(string address, CancellationToken cancellation) =>
+        host.Level >= ClusterLevel.Third && !IsAccepted ? HoldAsync(address, cancellation) : Task.CompletedTask;
+
+    /// <returns>The address of a running member; null: neither this node nor another shard reaches one.</returns>
+    public async Task<string?> FindOriginalAsync(CancellationToken cancellation)
+    {
+        var map = host.State.Shards;
+        var (asking, calling) = (Witnesses.AskAsync(host, map.Own?.Id ?? 0, cancellation), CallAsync(map.Original, cancellation));
+        await Task.WhenAll(asking, calling);
+        var sightings = await asking;
+        IsAccepted |= Array.Exists(sightings, sighting => sighting.Cluster == host.ClusterId && !sighting.IsWitnessSuspended);
+        return IsAccepted ? null : await calling ?? Array.Find(sightings, sighting => sighting.Cluster != host.ClusterId && sighting.Address is not null)?.Address;
+    }
+
+    private Task SharedCheckAsync(CancellationToken cancellation)
+    {
+        lock (_lock)
+        {
+            var isUsable = !_check.IsCompleted || (_check.IsCompletedSuccessfully && _checkedAt != 0 && Stopwatch.GetElapsedTime(_checkedAt) < FreshTime);
+            return isUsable ? _check : _check = Task.Run(() => CheckAsync(cancellation), CancellationToken.None);
+        }
+    }
+
+    private async Task CheckAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            if ((_heard ?? await FindOriginalAsync(cancellation)) is { } address)
+            {
+                await HoldAsync(address, cancellation);
+            }
+
+            _checkedAt = Stopwatch.GetTimestamp();
+        }
+        catch (OperationCanceledException e)
+        {
+            // The other callers have not been cancelled.
+            throw new IOException("the search for the original was interrupted", e);
+        }
+    }
+
+    private async Task HoldAsync(string address, CancellationToken cancellation)
+    {
+        _heard = address;
+        _ = await host.LogAsync([ShardWords.Of(SuspensionSteps.Hold), ShardWords.Of(address)], cancellation);
+        _heard = null;
+    }
+
+    private async Task<string?> CallAsync(ShardRecord? original, CancellationToken cancellation)
+    {
+        if (original is null || original.Cluster == host.ClusterId || await ShardConnection.FindRunningAsync(host, original, cancellation) is not { } address)
+        {
+            return null;
+        }
+
+        try
+        {
+            // A cluster that an earlier restore has replaced may still run.
+            using var leader = await ShardConnection.OpenAsync(host, address, shard: 0, cancellation);
+            return (await RecordExchange.ListAsync(leader, cancellation)).Records.Length > 0 ? address : null;
+        }
+        catch (IOException)
+        {
+            return address;
+        }
+    }
+}

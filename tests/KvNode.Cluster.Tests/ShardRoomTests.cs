@@ -1,0 +1,192 @@
+using System.Globalization;
+using KvNode.Cluster.Tests.Harness;
+using KvNode.Testing;
+using static KvNode.Cluster.Tests.Harness.Cluster;
+using static KvNode.Cluster.Tests.Harness.Moves;
+using static KvNode.Cluster.Tests.Harness.ShardedCluster;
+
+namespace KvNode.Cluster.Tests;
+
+/// <summary>Moves of slots where a disk or <c>maxmemory</c> has little room.</summary>
+public sealed class ShardRoomTests
+{
+    /// <summary>With the default write buffer, which is larger than the disk.</summary>
+    private static readonly ClusterOptions LargeBuffer = new() { Arguments = ["--cluster-mode", "--wal-segment-size", "1mb"], DiskSize = "200m" };
+
+    [Fact]
+    public void AMoveLeavesTheReserveOfEachMemberOfTheTarget()
+    {
+        using var sharded = Start([1, 3], LargeBuffer);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].WaitForLeader());
+        var small = sharded[1].SomeFollower(b);
+        Fill(a, "{foo}", 4_000, valueBytes: 10_000);
+        small.ResizeDisk("40m");
+        Assert.Equal("+OK", Move(a, b));
+        WaitForEnd(sharded, a, "failed", $"bytes of these slots: the disk of its member {small.Advertised} has ");
+        Assert.Equal((":0", "the target has no room for the 40"), (Text(b, "DBSIZE"), Last(a, "message")[..33]));
+
+        // The room goes while the move runs.
+        small.ResizeDisk("200m");
+        BeginSlowMove(sharded, a, b);
+        small.ResizeDisk("40m");
+
+        // The leader trusts its members' last answers for half a second.
+        Thread.Sleep(600);
+        Assert.Equal("+OK", Text(a, "CONFIG", "SET", "slot-move-rate", "0"));
+        WaitForEnd(sharded, a, "failed", $"the target is full: the disk of its member {small.Advertised} has ");
+        sharded.WaitUntil(() => Text(small, "DBSIZE") == ":0" && Field(b, "trim_slots") == "0", "the target keeps the keys of a failed move");
+        Assert.InRange(new DriveInfo(small.Data).AvailableFreeSpace, 8 << 20, 30 << 20);
+
+        // The pages of the deleted keys count as room.
+        Assert.Equal(":3900", Text(a, "EVAL", "local n = 0 for i = 100, 3999 do n = n + redis.call('DEL', KEYS[1] .. i) end return n", "1", "{foo}"));
+        Assert.Equal("+OK", Move(a, b));
+        WaitForEnd(sharded, a, "success");
+        Assert.Equal(":1", Text(b, "DEL", "{foo}0"));
+        sharded[1].RequireEqualStates();
+        Assert.DoesNotContain("No space", small.AllLog(), StringComparison.OrdinalIgnoreCase);
+    }
+
+    [Theory]
+    [InlineData("allkeys-lru")]
+    [InlineData("noeviction")]
+    public void AMoveCostsTheClientsOfTheTargetNeitherKeysNorWrites(string policy)
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Assert.Equal("+OK", Text(b, "CONFIG", "SET", "maxmemory", "1000000", "maxmemory-policy", policy));
+        Assert.Equal("+OK", Text(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "5061", "5061", "NODE", IdOf(b)));
+        WaitForEnd(sharded, a, "success");
+        Fill(b, "{bar}", 400, valueBytes: 1_000);
+        Fill(a, "{foo}", 600, valueBytes: 1_000);
+        Assert.Equal("+OK", Move(a, b));
+        WaitForEnd(sharded, a, "failed", "bytes of these slots: its maxmemory of 1000000 leaves ");
+
+        // The clients need all of the limit while an import stands still.
+        Assert.Equal(":1", Text(a, "EVAL", "for i = 400, 599 do redis.call('DEL', KEYS[1] .. i) end return 1", "1", "{foo}"));
+        BeginSlowMove(sharded, a, b);
+        Fill(b, "{bar}", 900, valueBytes: 1_000);
+        WaitForEnd(sharded, a, "failed", "the target is full: its maxmemory of 1000000 leaves 0 bytes");
+        sharded.WaitUntil(() => Field(b, "trim_slots") == "0" && !Info(b).ContainsKey("import_state"), "the target keeps the keys of a failed move");
+        Assert.Equal((":400", ":900", 0), (Text(a, "DBSIZE"), Text(b, "DBSIZE"), Number(b, "evicted_keys")));
+    }
+
+    /// <param name="isLogFull">False: only the store refuses writes.</param>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void AMoveIsCancelledAtAFullSourceAndFailsAtAFullTarget(bool isLogFull)
+    {
+        using var sharded = Start([1, 1], isLogFull ? LargeBuffer with { DiskSize = "60m" } : new ClusterOptions { Arguments = ["--cluster-mode", "--write-buffer", "1mb"], DiskSize = "60m" });
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        GiveBarTo(sharded, a, b);
+        Fill(a, "{foo}", 5_000);
+        BeginSlowMove(sharded, a, b);
+        FillDisk(sharded, a, "zap");
+        Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
+        Assert.Equal(("cancelled", ":1"), (Last(a, "state"), Text(a, "EXISTS", "{foo}0")));
+        Assert.Equal(isLogFull, a.AllLog().Contains("warning 6251", StringComparison.Ordinal));
+        FreeDisk(a);
+        sharded.WaitUntil(() => !Text(a, "DEL", "{foo}0").StartsWith('-') && !File.Exists(ReserveOf(a)), "the source stays full");
+
+        // The move shall not end before the target is quite full.
+        BeginSlowMove(sharded, a, b);
+        sharded.Links.Partition(sharded[0].Indices, sharded[1].Indices);
+        FillDisk(sharded, b, "bar");
+        sharded.Links.HealAll();
+        WaitForEnd(sharded, a, "failed", "the target is full");
+        sharded.WaitUntil(() => Last(b, "state") == "failed", "the target keeps its import");
+        FreeDisk(b);
+        sharded.WaitUntil(() => Field(b, "trim_slots") == "0" && Text(b, "SET", "bar", "1") == "+OK", "the target stays full");
+    }
+
+    [Fact]
+    public void AFullSourceHandsItsSlotsOverAndDeletesTheirKeysWhenItCan()
+    {
+        // The log's segment takes more writes than the store will find room for.
+        using var sharded = Start([1, 1], new ClusterOptions { Arguments = ["--cluster-mode"], DiskSize = "60m" });
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Fill(a, "{foo}", 5_000);
+        sharded.Links.Partition(sharded[0].Indices, sharded[1].Indices);
+        Assert.Equal("+OK", Move(a, b));
+        FillDisk(sharded, a, "zap");
+        sharded.Links.HealAll();
+        sharded.WaitUntil(() => Last(a, "message").Contains("needs some free disk space", StringComparison.Ordinal), "the job does not say why it waits");
+        Assert.Equal(("trimming", ":5000", ":1"), (Last(a, "state"), Text(b, "DBSIZE"), Text(b, "DEL", "{foo}0")));
+        FreeDisk(a);
+        WaitForEnd(sharded, a, "success");
+    }
+
+    [Fact]
+    public void AFullTargetDropsSealedSlotsAndNothingElseUnsealsThem() => BusyMachine.Retry(() =>
+    {
+        using var sharded = Start([1, 1], LargeBuffer with { DiskSize = "60m" });
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        GiveBarTo(sharded, a, b);
+        Fill(a, "{foo}", 100);
+        sharded.Links[a.Index, b.Index].DelayMilliseconds = 150;
+        Assert.Equal("+OK", Move(a, b));
+        _ = SpinWait.SpinUntil(() => Last(a, "state") is not ("queued" or "copying"), TimeSpan.FromSeconds(60));
+        sharded.Links.Partition(sharded[0].Indices, sharded[1].Indices);
+        FillDisk(sharded, b, "bar");
+        Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
+        Assert.Equal(("sealed", "closing"), (Last(a, "state"), Last(b, "state")));
+        Assert.StartsWith("-MOVED", Text(a, "GET", "{foo}0"), StringComparison.Ordinal);
+        sharded.Links.HealAll();
+        WaitForEnd(sharded, a, "cancelled");
+        Assert.Equal(":1", Text(a, "DEL", "{foo}0"));
+    });
+
+    /// <summary>One flush of all deletions would write a copy of each page.</summary>
+    [Fact]
+    public void HalfOfTheKeysLeaveANearlyFullSourceAndUsedMemoryShowsIt()
+    {
+        using var sharded = Start([1, 1], LargeBuffer);
+        var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        Fill(a, "key", 60_000, valueBytes: 300);
+        Assert.Equal("+OK", Text(a, "RAFTSHRINKLOG"));
+        var (before, disk) = (Number(a, "used_memory"), new DriveInfo(a.Data));
+        a.ResizeDisk($"{disk.TotalSize - disk.AvailableFreeSpace + (10 << 20)}");
+        Assert.Equal("+OK", Text(a, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "8191", "NODE", IdOf(b)));
+        WaitForEnd(sharded, a, "success");
+        Assert.InRange(Number(a, "used_memory"), before * 0.48, before * 0.52);
+        sharded.WaitUntil(() => Number(b, "used_memory") > before * 0.48, "the target does not count its keys");
+        Assert.Equal("+OK", Text(a, "SET", "foo", "1"));
+    }
+
+    private static long Number(ClusterNode node, string field) => long.Parse(RaftInfo.Parse(Ask(node, "INFO").Text).Fields[field], CultureInfo.InvariantCulture);
+
+    private static string ReserveOf(ClusterNode node) => Path.Join(node.Data, "move.reserve");
+
+    private static void GiveBarTo(ShardedCluster sharded, ClusterNode source, ClusterNode target)
+    {
+        Assert.Equal("+OK", Text(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "5061", "5061", "NODE", IdOf(target)));
+        WaitForEnd(sharded, source, "success");
+    }
+
+    /// <summary>Another file takes all free space. Then a client writes until even a short value is refused.</summary>
+    private static void FillDisk(ShardedCluster sharded, ClusterNode node, string tag)
+    {
+        sharded.WaitUntil(() => new FileInfo(ReserveOf(node)) is { Exists: true, Length: 4 << 20 }, "the node keeps no space for its log");
+        using (var other = File.OpenHandle(Path.Join(node.Data, "other"), FileMode.Create, FileAccess.Write))
+        {
+            var page = new byte[4096];
+            while (Record.Exception(() => RandomAccess.Write(other, page, RandomAccess.GetLength(other))) is not IOException)
+            {
+            }
+        }
+
+        using var client = Connect(node);
+        var key = 0;
+        foreach (var bytes in (int[])[20_000, 1])
+        {
+            string reply;
+            while ((reply = client.Text("SET", $"{{{tag}}}{key++}", new string('v', bytes))) == "+OK")
+            {
+            }
+
+            Assert.StartsWith("-MISCONF", reply, StringComparison.Ordinal);
+        }
+    }
+
+    private static void FreeDisk(ClusterNode node) => File.Delete(Path.Join(node.Data, "other"));
+}
