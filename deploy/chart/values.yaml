@@ -1,9 +1,13 @@
 # docs/containers.md says how to install, resize, upgrade and restore.
 
-# Voters of the cluster. Three survive the loss of one, and five the loss of two.
+# Voters of each shard. Three survive the loss of one, and five the loss of two.
 members: 3
-# The chart makes one shard, and refuses another number.
+# Several shards are one Redis Cluster, and need clients for that.
 shards: 1
+# The hook gives each shard without slots an equal share.
+rebalance: true
+# The hook moves the slots of the shards that a smaller "shards" ends. Without this, it refuses to end a shard that has slots.
+drain: false
 
 image:
   # No public registry has the image. Build it, and push it to yours.
@@ -18,7 +22,7 @@ volume:
   size: 10Gi
   # Empty: the default class.
   storageClass: ""
-  # Retain or Delete: the volumes of pods that a smaller "members" or "helm uninstall" ends.
+  # Retain or Delete: the volumes of pods that a smaller "members" or "helm uninstall" ends. whenDeleted counts only for the first shard.
   whenScaled: Retain
   whenDeleted: Retain
 
@@ -57,7 +61,7 @@ backup:
   keySecret: ""
 
 restore:
-  # An archive that the only member restores into its empty volume. It needs members: 1.
+  # An archive that the only member of each shard restores into its empty volume. It needs members: 1.
   from: ""
   # Flags of "kvnode restore", such as ["--to-time", "2026-12-25T10:00:00Z"].
   flags: []
@@ -105,7 +109,7 @@ extraVolumeMounts: []
 
 # A pod that is told to stop serves so much longer, until no Service sends new connections to it.
 stopDelaySeconds: 3
-# The hook that removes members gives up after this time, and the upgrade fails.
+# The hook that removes members and shards gives up after this time, and the upgrade fails.
 hookSeconds: 120
 clusterDomain: cluster.local
 fullnameOverride: ""

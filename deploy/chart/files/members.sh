@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The chart's hook. It removes the members whose pods the release does not have. The chart sets these variables:
+# The first half of the chart's hook. It removes the members whose pods the release does not have. The chart sets these variables:
 #   NAME, DOMAIN     the pod with the number N is NAME-N.DOMAIN
 #   MEMBERS          the pods that stay, and MEMBERS_MAX that a release can have
 #   WHEN             "before" Helm changes the StatefulSet, or "after" it
@@ -45,34 +45,36 @@ survey() {
     done
 }
 
-for ((round = 1; SECONDS < HOOK_SECONDS; round++)); do
-    waits=''
-    [ "$WHEN" = before ] || ! any_surplus_pod listens || waits="a pod beyond the first $MEMBERS still runs"
-    survey
-    # shellcheck disable=SC2086 # One id a line.
-    if [ "$(printf '%s\n' $clusters | sort -u | wc -l)" -gt 1 ]; then
-        echo "the pods are in different clusters:$clusters. Delete the volumes and pods of the wrong one"
-        exit 1
-    fi
-    if [ -z "$leader" ]; then
-        # A cluster that is down must not block the upgrade that mends it.
-        if [ "$round" -ge 5 ] && getent hosts "$KNOWN_HOST" >/dev/null && ! any_surplus_pod exists; then
-            echo "no leader answers, and no pod is to be stopped: the members stay as they are"
-            exit 0
+remove_members() {
+    for ((round = 1; SECONDS < HOOK_SECONDS; round++)); do
+        waits=''
+        [ "$WHEN" = before ] || ! any_surplus_pod listens || waits="a pod beyond the first $MEMBERS still runs"
+        survey
+        # shellcheck disable=SC2086 # One id a line.
+        if [ "$(printf '%s\n' $clusters | sort -u | wc -l)" -gt 1 ]; then
+            echo "the pods are in different clusters:$clusters. Delete the volumes and pods of the wrong one"
+            exit 1
         fi
-        waits="no leader answers, or none takes the password of the Secret"
-    fi
-    for address in $surplus; do
-        echo "removing $address"
-        ask "$leader" RAFT SERVER REMOVE "$address" || waits="the cluster does not remove $address"
+        if [ -z "$leader" ]; then
+            # A cluster that is down must not block the upgrade that mends it.
+            if [ "$round" -ge 5 ] && getent hosts "$KNOWN_HOST" >/dev/null && ! any_surplus_pod exists; then
+                echo "no leader answers, and no pod is to be stopped: the members stay as they are"
+                return
+            fi
+            waits="no leader answers, or none takes the password of the Secret"
+        fi
+        for address in $surplus; do
+            echo "removing $address"
+            ask "$leader" RAFT SERVER REMOVE "$address" || waits="the cluster does not remove $address"
+        done
+        if [ -n "$waits" ]; then
+            echo "$waits"
+            sleep 1
+        elif [ -z "$surplus" ]; then
+            echo "no member is beyond the first $MEMBERS pods"
+            return
+        fi
     done
-    if [ -n "$waits" ]; then
-        echo "$waits"
-        sleep 1
-    elif [ -z "$surplus" ]; then
-        echo "no member is beyond the first $MEMBERS pods"
-        exit 0
-    fi
-done
-echo "giving up after $HOOK_SECONDS seconds: ${waits:-members are left}"
-exit 1
+    echo "giving up after $HOOK_SECONDS seconds: ${waits:-members are left}"
+    exit 1
+}

@@ -12,9 +12,24 @@
 {{ include "kvnode.name" . }}-clients.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{/* It selects the members, and no pod of a hook. */}}
+{{/* The name of a shard's StatefulSet. This and the next one need "shard" in their context. */}}
+{{- define "kvnode.shardName" -}}
+{{ include "kvnode.name" . }}{{ if .shard }}-s{{ .shard }}{{ end }}
+{{- end }}
+
+{{/* It selects the members of a shard, and no pod of a hook. */}}
 {{- define "kvnode.selector" -}}
+app: {{ include "kvnode.shardName" . }}
+{{- end }}
+
+{{/* It selects the members of all shards. Pods that the chart has taken over have only the label "app" at first. */}}
+{{- define "kvnode.serviceSelector" -}}
+{{- if gt (int .Values.shards) 1 -}}
+app.kubernetes.io/name: kvnode
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- else -}}
 app: {{ include "kvnode.name" . }}
+{{- end }}
 {{- end }}
 
 {{- define "kvnode.labels" -}}
@@ -80,7 +95,9 @@ env:
   - { name: KVNODE_HTTP, value: ":7379" }
   - { name: KVNODE_ADVERTISE, value: "$(POD).{{ include "kvnode.domain" . }}:4920" }
   - name: KVNODE_JOIN
-    valueFrom: { configMapKeyRef: { name: {{ include "kvnode.name" . }}, key: join } }
+    valueFrom: { configMapKeyRef: { name: {{ include "kvnode.shardName" . }}, key: join } }
+  - name: KVNODE_MEET
+    valueFrom: { configMapKeyRef: { name: {{ include "kvnode.shardName" . }}, key: meet } }
   - { name: KVNODE_REJOIN, value: "true" }
   - name: KVNODE_REQUIREPASS
     valueFrom: { secretKeyRef: { name: {{ include "kvnode.authSecret" . }}, key: password } }
@@ -94,7 +111,7 @@ env:
   {{- if .Values.backup.keySecret }}
   - { name: KVNODE_BACKUP_KEY_FILE, value: /etc/kvnode/backup/key }
   {{- end }}
-  {{- range $flag, $value := .Values.settings }}
+  {{- range $flag, $value := merge (ternary (dict "cluster-mode" true) (dict) (gt (int .Values.shards) 1)) .Values.settings }}
   {{- /* A template prints a million as 1e+06, and JSON does not. */}}
   - { name: KVNODE_{{ $flag | upper | replace "-" "_" }}, value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }} }
   {{- end }}

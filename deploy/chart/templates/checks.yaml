@@ -1,10 +1,14 @@
 {{- /* Values that do not fit together. values.schema.json checks each value by itself. */}}
 {{- $name := include "kvnode.name" . }}
 {{- if gt (int .Values.shards) 1 }}
-{{- fail "shards: this chart makes one shard. docs/shards.md says how several clusters become one Redis Cluster" }}
+{{- range $flag, $needed := dict "cluster-mode" "true" "durability" "high" }}
+{{- if ne (dig $flag $needed $.Values.settings | toString) $needed }}
+{{- fail (printf "settings.%s: several shards need %s" $flag $needed) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
-{{- $own := list "addr" "http" "data" "advertise" "join" "rejoin" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
+{{- $own := list "addr" "http" "data" "advertise" "join" "rejoin" "meet" "requirepass" "cluster-secret" "cluster-secret-file" "tls-cert" "tls-key" "tls-ca" "backup-to" "backup-key-file" }}
 {{- range keys .Values.settings }}
 {{- if has (lower . | replace "_" "-") $own }}
 {{- fail (printf "settings.%s: the chart sets this flag from its other values" .) }}
@@ -47,10 +51,12 @@
 {{- if gt (int .Values.members) 1 }}
 {{- fail "restore.from needs members=1: beside other members, a pod that loses its volume would begin a second cluster" }}
 {{- end }}
+{{- range $shard := until (int .Values.shards) }}
 {{- range until 9 }}
-{{- $claim := printf "data-%s-%d" $name . }}
+{{- $claim := printf "data-%s-%d" (include "kvnode.shardName" (dict "shard" $shard "Values" $.Values "Release" $.Release)) . }}
 {{- if and (or $.Release.IsInstall (gt . 0)) (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
 {{- fail (printf "restore.from needs new volumes: uninstall the release, and delete the claim %s and the others" $claim) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- if not (or .Values.auth.existingSecret .Values.auth.password (lookup "v1" "Secret" .Release.Namespace $name)) }}

@@ -1,5 +1,6 @@
 {{- $name := include "kvnode.name" . }}
-{{- range $when, $events := dict "before" "pre-upgrade,pre-rollback" "after" "post-upgrade,post-rollback" }}
+{{- $after := printf "%spost-upgrade,post-rollback" (ternary "post-install," "" (gt (int .Values.shards) 1)) }}
+{{- range $when, $events := dict "before" "pre-upgrade,pre-rollback" "after" $after }}
 {{- with $ }}
 ---
 apiVersion: batch/v1
@@ -18,7 +19,8 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "kvnode.labels" . | nindent 8 }}
+        {{- /* The Services of several shards select by the name. */}}
+        {{- include "kvnode.labels" . | replace "/name: kvnode" "/name: kvnode-hook" | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
@@ -37,11 +39,15 @@ spec:
             - /bin/bash
             - -c
             - | {{- .Files.Get "files/members.sh" | nindent 14 }}
+              {{- .Files.Get "files/shards.sh" | nindent 14 }}
           env:
             - { name: NAME, value: {{ quote $name }} }
             - { name: DOMAIN, value: {{ include "kvnode.domain" . | quote }} }
             - { name: MEMBERS, value: {{ quote .Values.members }} }
             - { name: MEMBERS_MAX, value: "9" }
+            - { name: SHARDS, value: {{ quote .Values.shards }} }
+            - { name: REBALANCE, value: {{ quote .Values.rebalance }} }
+            - { name: DRAIN, value: {{ quote .Values.drain }} }
             - { name: WHEN, value: {{ $when }} }
             - { name: HOOK_SECONDS, value: {{ quote .Values.hookSeconds }} }
             - { name: KNOWN_HOST, value: kubernetes.default.svc.{{ .Values.clusterDomain }} }

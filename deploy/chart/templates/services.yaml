@@ -11,7 +11,7 @@ spec:
   clusterIP: None
   # Members must find each other before any of them is ready.
   publishNotReadyAddresses: true
-  selector: {{- include "kvnode.selector" . | nindent 4 }}
+  selector: {{- include "kvnode.serviceSelector" . | nindent 4 }}
   ports:
     - { name: redis, port: 4920 }
     - { name: http, port: 7379 }
@@ -27,7 +27,7 @@ metadata:
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "kvnode.selector" . | nindent 4 }}
+  selector: {{- include "kvnode.serviceSelector" . | nindent 4 }}
   ports:
     - { name: redis, port: 4920 }
     - { name: http, port: 7379 }

@@ -1,10 +1,27 @@
-{{- $name := include "kvnode.name" . }}
+{{- $release := include "kvnode.name" . }}
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled }}
+{{- $shards := list }}
+{{- $meet := list }}
+{{- range until (int .Values.shards) }}
+{{- $shard := dict "shard" . "Values" $.Values "Release" $.Release "Chart" $.Chart }}
+{{- $shards = append $shards $shard }}
+{{- $meet = append $meet (printf "%s-0.%s:4920" (include "kvnode.shardName" $shard) (include "kvnode.domain" $)) }}
+{{- end -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $release }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "kvnode.labels" . | nindent 4 }}
+  annotations: {{ toJson .Values.serviceAccount.annotations }}
+{{- range $shards }}
+{{- $name := include "kvnode.shardName" . }}
 {{- $join := list }}
 {{- range until (int .Values.members) }}
 {{- $join = append $join (printf "%s-%d.%s:4920" $name . (include "kvnode.domain" $)) }}
-{{- end -}}
-# The list is no part of the pods' template, so another number of members restarts no pod.
+{{- end }}
+---
+# The lists are no part of the pods' template, so another number of members or shards restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -13,14 +30,7 @@ metadata:
   labels: {{- include "kvnode.labels" . | nindent 4 }}
 data:
   join: {{ join "," $join | quote }}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "kvnode.labels" . | nindent 4 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
+  meet: {{ ternary (join "," $meet) "" (gt (len $meet) 1) | quote }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -40,13 +50,14 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kvnode.labels" . | nindent 4 }}
 spec:
-  serviceName: {{ $name }}
+  serviceName: {{ $release }}
   replicas: {{ .Values.members }}
   # No pod is ready without a majority, so none may wait for another one to start.
   podManagementPolicy: Parallel
   # Without the partition, a pod that is deleted during an upgrade comes back in its old form.
   updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
-  persistentVolumeClaimRetentionPolicy: { whenScaled: {{ .Values.volume.whenScaled }}, whenDeleted: {{ .Values.volume.whenDeleted }} }
+  # A smaller "shards" deletes this StatefulSet, and Helm may run no hook. So the later shards always keep their volumes.
+  persistentVolumeClaimRetentionPolicy: { whenScaled: {{ .Values.volume.whenScaled }}, whenDeleted: {{ gt .shard 0 | ternary "Retain" .Values.volume.whenDeleted }} }
   selector:
     matchLabels: {{- include "kvnode.selector" . | nindent 6 }}
   template:
@@ -58,7 +69,7 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       {{- include "kvnode.pod" . | nindent 6 }}
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ $release }}
       terminationGracePeriodSeconds: {{ add 60 .Values.stopDelaySeconds }}
       affinity:
         {{- with .Values.nodeAffinity }}
@@ -81,8 +92,12 @@ spec:
       initContainers:
         - name: restore
           {{- include "kvnode.member" . | nindent 10 }}
+          {{- if gt (len $shards) 1 }}
+          command: [/bin/bash, -c, {{ $.Files.Get "files/restore.sh" | toJson }}, restore, {{ len $shards | quote }}]
+          {{- else }}
           # Exit code 73 says that the volume has a cluster, as it does at each later start of the pod.
           command: [/bin/sh, -c, 'kvnode restore "$@" || [ $? = 73 ]', restore]
+          {{- end }}
           args: {{ prepend .Values.restore.flags .Values.restore.from | toJson }}
       {{- end }}
       containers:
@@ -138,3 +153,4 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ .Values.volume.size }} }
+{{- end }}
