@@ -151,15 +151,18 @@ redis_load() { # port requests args...
 
 c_tools() { gcc -O2 -pthread -o "$work/c2c" bench/native/c2c.c; }
 
-# For the tables: reads results, and median(of rps, p99 or cpu; a server and a workload).
-awk_results='
-    { key = $1 SUBSEP $2; n[key]++; rps[key, n[key]] = $3; p99[key, n[key]] = $4; cpu[key, n[key]] = $5
-      if (!($2 in seen)) { seen[$2] = 1; labels[++count] = $2 } }
+# The median of values[key, 1] to values[key, n[key]].
+awk_median='
     function median(values, key,   i, j, m, t, a) {
         m = n[key]; if (!m) return ""
         for (i = 1; i <= m; i++) a[i] = values[key, i] + 0
         for (i = 2; i <= m; i++) for (j = i; j > 1 && a[j - 1] > a[j]; j--) { t = a[j]; a[j] = a[j - 1]; a[j - 1] = t }
-        return m % 2 ? a[(m + 1) / 2] : (a[m / 2] + a[m / 2 + 1]) / 2 }
+        return m % 2 ? a[(m + 1) / 2] : (a[m / 2] + a[m / 2 + 1]) / 2 }'
+
+# For the tables: reads results, and median(of rps, p99 or cpu; a server and a workload).
+awk_results='
+    { key = $1 SUBSEP $2; n[key]++; rps[key, n[key]] = $3; p99[key, n[key]] = $4; cpu[key, n[key]] = $5
+      if (!($2 in seen)) { seen[$2] = 1; labels[++count] = $2 } }'$awk_median'
     function cell(key) {
         if (!n[key]) return ""
         return sprintf("%.1fk/s, p99 %.2f ms, %.2f s/M", median(rps, key) / 1000, median(p99, key), median(cpu, key)) }

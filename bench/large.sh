@@ -136,7 +136,7 @@ throughput() { # get|mget|append seconds
     line=$("$work/keyload" "${port[$server]}" "$1" "$KEYS" "$2" "$CLIENTS")
     read_kib=$(($(device_read_kib) - read_kib))
     stop paced TERM
-    IFS=, read -r _ p99 _ _ _ failed <"$work/cached"
+    IFS=, read -r _ p99 _ _ _ failed _ <"$work/cached"
     record "$label: requests a second" "${line%,*}"
     record "$label: KiB read from the disk for each" "$(awk -v kib=$read_kib -v requests="${line#*,}" 'BEGIN {printf "%.1f", kib / requests}')"
     record "$label: p99 of a cached key, ms" "$p99"
@@ -150,7 +150,7 @@ zipf_load() { exec "$work/paced" "${port[$server]}" "$ZIPF_RATE" "$1" "$KEYS" "$
 zipf() {
     local label="Zipf at $ZIPF_RATE a second" line p99 p999 worst failed
     line=$(zipf_load "$ZIPF_SECONDS")
-    IFS=, read -r _ p99 p999 worst _ failed <<<"$line"
+    IFS=, read -r _ p99 p999 worst _ failed _ <<<"$line"
     record "$label: p99, ms" "$p99"
     record "$label: p99.9, ms" "$p999"
     record "$label: worst, ms" "$worst"

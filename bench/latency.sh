@@ -13,6 +13,7 @@
 #   TIMELINES=        directory that gets p99 and the worst latency of each 250 ms, a file for each row
 #   PLOT=artifacts/latency.svg   the plot of kvnode beside valkey
 #   KEYS=1000000 VALUE_BYTES=1000 CLIENTS=50 RATE=10000 WRITE_PERCENT=50
+#   RUNS=1            visits of each server, in turns: a disk that stalls by itself decides a single run
 #   WARM_SECONDS=2 STEADY_SECONDS=60
 #   PATIENCE_SECONDS=900   longest wait for a start or a job
 set -euo pipefail
@@ -28,13 +29,13 @@ KEYS=${KEYS:-1000000}
 CLIENTS=${CLIENTS:-50}
 RATE=${RATE:-10000}
 WRITE_PERCENT=${WRITE_PERCENT:-50}
+RUNS=${RUNS:-1}
 WARM_SECONDS=${WARM_SECONDS:-2}
 STEADY_SECONDS=${STEADY_SECONDS:-60}
 . bench/stores.sh
 
 declare -A title=([redis]=Redis [valkey]=Valkey [kvnode]=KvNode [cluster]="KvNode, three nodes" [baseline]="KvNode, baseline"
     [steady]="" [snapshot]=", during RAFTSNAPSHOT" [join]=", during a join" [compact]=", during RAFT COMPACT")
-peer_p999='' # the best so far
 
 # Every run begins alike: nothing is dirty, and the stores are locked in the page cache. Some hosts of virtual machines evict idle files.
 start_warm() {
@@ -65,7 +66,7 @@ compact() {
 
 # A job gets a second of load before and after it.
 row() { # part [job...]
-    local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed ratio=''
+    local timeline=$TIMELINES/$server-$1.csv flushed='' p50 p99 p999 worst requests failed slow ratio=''
     ! is_kvnode "$server" || flushed=$(flushes)
     if [ $# = 1 ]; then
         (paced "$STEADY_SECONDS" "$timeline") >"$work/line"
@@ -79,13 +80,24 @@ row() { # part [job...]
         wait $load
     fi
     [ -z "$flushed" ] || flushed=$(($(flushes) - flushed))
-    IFS=, read -r p50 p99 p999 worst requests failed <"$work/line"
+    IFS=, read -r p50 p99 p999 worst requests failed slow <"$work/line"
     if ! is_kvnode "$server"; then
         peer_p999=$(awk -v a="$p999" -v b="${peer_p999:-$p999}" 'BEGIN {print a < b ? a : b}')
     elif [ -n "$peer_p999" ]; then
         ratio=$(awk -v a="$p999" -v b="$peer_p999" 'BEGIN {printf "%.2f", a / b}')
     fi
-    echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $p50 | $p99 | $p999 | $worst | $ratio |"
+    echo "| ${title[$server]}${title[$1]} | $((requests / RATE)) | $flushed | $failed | $slow | $p50 | $p99 | $p999 | $worst | $ratio |" | tee -a "$work/rows"
+}
+
+# The rows of all runs together.
+summary() {
+    printf '\n| %s runs | requests above 20 ms, of a million | median p50 ms | median p99.9 ms | p99.9 of each run | worst ms |\n' "$RUNS"
+    echo "| --- | --- | --- | --- | --- | --- |"
+    awk -F ' *[|] *' -v rate="$RATE" '
+        { if (!n[$2]++) names[++count] = $2; seconds[$2] += $3; slow[$2] += $6; p50[$2, n[$2]] = $7; tail[$2, n[$2]] = $9
+          each[$2] = each[$2] (n[$2] > 1 ? ", " : "") sprintf("%.0f", $9); if ($10 > worst[$2]) worst[$2] = $10 }
+        END { for (i = 1; i <= count; i++) { name = names[i]
+            printf "| %s | %.0f | %.1f | %.0f | %s | %.0f |\n", name, slow[name] * 1e6 / rate / seconds[name], median(p50, name), median(tail, name), each[name], worst[name] } }'"$awk_median" "$work/rows"
 }
 
 run_jobs() {
@@ -119,16 +131,20 @@ set_up keyload paced holdcache
 for server in $SERVERS; do fill "$server"; done
 [ "$parts" != fill ] || exit 0
 mkdir -p "$TIMELINES"
-echo "| $KEYS keys of $VALUE_BYTES bytes, $RATE requests a second, $WRITE_PERCENT % writes | seconds | flushes | failed requests" \
+echo "| $KEYS keys of $VALUE_BYTES bytes, $RATE requests a second, $WRITE_PERCENT % writes | seconds | flushes | failed requests | above 20 ms" \
     "| p50 ms | p99 ms | p99.9 ms | worst ms | p99.9 to the better peer's |"
-echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- |"
+echo "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |"
 # The peers come first, so that each later row has its ratio at once.
-for server in redis valkey baseline kvnode cluster; do
-    has "$SERVERS" $server || continue
-    is_kvnode $server || has "$parts" steady || continue
-    start_warm
-    if has "$parts" steady; then row steady; fi
-    if is_kvnode $server; then run_jobs; fi
-    stop_server $server
+for _ in $(seq "$RUNS"); do
+    peer_p999='' # the best of this run
+    for server in redis valkey baseline kvnode cluster; do
+        has "$SERVERS" $server || continue
+        is_kvnode $server || has "$parts" steady || continue
+        start_warm
+        if has "$parts" steady; then row steady; fi
+        if is_kvnode $server; then run_jobs; fi
+        stop_server $server
+    done
 done
+[ "$RUNS" = 1 ] || summary
 if has "$parts" steady; then plot; fi

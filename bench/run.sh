@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# KvNode beside its peers, interleaved: bench/run.sh [node|cluster|values] [quick]
+# KvNode beside its peers, interleaved: bench/run.sh [node|cluster|values|cost] [quick]
 #
 #   node      one node beside one redis-server and one garnet-server, about twenty minutes: throughput, p99 and server CPU
 #             of each row in node.sh, memory at 1 M and 5 M keys, restart times, the time of a PIVOT page
@@ -8,6 +8,8 @@
 #             leader's memory while a follower stands still
 #   values    one node and three beside the faster of Redis and Valkey, about five minutes: strings, small collections and a
 #             script. bench/README.md says how to install and name these peers
+#   cost      processor time for one request as a ratio to the cheaper of Redis and Valkey, with one loop and with several,
+#             about ten minutes. The first lines of cost.sh list its variables
 #   (none)    node and cluster, one after the other
 #   quick     a fifth of the work (node), a tenth (others): does it run? The figures are too short to quote.
 #
@@ -38,7 +40,7 @@ parts=()
 quick=
 for word in "$@"; do
     case $word in
-        node | cluster | values) parts+=("$word") ;;
+        node | cluster | values | cost) parts+=("$word") ;;
         quick) quick=quick ;;
         *) sed -n '2,/^set/{/^#/p}' "$0" >&2; exit 64 ;;
     esac

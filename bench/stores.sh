@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Servers on data that may outlast a run, for latency.sh and large.sh. Sourced after common.sh, once KEYS and VALUE_BYTES are set.
+# Servers on data that may outlast a run, and their start and stop. Sourced after common.sh, once KEYS and VALUE_BYTES are set.
 set -euo pipefail
 . bench/clusters.sh
 
@@ -13,7 +13,9 @@ declare -A program=([kvnode]=${KVNODE:-} [cluster]=${KVNODE:-} [baseline]=${BASE
 
 has() { [[ " $1 " = *" $2 "* ]]; } # list word
 
-is_kvnode() { has "kvnode baseline cluster" "$1"; }
+is_kvnode() { ! has "redis valkey kvrocks" "$1"; }
+
+is_cluster() { [ -n "${group[$1]:-}" ]; } # server
 
 nodes() { echo "${group[$1]:-$1}"; } # server
 
@@ -107,9 +109,9 @@ start_server() { # server
     start_nodes "$1"
     for node in $(nodes "$1"); do await "the start of $node" ping_ok "${port[$node]}"; done
     leader=$1
-    [ "$1" = cluster ] || return 0
-    await "the cluster of three" has_voters cluster-1 3
-    find_roles cluster
+    is_cluster "$1" || return 0
+    await "the cluster of three" has_voters "$1-1" 3
+    find_roles "$1"
 }
 
 stop_server() { # server

@@ -34,7 +34,7 @@ public class WriteBufferBenchmarks
     }
 
     [IterationCleanup]
-    public void Release() => _buffer.Release();
+    public void Release() => _buffer.Pins.Retire();
 
     [Benchmark(OperationsPerInvoke = Operations)]
     public void PutNewKey()

@@ -4,15 +4,15 @@
 //   paced PORT RATE SECONDS KEYS VALUE-BYTES PERCENT-WRITES [SKEW [CONNECTIONS [TIMELINE-FILE]]]
 //
 // SKEW 0 draws keys evenly; 0.99 is YCSB's Zipf distribution, scattered over the keys. SIGTERM ends the schedule early.
-// Prints "p50,p99,p99.9,worst,requests,failed", in milliseconds. A request has failed if it got an error, found no key, or had no
-// reply 20 s after the end; the last kind counts with the time that it has waited.
+// Prints "p50,p99,p99.9,worst,requests,failed,slow", in milliseconds. A slow request took more than 20 ms.
+// A request has failed if it got an error, found no key, or had no reply 20 s after the end; the last kind counts with the time that it has waited.
 // The timeline has a line "second,p99,worst" for the requests that were due in each quarter of a second.
 #include "load.h"
 #include <math.h>
 #include <signal.h>
 #include <sys/prctl.h>
 
-enum { GRACE_SECONDS = 20, STEPS_A_SECOND = 4 };
+enum { GRACE_SECONDS = 20, STEPS_A_SECOND = 4, SLOW_MS = 20 };
 
 // Request i is due at start + i / rate, and uses connection i % count.
 static double start, rate, write_share, skew;
@@ -111,7 +111,9 @@ int main(int argc, char **argv) {
     size_t unanswered = run(connect_all(atoi(argv[1]), count, poller), poller), last = total - 1;
     if (argc > 9) write_timeline(argv[9]);
     qsort(latency_ms, total, sizeof *latency_ms, ascending);
-    printf("%.2f,%.2f,%.2f,%.2f,%zu,%zu\n", latency_ms[last / 2], latency_ms[last * 99 / 100], latency_ms[last * 999 / 1000],
-           latency_ms[last], total, unanswered + bad_replies);
+    size_t slow = 0;
+    while (slow < total && latency_ms[last - slow] > SLOW_MS) slow++;
+    printf("%.2f,%.2f,%.2f,%.2f,%zu,%zu,%zu\n", latency_ms[last / 2], latency_ms[last * 99 / 100], latency_ms[last * 999 / 1000],
+           latency_ms[last], total, unanswered + bad_replies, slow);
     return 0;
 }
