@@ -106,7 +106,7 @@ internal static class Limits
     /// <summary>CLUSTER REPLICATE waits so long for the node's vote. After that a learner answers OK.</summary>
     public const int CarryVoteMilliseconds = 5_000;
 
-    /// <summary>It fails if the cluster has not taken the node in after so long.</summary>
+    /// <summary>It fails if the cluster has not taken the node in after so long. The client's next command waits as long for the cluster's users.</summary>
     public const int CarryJoinMilliseconds = 30_000;
 
     public const int CarryPollMilliseconds = 20;

@@ -279,7 +279,7 @@ internal sealed class Node : IAsyncDisposable
     }
 
     /// <summary>Takes the connections that the process's earlier node has left open.</summary>
-    public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners);
+    public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners, _users.Settled);
 
     public async ValueTask DisposeAsync()
     {

@@ -8,22 +8,24 @@ namespace KvNode.Server.Sessions;
 /// <summary>Connections that outlive a node which starts again within its process. Redis's tools go on using the one on which they have sent CLUSTER REPLICATE.</summary>
 internal sealed class CarriedConnections
 {
-    private readonly TaskCompletionSource<RespConnection> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<(RespConnection Handler, Task KnowsUsers)> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _count;
 
     /// <summary>Their sessions at this node have ended.</summary>
     public int Count => Volatile.Read(ref _count);
 
-    public void PassTo(RespConnection next) => _next.SetResult(next);
+    /// <param name="knowsUsers">Completes when that node has applied its cluster's users.</param>
+    public void PassTo(RespConnection next, Task knowsUsers) => _next.SetResult((next, knowsUsers));
 
     /// <summary>Waits for the next node, and answers the client's last command when that node has joined its cluster.</summary>
     /// <returns>That node's handler.</returns>
     public async Task<RespConnection> CarryAsync(ConnectionContext connection)
     {
         _ = Interlocked.Increment(ref _count);
-        var next = await _next.Task;
+        var (next, knowsUsers) = await _next.Task;
         using var reply = new RespWriter();
-        if (await WhyNotJoinedAsync(next.Engine) is { } reason)
+        var reason = await WhyNotJoinedAsync(next.Engine);
+        if (reason is not null)
         {
             RespError.Because(reply, $"this node is no member yet, and goes on trying: {reason}");
         }
@@ -33,6 +35,11 @@ internal sealed class CarriedConnections
         }
 
         _ = await connection.Transport.Output.WriteAsync(reply.Written.ToArray());
+        if (reason is null)
+        {
+            // A node votes before it has applied the log, and the client keeps its login only as a user that the node knows.
+            _ = await Task.WhenAny(knowsUsers, Task.Delay(Limits.CarryJoinMilliseconds));
+        }
 
         // The earlier session may have left commands that it has seen and not run.
         connection.Transport.Input.CancelPendingRead();

@@ -57,7 +57,7 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     }
 
     /// <summary>Gives the carried connections to the listeners of the next node, which have started.</summary>
-    public void PassOn(Listeners next) => _connections?.Carried.PassTo(next._connections!);
+    public void PassOn(Listeners next, Task knowsUsers) => _connections?.Carried.PassTo(next._connections!, knowsUsers);
 
     public async Task StopAsync()
     {
