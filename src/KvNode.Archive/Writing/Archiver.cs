@@ -37,6 +37,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private volatile string? _backupError;
     private volatile string? _checkError;
     private volatile bool _isStopping;
+    private volatile bool _hasStopped;
     private long _leadsSince;
 
     private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks);
@@ -189,6 +190,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         _backupWake.Set();
         _checkWake.Set();
         _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
+        _hasStopped = true;
         if (!_uploading.IsCompleted)
         {
             ArchiveLog.LastSegmentMissing(log, $"{_target.Location} did not take them within {ArchiveLimits.StopTimeout.TotalSeconds} s");
@@ -283,7 +285,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
         // There may be no next leader: the cluster stops, or has lost its majority.
         keeper.Interrupt();
-        if (Attempt(() => uploader.Upload(leads: false)) is { } problem && _isStopping)
+        if (Attempt(() => uploader.Upload(leads: false)) is { } problem && _isStopping && !_hasStopped)
         {
             ArchiveLog.LastSegmentMissing(log, problem);
         }
