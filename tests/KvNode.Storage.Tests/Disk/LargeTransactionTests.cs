@@ -1,11 +1,13 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using KvNode.Storage.Lmdb;
 using Xunit;
 
 namespace KvNode.Storage.Tests;
 
 [Collection(nameof(WholeProcess))]
-public sealed class LargeTransactionTests
+public sealed partial class LargeTransactionTests
 {
     // LMDB holds 131,071 changed pages in memory, and writes the others before the commit.
     private const int Pages = 150_000;
@@ -18,13 +20,16 @@ public sealed class LargeTransactionTests
         using var environment = LmdbEnvironment.Open(directory.Path, LmdbNative.MDB_NOTLS | NoSync, 4L << 30, 4L << 30, 8);
         Fill(environment);
         Fill(environment);
-        var before = StoreInstallMemoryTests.AnonymousBytes();
-        for (var i = 0; i < 5; i++)
+        var growth = new long[5];
+        for (var i = 0; i < growth.Length; i++)
         {
+            var before = AllocatedBytes();
             Fill(environment);
+            growth[i] = AllocatedBytes() - before;
         }
 
-        Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, 7 << 20);
+        // The median: a leak shows in each transaction, and the runtime's own use of malloc in few.
+        Assert.InRange(growth.Order().ElementAt(growth.Length / 2), long.MinValue, 512 << 10);
     }
 
     /// <summary>The second transaction copies 120 MB of pages, in an order that meets many of them again after LMDB has forgotten their spill.</summary>
@@ -39,7 +44,7 @@ public sealed class LargeTransactionTests
             var value = new byte[1900];
             foreach (var stride in (int[])[1, 7919])
             {
-                var before = StoreInstallMemoryTests.AnonymousBytes();
+                var before = AllocatedBytes();
                 using var writer = disk.BeginWrite();
                 for (var i = 0L; i < Keys; i++)
                 {
@@ -48,7 +53,7 @@ public sealed class LargeTransactionTests
                     writer.Put(0, key, value);
                 }
 
-                Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, 32 << 20);
+                Assert.InRange(AllocatedBytes() - before, long.MinValue, 32 << 20);
                 writer.Commit();
             }
 
@@ -83,7 +88,7 @@ public sealed class LargeTransactionTests
         var key = new byte[4];
         foreach (var (stride, valueBytes) in ((int, int)[])[(1, 2000), (16, 1)])
         {
-            var before = StoreInstallMemoryTests.AnonymousBytes();
+            var before = AllocatedBytes();
             using var writer = disk.BeginWrite();
             for (var i = 0; i < Keys; i += stride)
             {
@@ -91,7 +96,7 @@ public sealed class LargeTransactionTests
                 writer.Put(0, key, new byte[valueBytes]);
             }
 
-            Assert.InRange(StoreInstallMemoryTests.AnonymousBytes() - before, long.MinValue, stride == 1 ? long.MaxValue : 12 << 20);
+            Assert.InRange(AllocatedBytes() - before, long.MinValue, stride == 1 ? long.MaxValue : 12 << 20);
             writer.Commit();
         }
     }
@@ -112,6 +117,18 @@ public sealed class LargeTransactionTests
         File.WriteAllBytes(path, large);
     }
 
+    /// <summary>What malloc has handed out. The size of the process would also count the garbage collector's heap.</summary>
+    private static long AllocatedBytes()
+    {
+        const int InMappings = 4;
+        const int InArenas = 7;
+        var counters = ReadMallocCounters();
+        return counters[InMappings] + counters[InArenas];
+    }
+
+    [LibraryImport("libc", EntryPoint = "mallinfo2")]
+    private static partial MallocCounters ReadMallocCounters();
+
     private static void Fill(LmdbEnvironment environment)
     {
         using var transaction = environment.BeginWrite();
@@ -125,5 +142,11 @@ public sealed class LargeTransactionTests
         }
 
         Assert.Equal(LmdbNative.MDB_SUCCESS, transaction.Commit());
+    }
+
+    [InlineArray(10)]
+    private struct MallocCounters
+    {
+        private long _first;
     }
 }

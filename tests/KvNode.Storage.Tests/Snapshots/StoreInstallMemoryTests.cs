@@ -71,7 +71,7 @@ public sealed class StoreInstallMemoryTests : IDisposable
         CultureInfo.InvariantCulture);
 
     // The process's memory without the pages of files, which the system takes back when it needs them.
-    internal static long AnonymousBytes()
+    private static long AnonymousBytes()
     {
         var line = System.IO.File.ReadLines("/proc/self/status").First(l => l.StartsWith("RssAnon:", StringComparison.Ordinal));
         return long.Parse(line[8..^2].Trim(), CultureInfo.InvariantCulture) * 1024;
