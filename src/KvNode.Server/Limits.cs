@@ -170,7 +170,10 @@ internal static class Limits
 
     public const int SocketReceiveBytesMax = 64 * KiB;
 
-    /// <summary>The first array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass.</summary>
+    /// <summary>A connection keeps an array of this size for its replies.</summary>
+    public const int ShortReplyBytesMax = 512;
+
+    /// <summary>The first pooled array of a connection's unsent bytes. Replies that fill it do not wait for the end of the loop's pass.</summary>
     public const int SocketSendBytesMin = 16 * KiB;
 
     /// <summary>Each further array, and so the most that is sent at a time.</summary>

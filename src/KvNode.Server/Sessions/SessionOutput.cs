@@ -164,7 +164,16 @@ internal sealed class SessionOutput(PipeWriter writer, ServerStats stats, long b
                 return;
             }
 
-            writer.Write(bytes);
+            if (bytes.Length <= Limits.ShortReplyBytesMax)
+            {
+                bytes.CopyTo(writer.GetSpan(bytes.Length));
+                writer.Advance(bytes.Length);
+            }
+            else
+            {
+                writer.Write(bytes);
+            }
+
             _hasGathered = true;
             if (!waits && !_flushing)
             {

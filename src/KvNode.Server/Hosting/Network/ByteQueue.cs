@@ -2,13 +2,16 @@ using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>A queue of bytes in pooled arrays. It has no array while it is empty.</summary>
+/// <summary>A queue of bytes in pooled arrays. While it is empty, it keeps only a short array of its own.</summary>
 /// <remarks>The owner's lock guards it, except for <see cref="Advance"/>: only the writer calls that, and the reader does not read what it changes.</remarks>
 internal sealed class ByteQueue
 {
     // The arrays before the last one. The first of all arrays is removed up to _start.
     private Queue<(byte[] Bytes, int End)>? _full;
     private byte[] _last = [];
+
+    // Hundreds of clients may have a short reply each at the same moment, and the pool keeps fewer arrays than that.
+    private byte[]? _short;
     private int _lastEnd;
     private int _start;
     private long _due;
@@ -26,10 +29,21 @@ internal sealed class ByteQueue
         ? bytes.AsSpan(_start, (int)Math.Min(end - _start, _due))
         : _last.AsSpan(_start, (int)_due);
 
+    /// <param name="bytesMin">0: the writer does not know how much follows.</param>
     public Memory<byte> Room(int bytesMin)
     {
         _isWriting = true;
-        if (_last.Length - _lastEnd < Math.Max(bytesMin, 1))
+        if (_last.Length == 0 && bytesMin is > 0 and <= Limits.ShortReplyBytesMax)
+        {
+            _last = _short ??= new byte[Limits.ShortReplyBytesMax];
+        }
+        else if (_last == _short && (bytesMin == 0 || _last.Length - _lastEnd < bytesMin))
+        {
+            // The bytes move, so that they leave in one send with those that follow.
+            _last = BufferPool.Rent<byte>(Math.Max(_lastEnd + bytesMin, Limits.SocketSendBytesMin));
+            _short.AsSpan(0, _lastEnd).CopyTo(_last);
+        }
+        else if (_last.Length - _lastEnd < Math.Max(bytesMin, 1))
         {
             var next = BufferPool.Rent<byte>(Math.Max(bytesMin, _last.Length == 0 ? Limits.SocketSendBytesMin : Limits.SocketSendBytesMax));
             if (_due + Unflushed == 0)
@@ -96,7 +110,7 @@ internal sealed class ByteQueue
 
     private void ReturnLast()
     {
-        if (_last.Length > 0)
+        if (_last.Length > 0 && _last != _short)
         {
             BufferPool.Return(_last);
         }
