@@ -51,22 +51,6 @@ choose_programs() {
     program+=([kvnode]=$KVNODE [cluster]=$KVNODE [loops]=$KVNODE [old]=$BASELINE [old-cluster]=$BASELINE)
 }
 
-# Leaves nothing in the write buffers that the next load would pay for.
-flush() { # server
-    local node
-    is_kvnode "$1" || return 0
-    for node in $(nodes "$1"); do ask "$node" raftshrinklog >/dev/null; done
-}
-
-# A store that the kernel has evicted doubles the cost of a read.
-hold_stores() {
-    local stores
-    mapfile -t stores < <(find "$data" -name data.mdb)
-    launch cache "$work/holdcache" "${stores[@]}"
-    until_true "an answer of holdcache" test -s "$work/cache.log"
-    grep -q held "$work/cache.log" || { say "bench: the stores are not locked in the page cache: $(<"$work/cache.log")"; unset 'pid[cache]'; }
-}
-
 # Prints microseconds for one request: all threads, the loops, raft, wal, apply and the flush. The busiest loop's share follows.
 spent() { # requests
     awk -v requests="$1" '

@@ -40,9 +40,13 @@ table() {
 check_words "kvnode cluster redis valkey" "$SERVERS"
 check_words "$known" "$OPERATIONS"
 require redis-benchmark redis-tools
-set_up
+set_up holdcache
 c_tools
-for server in $SERVERS; do start_loaded "$server"; done
+for server in $SERVERS; do
+    start_loaded "$server"
+    flush "$server"
+done
+hold_stores
 
 : >"$results"
 while read -r name row; do
