@@ -14,7 +14,7 @@ namespace KvNode.Raft.Snapshots;
 /// CRC-64/XZ of <c>state.bin</c> as stored). Then ours: <c>Format</c> (1), <c>Count</c>, <c>Members</c> (the peers
 /// again, readable), the state machine's labels, and last <c>MetaCRC</c>: the same kind of CRC, over all bytes of this file before the comma in
 /// front of its own name. A file without <c>Format</c> is read as the original's, which had no checksum of its own:
-/// exactly those six fields, in any order. Everything else is refused.
+/// exactly those six fields, in any order. In a file with <c>Format</c>, each unknown field is a label.
 /// </remarks>
 internal static class SnapshotMetaFile
 {
