@@ -132,6 +132,10 @@ internal sealed class ClientInfo : IErrorCounter
     {
         var text = new StringBuilder();
         var events = OutputBufferBytes > 0 ? "rw" : "r";
+
+        // Redis counts what its first block does not hold in omem, by which operators find a slow client.
+        const int BlockBytes = 16 << 10;
+        var listed = Math.Max(0, OutputBufferBytes - BlockBytes);
         text.Append(CultureInfo.InvariantCulture, $"id={Id} addr={RemoteAddress} ");
         text.Append(CultureInfo.InvariantCulture, $"laddr={LocalAddress} fd={FileDescriptor} ");
         text.Append(CultureInfo.InvariantCulture, $"name={Name} age={AgeSeconds} idle={IdleSeconds} flags={Flags()} ");
@@ -140,7 +144,7 @@ internal sealed class ClientInfo : IErrorCounter
         text.Append(CultureInfo.InvariantCulture, $"ssub={Subscriptions?.Count(TopicKind.ShardChannel) ?? 0} multi={QueuedCommands} ");
         text.Append(CultureInfo.InvariantCulture, $"qbuf={QueryBufferBytes} qbuf-free=0 ");
         text.Append(CultureInfo.InvariantCulture, $"argv-mem=0 multi-mem={QueuedBytes} ");
-        text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={OutputBufferBytes} oll=0 omem=0 ");
+        text.Append(CultureInfo.InvariantCulture, $"rbs=0 rbp=0 obl={OutputBufferBytes - listed} oll={(listed + BlockBytes - 1) / BlockBytes} omem={listed} ");
         text.Append(CultureInfo.InvariantCulture, $"tot-mem={QueryBufferBytes + OutputBufferBytes} ");
         text.Append(CultureInfo.InvariantCulture, $"events={events} cmd={LastCommand} user={User} redir={Redirect} ");
         text.Append(CultureInfo.InvariantCulture, $"resp={Protocol} lib-name={LibraryName} ");

@@ -155,6 +155,10 @@ public class CommandConnectionTests
         Assert.Equal($"${Line.Length}\r\n{Line}\r\n", runner.Run("CLIENT INFO"));
     }
 
+    [Fact]
+    public void ASlowClientShowsInOmem() =>
+        Assert.Contains(" obl=16384 oll=61 omem=983616 ", Client(7, static client => client.OutputBufferBytes = 1_000_000).Describe(), StringComparison.Ordinal);
+
     [Theory]
     [InlineData("CLIENT LIST", "7,8,9")]
     [InlineData("CLIENT LIST TYPE normal", "7,8,9")]
