@@ -35,6 +35,7 @@ internal sealed class ServerStats
     public LoopCounter KeyspaceHits;
     public LoopCounter KeyspaceMisses;
     public long ClientsClosedByLimit;
+    public long ClientsClosedByQueryBuffer;
 
     /// <summary>Clients that were disconnected because all together held too much memory.</summary>
     public long ClientsEvicted;
@@ -227,6 +228,7 @@ internal sealed class ServerStats
         KeyspaceHits.Clear();
         KeyspaceMisses.Clear();
         _ = Interlocked.Exchange(ref ClientsClosedByLimit, 0);
+        _ = Interlocked.Exchange(ref ClientsClosedByQueryBuffer, 0);
         _ = Interlocked.Exchange(ref ClientsEvicted, 0);
         _ = Interlocked.Exchange(ref ClientsClosedIdle, 0);
         _ = Interlocked.Exchange(ref ReplicationInputBytes, 0);

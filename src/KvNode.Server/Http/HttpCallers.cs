@@ -32,6 +32,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
             return;
         }
 
+        clients.AllowBacklog(session);
         var running = RunAsync(session, caller, connection);
         caller.Begin(session);
         connection.Features.Set(caller);

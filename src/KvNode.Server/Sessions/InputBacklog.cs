@@ -1,3 +1,5 @@
+using KvNode.Commands.Stats;
+
 namespace KvNode.Server.Sessions;
 
 /// <summary>The input of a connection that can go on receiving while its session waits for the client.</summary>
@@ -13,18 +15,32 @@ internal interface IBackloggedInput
 }
 
 /// <summary>Counts one client's backlog. When it or all backlogs together are at their limit, the socket's own buffer fills. Any thread.</summary>
-internal sealed class BacklogRoom(long bytesMax, ClientList clients)
+internal sealed class BacklogRoom(long bytesMax, ClientList clients, ClientConnection connection, ServerStats stats)
 {
     private long _bytes;
 
     public long Bytes => Volatile.Read(ref _bytes);
 
+    /// <summary>This client's own limit is reached.</summary>
+    public bool IsUsedUp => Bytes >= bytesMax;
+
     // The eviction of clients looks only now and then, so the backlogs stop well before its limit.
-    public bool IsFull => Bytes >= bytesMax || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
+    public bool IsFull => IsUsedUp || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
 
     public void Add(long bytes)
     {
         _ = Interlocked.Add(ref _bytes, bytes);
         _ = Interlocked.Add(ref clients.BacklogBytes, bytes);
+    }
+
+    /// <summary>Nobody would see this client's close behind the bytes that are not received, and it would take the next element.</summary>
+    /// <remarks>The connection's loop.</remarks>
+    public void CutOffBlocked()
+    {
+        if (!connection.Output.Closed)
+        {
+            _ = Interlocked.Increment(ref stats.ClientsClosedByQueryBuffer);
+            connection.CutOff("a blocked client has sent more than --query-buffer");
+        }
     }
 }

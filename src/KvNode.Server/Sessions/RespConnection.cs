@@ -53,7 +53,7 @@ internal sealed class RespConnection(SessionServices services, ClientList client
             isPeer = earlier is null && (peers is not null || services.IsSentinelPort) && await PeerSniffer.IsPeerAsync(connection.Transport.Input, CancellationToken.None);
             if (!isPeer)
             {
-                session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits.CommandBytesMax, clients);
+                AllowBacklog(session);
                 await session.RunAsync();
             }
         }
@@ -194,6 +194,10 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         clients.Add(session);
         return session;
     }
+
+    /// <summary>For a connection that is known to be a client's.</summary>
+    public void AllowBacklog(Session session) =>
+        session.Connection.Backlog?.Room ??= new BacklogRoom(services.RespLimits.CommandBytesMax, clients, session.Connection, services.Stats);
 
     private static void KeepAlive(Socket? socket, int seconds, int interval, int probes)
     {

@@ -297,8 +297,8 @@ internal static class NodeInfo
         to.Add("clients_closed_by_limit", Interlocked.Read(ref stats.ClientsClosedByLimit));
         to.Add("client_output_buffer_limit_disconnections", Interlocked.Read(ref stats.ClientsClosedByLimit));
 
-        // A command that is too long gets an error, and its client stays.
-        to.Add("client_query_buffer_limit_disconnections", 0);
+        // Only blocked clients count. A command that is too long gets an error, and its client stays.
+        to.Add("client_query_buffer_limit_disconnections", Interlocked.Read(ref stats.ClientsClosedByQueryBuffer));
         to.Add("clients_closed_idle", Interlocked.Read(ref stats.ClientsClosedIdle));
         to.AddConstants(
             "expired_stale_perc:0.00 expired_time_cap_reached_count:0 latest_fork_usec:0"

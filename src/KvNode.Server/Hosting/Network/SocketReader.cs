@@ -224,6 +224,11 @@ internal sealed class SocketReader(PolledSocket socket, Func<bool> isOutputStall
     // Under the lock.
     private bool TryAddToBacklog()
     {
+        if (_isBlocked && Room is { IsUsedUp: true })
+        {
+            socket.Loop.Post(new LoopWork(static room => ((BacklogRoom)room!).CutOffBlocked(), Room));
+        }
+
         if (Room is not { IsFull: false } room || !(_isBlocked || isOutputStalled()))
         {
             return false;
