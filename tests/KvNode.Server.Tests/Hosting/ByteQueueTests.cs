@@ -17,18 +17,24 @@ public sealed class ByteQueueTests
     }
 
     [Theory]
-    [InlineData(0)]
     [InlineData(Limits.ShortReplyBytesMax)]
     [InlineData(Limits.SocketSendBytesMax)]
     public void BytesBehindAShortReplyLeaveInOnePieceWithIt(int bytesMin)
     {
         var queue = new ByteQueue();
         Write(queue, "+OK\r\n"u8);
-        var more = new byte[Math.Max(bytesMin, Limits.ShortReplyBytesMax)];
+        var more = new byte[bytesMin];
         more.CopyTo(queue.Room(bytesMin));
         queue.Advance(more.Length);
         queue.Flush();
         Assert.Equal([.. "+OK\r\n"u8, .. more], queue.First.ToArray());
+    }
+
+    [Fact]
+    public void TheRoomStaysTheSameUntilTheWriterAdvances()
+    {
+        var queue = new ByteQueue();
+        Assert.True(queue.Room(10).Equals(queue.Room(0)));
     }
 
     [Fact]

@@ -29,6 +29,7 @@ internal sealed class ByteQueue
         ? bytes.AsSpan(_start, (int)Math.Min(end - _start, _due))
         : _last.AsSpan(_start, (int)_due);
 
+    /// <summary>The room stays the same while it is large enough: Kestrel fills it, and asks for it again before it advances.</summary>
     /// <param name="bytesMin">0: the writer does not know how much follows.</param>
     public Memory<byte> Room(int bytesMin)
     {
@@ -37,7 +38,7 @@ internal sealed class ByteQueue
         {
             _last = _short ??= new byte[Limits.ShortReplyBytesMax];
         }
-        else if (_last == _short && (bytesMin == 0 || _last.Length - _lastEnd < bytesMin))
+        else if (_last == _short && _last.Length - _lastEnd < Math.Max(bytesMin, 1))
         {
             // The bytes move, so that they leave in one send with those that follow.
             _last = BufferPool.Rent<byte>(Math.Max(_lastEnd + bytesMin, Limits.SocketSendBytesMin));
