@@ -29,6 +29,9 @@ public static unsafe class Libc
     private static readonly delegate* unmanaged<int, int> FsyncPointer =
         (delegate* unmanaged<int, int>)Export("fsync");
 
+    private static readonly delegate* unmanaged<int, byte*, nint, long, nint> PwritePointer =
+        (delegate* unmanaged<int, byte*, nint, long, nint>)Export("pwrite");
+
     private static readonly delegate* unmanaged<byte*, int, int> OpenPointer =
         (delegate* unmanaged<byte*, int, int>)Export("open");
 
@@ -80,6 +83,20 @@ public static unsafe class Libc
 
     /// <summary>Wakes one who sleeps on the word: futex(2), FUTEX_WAKE.</summary>
     public static void FutexWake(int* word) => _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, null);
+
+    /// <summary>Writes a leading part of the bytes, mostly all: pwrite(2).</summary>
+    /// <returns>Its length.</returns>
+    /// <exception cref="IOException">Its HResult is the errno value.</exception>
+    public static int WriteSome(SafeFileHandle file, string path, ReadOnlySpan<byte> bytes, long offset)
+    {
+        using var descriptor = new Descriptor(file);
+        fixed (byte* first = bytes)
+        {
+            var written = (int)PwritePointer(descriptor.Number, first, bytes.Length, offset);
+            var error = written < 0 ? *ErrnoPointer() : 0;
+            return error is 0 or EINTR ? Math.Max(written, 0) : throw new IOException($"{Marshal.GetPInvokeErrorMessage(error)} : '{path}'", error);
+        }
+    }
 
     /// <summary>Makes the file's data (and the metadata needed to read it) durable: fdatasync(2).</summary>
     /// <exception cref="SyncFailedException">The kernel reported an error. Written data may be lost; the caller must

@@ -3,6 +3,9 @@ namespace KvNode.Raft.Wal;
 // Frames: the records are checked, written in one piece, and then published to the readers. The appending thread only.
 internal sealed partial class WriteAheadLog
 {
+    // A write that ends within a block makes the kernel read that block first, if it has evicted the segment's zeros.
+    private const int BlockBytes = 4096;
+
     // Records with what the log adds to them; used only when there is something to add.
     private WalRecord[] _completed = [];
 
@@ -23,7 +26,10 @@ internal sealed partial class WriteAheadLog
 
         var front = _blank ? SegmentHeader.Bytes : 0;
         var start = _blank ? 0 : _offset;
-        var buffer = _buffer.Take(front + layout.Bytes);
+        var end = start + front + layout.Bytes;
+        var padded = _buffer.Take((int)(Math.Min((end + BlockBytes - 1) / BlockBytes * BlockBytes, _capacity) - start));
+        var buffer = padded[..(front + layout.Bytes)];
+        padded[buffer.Length..].Clear();
         if (_blank)
         {
             (_blankHeader with { FileBytes = _capacity }).Encode(buffer);
@@ -41,11 +47,11 @@ internal sealed partial class WriteAheadLog
             HeadCrc: 0,
             Place: (uint)((start + front) / WalFormat.SectorBytes));
         var chain = FrameEncoder.Encode(header, layout, records, buffer[front..]);
-        Write(start, buffer);
+        Write(start, padded, buffer.Length);
         _buffer.Trim();
 
         _blank = false;
-        _offset = start + buffer.Length;
+        _offset = end;
         _pool.NoteFill(_offset, _capacity);
         _chain = chain;
         _nextSequence++;
@@ -55,17 +61,17 @@ internal sealed partial class WriteAheadLog
         _completed.AsSpan().Clear();
     }
 
-    private void Write(long start, ReadOnlySpan<byte> bytes)
+    private void Write(long start, ReadOnlySpan<byte> padded, int frameBytes)
     {
         try
         {
-            _active!.Write(start, bytes);
+            _active!.WritePadded(start, padded, frameBytes);
         }
         catch (IOException e) when (DiskFullException.Explains(e))
         {
             // A part may have reached the file. It can never become a frame, for its last sector is missing, but
             // nothing may be written over it before it is zero again.
-            _dirtyEnd = start + bytes.Length;
+            _dirtyEnd = start + frameBytes;
             throw new DiskFullException(e.Message, e);
         }
         catch (Exception e)

@@ -217,6 +217,36 @@ public sealed class WalSegmentTests
     }
 
     [Fact]
+    public void AnAppendDoesNotReadTheZerosThatTheKernelHasEvicted()
+    {
+        const int Frames = 1000;
+        const string Counters = "/proc/thread-self/io";
+        Assert.SkipUnless(File.Exists(Counters), "this kernel does not count reads");
+        using var directory = new TempDirectory();
+        using var log = WriteAheadLog.Open(FileDisk.OpenOrCreate(directory.Path), new WalOptions { SegmentBytes = 16 << 20 }, newLogId: 1);
+        using var segment = File.OpenHandle(Path.Combine(directory.Path, WalFormat.SegmentName(1)), share: FileShare.ReadWrite);
+
+        // The thread may also have to read pages of its own code.
+        Assert.InRange(Enumerable.Range(0, 3).Min(_ => BytesReadByAppends()), 0, Frames * 1024);
+
+        long BytesReadByAppends()
+        {
+            log.Sync();
+            Native.PageCache.Drop(segment, 0, 0);
+            var before = BytesRead();
+            for (var i = 0; i < Frames; i++)
+            {
+                Append(log, 4200);
+            }
+
+            return BytesRead() - before;
+        }
+
+        static long BytesRead() => long.Parse(
+            File.ReadLines(Counters).Select(static line => line.Split(':')).First(static words => words[0] == "read_bytes")[1], System.Globalization.CultureInfo.InvariantCulture);
+    }
+
+    [Fact]
     public void ThePreparingThreadKeepsUpOnARealDisk()
     {
         using var directory = new TempDirectory();

@@ -126,6 +126,14 @@ internal sealed class FileDisk : IDisk
 
         public void Write(long offset, ReadOnlySpan<byte> data) => RandomAccess.Write(_handle, data, offset);
 
+        public void WritePadded(long offset, ReadOnlySpan<byte> padded, int bytes)
+        {
+            if (Libc.WriteSome(_handle, _path, padded, offset) is var written && written < bytes)
+            {
+                Write(offset + written, padded[written..bytes]);
+            }
+        }
+
         public void SyncData() => Libc.SyncData(_handle, _path);
 
         public void WriteBackStep(double urgency) => new WriteBack(_handle) { Urgency = urgency }.Step();

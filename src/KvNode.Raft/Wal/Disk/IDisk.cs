@@ -51,6 +51,9 @@ internal interface IDiskFile : IDisposable
     /// </summary>
     void Write(long offset, ReadOnlySpan<byte> data);
 
+    /// <summary>As <see cref="Write"/> of the first bytes. The file has the others already, so it is no error if they are left out.</summary>
+    void WritePadded(long offset, ReadOnlySpan<byte> padded, int bytes) => Write(offset, padded[..bytes]);
+
     /// <exception cref="Native.SyncFailedException">Written data may be lost. Never retried.</exception>
     void SyncData();
 
