@@ -101,6 +101,18 @@ public sealed class WriteBufferMemoryTests
     }
 
     [Fact]
+    public void AWalkOfATableWithoutKeysSortsNoneOfTheOthers()
+    {
+        var buffer = new WriteBuffer();
+        WriteAll(buffer, Keys(10_000), 1, new byte[64]);
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var isFound = buffer.OpenCursor(1, table: 0).SeekAtOrAfter(default);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 10_000);
+        Assert.False(isFound);
+        buffer.Pins.Retire();
+    }
+
+    [Fact]
     public void LookupsAllocateNothingAndOverwritesNextToNothing()
     {
         var buffer = new WriteBuffer();

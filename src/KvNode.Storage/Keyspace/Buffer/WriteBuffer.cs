@@ -44,7 +44,7 @@ internal sealed unsafe class WriteBuffer
     private readonly RangeList _ranges;
     private long _stepsLost;
 
-    // A bit for each table of which it has user keys.
+    // A bit for each table of which it has user keys. The system's table shares its bit with another one.
     private ulong _keyTables;
 
     /// <param name="firstCollectionId">Collections with this id or a later one are born in this buffer.</param>
@@ -190,7 +190,7 @@ internal sealed unsafe class WriteBuffer
     /// <summary>The noted keys of a table from a position on, in key order. They live as long as the pin.</summary>
     public nint[] CopyChanges(int from, byte table)
     {
-        if ((Volatile.Read(ref _keyTables) & (1UL << table)) == 0)
+        if (!HasKeysOf(table))
         {
             return [];
         }
@@ -263,10 +263,14 @@ internal sealed unsafe class WriteBuffer
     }
 
     /// <summary>A cursor over one table of user keys as of <paramref name="sequence"/>. The caller keeps a pin.</summary>
-    public BufferCursor OpenCursor(ulong sequence, byte table) => new RunCursor(_order.Snapshot(out var tail), tail, sequence, table);
+    /// <remarks>It sorts the new keys of all tables, unless this one has none. Features walk the system's table several times a second.</remarks>
+    public BufferCursor OpenCursor(ulong sequence, byte table) =>
+        HasKeysOf(table) ? new RunCursor(_order.Snapshot(out var tail), tail, sequence, table) : new RunCursor([], [], sequence, table);
 
     /// <summary>Walks every user key with its newest version, in order. Only when nothing is written any more.</summary>
     public FlushCursor OpenFlush() => new(_order.SortAll());
+
+    private bool HasKeysOf(byte table) => (Volatile.Read(ref _keyTables) & (1UL << table)) != 0;
 
     private void AddKey(ulong* slot, ulong hash, BufferKey* key)
     {

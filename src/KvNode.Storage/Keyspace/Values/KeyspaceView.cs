@@ -83,6 +83,7 @@ public abstract class KeyspaceView
 
     private readonly ulong[] _expected = new ulong[ExpectedKeysMax];
     private int _expectedCount;
+    private bool _expectsReads;
     private int _database;
     private byte[] _itemName = new byte[256];
 
@@ -185,27 +186,29 @@ public abstract class KeyspaceView
     internal DatabaseTables DatabaseTables { get; private set; }
 
     /// <summary>The store has so many keys that lookups miss the processor's caches: <see cref="Expect"/> is worth some work.</summary>
-    public bool IsBeyondCaches => Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0) > CachedKeysMax || LeavesToFetch is { IsLarge: true };
-
-    // Most writes do not look at the disk.
-    private LeafIndex? LeavesToFetch => Layers.IsPublished ? Layers.Disk.Leaves : null;
+    public bool IsBeyondCaches => Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0) > CachedKeysMax || Layers.Disk.Leaves is { IsLarge: true };
 
     /// <summary>Begins to fetch a key from memory that a following command will use. Say so of some keys, call
     /// <see cref="FetchExpected"/>, then run the commands: their cache misses overlap. Changes no result.</summary>
-    public void Expect(ReadOnlySpan<byte> key)
+    /// <param name="isRead">False: the command will most likely replace the key without a look at the disk.</param>
+    public void Expect(ReadOnlySpan<byte> key, bool isRead = true)
     {
         var hash = KeyHash.Of(Table, key);
         _expected[_expectedCount++] = hash;
         Layers.Top.Index.PrefetchSlot(hash);
-        LeavesToFetch?.PrefetchSlots(hash);
+        if (isRead)
+        {
+            _expectsReads = true;
+            Layers.Disk.Leaves?.PrefetchSlots(hash);
+        }
     }
 
     public void FetchExpected()
     {
         var hashes = _expected.AsSpan(0, _expectedCount);
-        _expectedCount = 0;
         Span<nint> keys = stackalloc nint[ExpectedKeysMax];
-        var (index, leaves) = (Layers.Top.Index, LeavesToFetch);
+        var (index, leaves) = (Layers.Top.Index, _expectsReads ? Layers.Disk.Leaves : null);
+        (_expectedCount, _expectsReads) = (0, false);
         for (var i = 0; i < hashes.Length; i++)
         {
             if ((keys[i] = index.PrefetchKey(hashes[i])) == 0)
