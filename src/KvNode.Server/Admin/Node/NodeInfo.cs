@@ -48,7 +48,7 @@ internal static class NodeInfo
 
         to.Add("executable", Environment.ProcessPath ?? "");
         to.AddConstants("redis_git_sha1:00000000 redis_git_dirty:0 redis_build_id:0 gcc_version:0.0.0 multiplexing_api:epoll");
-        to.Add("io_threads_active", node.Setting("io-threads") is null or "1" ? 0 : 1);
+        to.Add("io_threads_active", HasSeveralLoops(node) ? 1 : 0);
         to.Add("config_file", node.ConfigFile);
         to.Add("monotonic_clock", "POSIX clock_gettime");
 
@@ -304,8 +304,12 @@ internal static class NodeInfo
             "expired_stale_perc:0.00 expired_time_cap_reached_count:0 latest_fork_usec:0"
             + " total_forks:0 migrate_cached_sockets:0 slave_expires_tracked_keys:0 active_defrag_hits:0 active_defrag_misses:0"
             + " active_defrag_key_hits:0 active_defrag_key_misses:0 unexpected_error_replies:0 dump_payload_sanitizations:0"
-            + " total_active_defrag_time:0 current_active_defrag_time:0 io_threaded_reads_processed:0 io_threaded_writes_processed:0");
+            + " total_active_defrag_time:0 current_active_defrag_time:0");
+        to.Add("io_threaded_reads_processed", HasSeveralLoops(node) ? stats.NetReads.Value : 0);
+        to.Add("io_threaded_writes_processed", HasSeveralLoops(node) ? stats.NetWrites.Value : 0);
     }
+
+    private static bool HasSeveralLoops(INodeControl node) => node.Setting("io-threads") is not (null or "1");
 
     public static void Processor(InfoFields to)
     {
