@@ -109,7 +109,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             return null;
         }
 
-        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count);
+        var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog };
         waiter.Sink = new WaitingReply(services, connection, reader, waiter);
         waiter.Refusal = () => client.Login.IsUnrestricted ? null : RefusalOf(command);
         return waiter;
@@ -163,6 +163,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
             : new Timer(_ => _ = TimeOutAsync(waiter, hasLooked), state: null, milliseconds, Timeout.Infinite);
         var reply = await waiter.Reply;
         _waiter = null;
+        connection.Backlog?.NoteBlocked(false);
         Volatile.Write(ref _heldBytes, 0);
         return reply;
     }

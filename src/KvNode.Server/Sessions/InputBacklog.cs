@@ -10,7 +10,7 @@ internal interface IBackloggedInput
     /// <summary>Null: the connection keeps no backlog.</summary>
     BacklogRoom? Room { get; set; }
 
-    /// <summary>The session is in a blocking command, or is no longer.</summary>
+    /// <summary>A blocking command has found nothing and waits, or does no longer. Any thread.</summary>
     void NoteBlocked(bool isBlocked);
 }
 
@@ -21,11 +21,8 @@ internal sealed class BacklogRoom(long bytesMax, ClientList clients, ClientConne
 
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>This client's own limit is reached.</summary>
-    public bool IsUsedUp => Bytes >= bytesMax;
-
     // The eviction of clients looks only now and then, so the backlogs stop well before its limit.
-    public bool IsFull => IsUsedUp || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
+    public bool IsFull => Bytes >= bytesMax || (clients.HeldBytesMax > 0 && Volatile.Read(ref clients.BacklogBytes) >= clients.HeldBytesMax / 2);
 
     public void Add(long bytes)
     {
@@ -40,7 +37,7 @@ internal sealed class BacklogRoom(long bytesMax, ClientList clients, ClientConne
         if (!connection.Output.Closed)
         {
             _ = Interlocked.Increment(ref stats.ClientsClosedByQueryBuffer);
-            connection.CutOff("a blocked client has sent more than --query-buffer");
+            connection.CutOff(Bytes >= bytesMax ? "a blocked client has sent more than --query-buffer" : "the clients' memory has no room for a blocked client's input");
         }
     }
 }

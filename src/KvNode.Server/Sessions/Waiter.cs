@@ -46,7 +46,21 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
 
     /// <summary>It has found nothing, and from now on the first key that gets something serves it. Until then the whole command runs, so the
     /// log decides which of its keys comes first.</summary>
-    public bool IsBlocked { get; set; }
+    public bool IsBlocked
+    {
+        get;
+        set
+        {
+            field = value;
+            if (value && !IsOver)
+            {
+                Input?.NoteBlocked(true);
+            }
+        }
+    }
+
+    /// <summary>Its client's input, which must see a close while the command is blocked.</summary>
+    public IBackloggedInput? Input { private get; init; }
 
     /// <summary>The answer if the command that runs finds nothing; null: it goes on waiting.</summary>
     public byte[]? LastWord { get; set; }

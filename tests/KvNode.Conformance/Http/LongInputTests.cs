@@ -37,9 +37,32 @@ public sealed class LongInputTests
     }
 
     [Fact]
-    public void AWaitingClientIsDisconnectedBeyondTheQueryBuffer()
+    public void PopsThatNeedNotWaitMayStandInAPipelineBeyondTheQueryBuffer()
     {
+        const int Pops = 200;
         using var node = new HttpNode("{}", "--max-value", "1mb", "--query-buffer", "4mb");
+        using var client = node.Node.Connect(TimeSpan.FromMinutes(1));
+        _ = client.Call(["RPUSH", "jobs", .. Enumerable.Repeat("job", Pops)]);
+        for (var i = 0; i < Pops + Requests; i++)
+        {
+            client.Send(i < Pops ? ["BLPOP", "jobs", "0"] : ["EXISTS", Value]);
+        }
+
+        client.Flush();
+        for (var i = 0; i < Pops + Requests; i++)
+        {
+            _ = client.Read();
+        }
+
+        Assert.Equal("none", client.Call("TYPE", "jobs").Text);
+    }
+
+    [Theory]
+    [InlineData("--query-buffer", "4mb")]
+    [InlineData("--maxmemory-clients", "16mb")]
+    public void AWaitingClientIsDisconnectedWhenItsInputFindsNoRoom(string flag, string limit)
+    {
+        using var node = new HttpNode("{}", "--max-value", "1mb", flag, limit);
         using var other = node.Node.Connect();
         using var client = node.Node.Connect(TimeSpan.FromMinutes(1));
         client.Send("BLPOP", "jobs", "0");

@@ -224,7 +224,7 @@ internal sealed class SocketReader(PolledSocket socket, Func<bool> isOutputStall
     // Under the lock.
     private bool TryAddToBacklog()
     {
-        if (_isBlocked && Room is { IsUsedUp: true })
+        if (_isBlocked && Room is { IsFull: true })
         {
             socket.Loop.Post(new LoopWork(static room => ((BacklogRoom)room!).CutOffBlocked(), Room));
         }
