@@ -8,7 +8,7 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Server.Execution;
 
 /// <summary>Counts the time that the clients of a batch have waited, and names a slow batch in SLOWLOG and LATENCY.</summary>
-/// <remarks>The thread that completes the batch.</remarks>
+/// <remarks>The thread that has the batch.</remarks>
 internal sealed class BatchLatency(CommandTable table, ServerStats stats)
 {
     private readonly CommandsAhead _commands = new(table);

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
+using KvNode.Sockets;
 using KvNode.Storage;
 
 namespace KvNode.Server.Execution;
@@ -11,7 +12,7 @@ namespace KvNode.Server.Execution;
 /// </summary>
 /// <remarks>
 /// <para>Filled under its lane's lock until <see cref="Seal"/>; after that the engine and then the apply thread own
-/// it, until <see cref="Complete"/> hands the replies to the connections and the batch back to the proposer.</para>
+/// it, until <see cref="Deliver"/> hands the replies to the connections and the batch back to the proposer.</para>
 /// <para>A run is a stretch of consecutive operations of one connection. Replies of the whole batch are written into one
 /// buffer, run after run, so a connection gets its replies as one span and is flushed once.</para>
 /// </remarks>
@@ -37,6 +38,9 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private bool _mayBeOvertaken;
     private bool _isUrgent;
     private BatchTimes _times;
+
+    // The loop that may deliver the replies of all runs; null: there is none.
+    private SocketLoop? _loop;
 
     // The databases that the writes and the reads speak of at their ends. Both begin in database 0.
     private int _writesDatabase;
@@ -198,7 +202,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     public void EndRun(int index) => _runs[index].ReplyEnd = Replies.Length;
 
     /// <summary>
-    /// Puts what has been gathered so far aside until <see cref="Complete"/>, in pieces, and begins the buffer anew: it
+    /// Puts what has been gathered so far aside until <see cref="Deliver"/>, in pieces, and begins the buffer anew: it
     /// stays small whatever the batch's reads return, and no connection can have more put aside than it may. Not to the
     /// connections themselves: the batches before this one may not have been delivered yet.
     /// </summary>
@@ -258,12 +262,26 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     {
         owner.End(this, outcome);
         owner.Latency?.NoteIfSlow(this);
+        var deliveries = owner.Lane(lane).Deliveries;
+        if (_loop?.Index == lane && outcome.Status == ProposalStatus.Committed && _old.Count == 0)
+        {
+            deliveries.Post(this, _loop);
+            return;
+        }
+
+        deliveries.DeliverAll();
         if (outcome.Status != ProposalStatus.Committed)
         {
             Replies.Reset();
             owner.Failures.Answer(this, outcome);
         }
 
+        Deliver();
+    }
+
+    /// <summary>Hands the replies to the connections. The earlier batches of its lane are delivered.</summary>
+    public void Deliver()
+    {
         var (start, next) = (0, 0);
         for (var i = 0; i < _runCount; i++)
         {
@@ -435,6 +453,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
             Array.Resize(ref _runs, _runCount * 2);
         }
 
+        _loop = _runCount == 0 || _loop is not null ? sink.Loop : null;
         _runs[_runCount++] = new Run { Sink = sink, Operations = 1, Writes = writes, ArrivedAt = arrivedAt };
     }
 

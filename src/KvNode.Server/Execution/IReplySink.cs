@@ -1,5 +1,6 @@
 using KvNode.Commands.Clients;
 using KvNode.Protocol.Resp;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Execution;
 
@@ -14,6 +15,9 @@ internal interface IReplySink
 
     /// <summary>The <see cref="ProposerLane"/> of its operations, whose order is kept only within a lane. It never changes.</summary>
     int Lane => 0;
+
+    /// <summary>The loop that may deliver the replies to the next operations. Null: the applier does, before it applies another entry.</summary>
+    SocketLoop? Loop => null;
 
     /// <summary>The client, for statistics.</summary>
     ClientInfo? Info => null;
@@ -57,11 +61,11 @@ internal interface IReplySink
     {
     }
 
-    /// <summary>Replies that were kept, before the next <see cref="Deliver"/>. Apply thread; must not block.</summary>
+    /// <summary>Replies that were kept, before the next <see cref="Deliver"/>. Apply thread or <see cref="Loop"/>; must not block.</summary>
     /// <param name="replies">Valid during the call.</param>
     void Release(ReadOnlySpan<byte> replies);
 
-    /// <summary>Replies to the next outstanding operations, in the order they were proposed. Apply thread; must not block.</summary>
+    /// <summary>Replies to the next outstanding operations, in the order they were proposed. Apply thread or <see cref="Loop"/>; must not block.</summary>
     /// <param name="replies">Valid during the call.</param>
     /// <param name="isPart">The next call follows at once: they can be sent together.</param>
     void Deliver(ReadOnlySpan<byte> replies, int operations, bool isPart);

@@ -21,6 +21,8 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     private CommandBatch? _open;
     private int _uncountedBytes;
 
+    public LoopDeliveries Deliveries { get; } = new();
+
     /// <summary>Begins a connection's turn: no other operations of this lane come between. Pair with <see cref="EndTurn"/>.</summary>
     public void BeginTurn() => _lock.Enter();
 

@@ -1,10 +1,12 @@
 using KvNode.Commands.Clients;
 using KvNode.Server.Execution;
+using KvNode.Sockets;
 
 namespace KvNode.Server.Sessions;
 
 /// <summary>Takes the replies to a client's outstanding operations from the apply thread to the client.</summary>
-internal sealed class ReplySink(ClientConnection connection, Reader reader) : IReplySink
+/// <param name="loop">Null: the node has a single loop, or the connection has none.</param>
+internal sealed class ReplySink(ClientConnection connection, Reader reader, SocketLoop? loop) : IReplySink
 {
     private readonly ReplyQueue _replies = connection.Replies;
     private readonly RequestTimer _timer = connection.Timer;
@@ -12,6 +14,9 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader) : IR
     public ClientInfo Info { get; } = connection.Info;
 
     public int Lane { get; } = connection.Socket?.Loop.Index ?? 0;
+
+    // A client that caches hears of each own write right after its reply, so a later one must not be applied before.
+    public SocketLoop? Loop => Info.Tracking is null ? loop : null;
 
     public int Protocol => Info.Protocol;
 

@@ -31,7 +31,7 @@ internal sealed class Session : IDisposable
         Services = services;
         Connection = connection;
         Reader = new Reader(services, connection);
-        Sink = new ReplySink(connection, Reader);
+        Sink = new ReplySink(connection, Reader, services.Options.Loops > 1 ? connection.Socket?.Loop : null);
         Lane = services.Proposer.Lane(Sink.Lane);
         Client = new ClientState(services, connection, Reader);
         Gate = new Gate(services, Client, Reader, Held);
@@ -163,8 +163,16 @@ internal sealed class Session : IDisposable
             _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
             _ = Services.Stats.NetReads.Add();
             var turn = IsTooLate ? Turn.Close : RunPass(now);
+            var hasAdvanced = false;
             while (turn is not (Turn.NeedMore or Turn.Close))
             {
+                if (turn is Turn.Round or Turn.Cold && _received.IsEmpty && !hasAdvanced)
+                {
+                    // The held command is a copy. Hundreds of clients that wait with their arrays would empty the pool.
+                    input.AdvanceTo(_received.End);
+                    (_received, hasAdvanced) = (ReadOnlySequence<byte>.Empty, true);
+                }
+
                 if (turn == Turn.Round)
                 {
                     await Reader.WhenRoundEndsAsync();
@@ -184,7 +192,11 @@ internal sealed class Session : IDisposable
 
             carried = _received.Length;
             Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
-            input.AdvanceTo(_received.Start, _received.End);
+            if (!hasAdvanced)
+            {
+                input.AdvanceTo(_received.Start, _received.End);
+            }
+
             _received = default;
             if (turn == Turn.Close || result.IsCompleted || Connection.IsEnding || Client.HasLostRights())
             {
@@ -266,9 +278,7 @@ internal sealed class Session : IDisposable
 
         if (turn == Turn.Deferred)
         {
-            Connection.Backlog?.NoteBlocked(_pending!.Spec.Wait is not null);
             await _deferred.RunAsync(_pending!);
-            Connection.Backlog?.NoteBlocked(false);
             _pending = null;
             Reader.EndCommand();
             await WhenDrainedAsync();
