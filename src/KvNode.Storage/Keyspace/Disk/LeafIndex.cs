@@ -41,6 +41,9 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
     private const int TableBits = 7;
 
     private readonly uint _mask = (uint)Math.Clamp((long)BitOperations.RoundUpToPowerOf2((ulong)(fileBytes / FileBytesOfSlot)), 1024, SlotsMax) - 1;
+
+    // Of a larger file the index holds so small a part that a record's neighbors are seldom asked for.
+    private readonly bool _notesLeaves = fileBytes <= SlotsMax * BytesMax;
     private ulong[]? _slots;
     private int _missed;
 
@@ -96,7 +99,7 @@ internal sealed unsafe class LeafIndex(nuint transaction, long fileBytes, Mapped
             return;
         }
 
-        if (_noted <= _mask / 2)
+        if (_notesLeaves && _noted <= _mask / 2)
         {
             AddLeaf(slots, table, new Page(node - ((node - map.Start) & (map.PageBytes - 1))));
         }
