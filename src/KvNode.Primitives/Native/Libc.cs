@@ -32,6 +32,9 @@ public static unsafe class Libc
     private static readonly delegate* unmanaged<int, byte*, nint, long, nint> PwritePointer =
         (delegate* unmanaged<int, byte*, nint, long, nint>)Export("pwrite");
 
+    private static readonly delegate* unmanaged<byte*, nuint, int, int> PollPointer =
+        (delegate* unmanaged<byte*, nuint, int, int>)Export("poll");
+
     private static readonly delegate* unmanaged<byte*, int, int> OpenPointer =
         (delegate* unmanaged<byte*, int, int>)Export("open");
 
@@ -83,6 +86,16 @@ public static unsafe class Libc
 
     /// <summary>Wakes one who sleeps on the word: futex(2), FUTEX_WAKE.</summary>
     public static void FutexWake(int* word) => _ = SyscallPointer(Abi.SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, null);
+
+    /// <summary>The other end of a pipe or a socket has closed it: poll(2).</summary>
+    /// <param name="events">Further events that count.</param>
+    internal static bool IsHungUp(int file, short events = 0)
+    {
+        var request = stackalloc byte[sizeof_pollfd];
+        *(int*)request = file;
+        *(short*)(request + offsetof_pollfd__events) = events;
+        return PollPointer(request, 1, 0) > 0 && (*(short*)(request + offsetof_pollfd__revents) & (POLLERR | POLLHUP | (ushort)events)) != 0;
+    }
 
     /// <summary>Writes a leading part of the bytes, mostly all: pwrite(2).</summary>
     /// <returns>Its length.</returns>

@@ -84,7 +84,9 @@ public static class Linux
     public const int STDOUT_FILENO = 1;
     public const int POLLERR = 8;
     public const int POLLHUP = 0x10;
+    public const int POLLRDHUP = 0x2000;
     public const int sizeof_pollfd = 8;
+    public const int offsetof_pollfd__events = 4;
     public const int offsetof_pollfd__revents = 6;
 
     public const int EPOLL_CLOEXEC = 0x80000;

@@ -9,16 +9,8 @@ public static unsafe class ToolOutput
     private static readonly delegate* unmanaged<int, byte*, int, uint, byte*, int> StatusPointer =
         (delegate* unmanaged<int, byte*, int, uint, byte*, int>)Libc.Export("statx");
 
-    private static readonly delegate* unmanaged<byte*, nuint, int, int> PollPointer = (delegate* unmanaged<byte*, nuint, int, int>)Libc.Export("poll");
-
     /// <summary>Standard output is a pipe whose reader has ended. The console's stream drops such writes in silence.</summary>
-    public static bool HasLostReader()
-    {
-        var request = stackalloc byte[sizeof_pollfd];
-        new Span<byte>(request, sizeof_pollfd).Clear();
-        *(int*)request = STDOUT_FILENO;
-        return PollPointer(request, 1, 0) > 0 && (*(short*)(request + offsetof_pollfd__revents) & (POLLERR | POLLHUP)) != 0;
-    }
+    public static bool HasLostReader() => Libc.IsHungUp(STDOUT_FILENO);
 
     /// <summary>The path exists and is no regular file: a directory, a device, a pipe or a symbolic link.</summary>
     public static bool IsSpecial(string path)

@@ -75,6 +75,20 @@ public sealed class PolledSocket
         }
     }
 
+    /// <summary>As <see cref="HasPeerEnded"/>, also before the loop has heard of it. It asks the kernel. Any thread.</summary>
+    public bool HasPeerEndedByNow()
+    {
+        try
+        {
+            using var descriptor = new Descriptor(_handle);
+            return Libc.IsHungUp(descriptor.Number, Linux.POLLRDHUP);
+        }
+        catch (ObjectDisposedException)
+        {
+            return true;
+        }
+    }
+
     /// <summary>Completes when <see cref="TryReceive"/> may find something.</summary>
     public ValueTask WhenReadableAsync(CancellationToken cancellation = default) => HasMore ? default : _readable.WaitAsync(cancellation);
 

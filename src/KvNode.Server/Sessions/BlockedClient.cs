@@ -111,8 +111,23 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
 
         var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog };
         waiter.Sink = new WaitingReply(services, connection, reader, waiter);
-        waiter.Refusal = () => client.Login.IsUnrestricted ? null : RefusalOf(command);
+        waiter.Refusal = () => EndIfClientLeft(waiter) ?? (client.Login.IsUnrestricted ? null : RefusalOf(command));
         return waiter;
+    }
+
+    /// <summary>The news of a close passes two threads, and a later push of another client may be faster.</summary>
+    /// <returns>Null: the command may take its element.</returns>
+    private byte[]? EndIfClientLeft(Waiter waiter)
+    {
+        if (waiter is not { IsBlocked: true, Spec: WriteCommand } || connection.Backlog?.HasClientEnded() != true)
+        {
+            return null;
+        }
+
+        var nothing = Unanswered(isError: false);
+        connection.CloseAfterReply();
+        services.Waiting.End(waiter, nothing);
+        return nothing;
     }
 
     private byte[]? RefusalOf(PendingCommand command)

@@ -12,6 +12,9 @@ internal interface IBackloggedInput
 
     /// <summary>A blocking command has found nothing and waits, or does no longer. Any thread.</summary>
     void NoteBlocked(bool isBlocked);
+
+    /// <summary>The client's close has reached this machine. A system call; any thread.</summary>
+    bool HasClientEnded();
 }
 
 /// <summary>Counts one client's backlog. When it or all backlogs together are at their limit, the socket's own buffer fills. Any thread.</summary>

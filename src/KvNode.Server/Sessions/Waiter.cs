@@ -18,7 +18,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     /// <summary>Gets the replies to its command, each time that it runs.</summary>
     public IReplySink Sink { get; set; } = null!;
 
-    /// <summary>The error if its user has lost the right to the command since it came; else null. Any thread.</summary>
+    /// <summary>The reply if its client has left, or its user has lost the right to the command; else null. Any thread.</summary>
     public Func<byte[]?>? Refusal { get; set; }
 
     public ReadOnlySpan<byte[]> Keys => Args.AsSpan(firstKey, keys);

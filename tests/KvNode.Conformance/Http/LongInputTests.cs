@@ -81,6 +81,29 @@ public sealed class LongInputTests
         Assert.Contains("\nclient_query_buffer_limit_disconnections:1\r", other.Call("INFO", "stats").Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void AWaitingClientTakesNoElementThatIsPushedRightAfterItsClose()
+    {
+        const int Clients = 50;
+        using var node = new HttpNode("{}", "--durability", "low");
+        using var other = node.Node.Connect();
+        for (var round = 0; round < 10; round++)
+        {
+            var clients = Enumerable.Range(0, Clients).Select(_ => node.Node.Connect()).ToList();
+            foreach (var client in clients)
+            {
+                client.Send("BLPOP", "jobs", "0");
+                client.Flush();
+            }
+
+            WaitForBlocked(other, Clients);
+            clients.ForEach(static client => client.Dispose());
+            _ = other.Call("RPUSH", "jobs", "job");
+            WaitForBlocked(other, 0);
+            Assert.Equal("job", other.Call("LPOP", "jobs").Text);
+        }
+    }
+
     private static void SendEchoes(HttpWire wire)
     {
         for (var i = 0; i < Requests; i++)

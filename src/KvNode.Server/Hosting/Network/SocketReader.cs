@@ -129,6 +129,8 @@ internal sealed class SocketReader(PolledSocket socket, Func<bool> isOutputStall
         }
     }
 
+    public bool HasClientEnded() => socket.HasPeerEndedByNow();
+
     /// <summary>The socket is about to be closed. Reads throw this reason then.</summary>
     public void NoteAbort(Exception reason) => Interlocked.CompareExchange(ref _abortReason, reason, null);
 
