@@ -230,6 +230,54 @@ internal static class CommandLimits
     /// <summary>Memory for the tombstones of a PDEL that must spare hidden keys. It is a part of the log's meaning.</summary>
     public const long SingleDeletionBytesMax = 128 * MiB;
 
+    /// <summary>A follower of a prefix tells of so many keys of one step. This and the next five are a part of the log's meaning.</summary>
+    public const int FollowedKeysMax = 100_000;
+
+    /// <summary>Memory for the keys and values of one step, for all followers together.</summary>
+    public const long FollowedBytesMax = 64 * MiB;
+
+    /// <summary>A key takes so much of it beside its name.</summary>
+    public const int FollowedKeyBytes = 128;
+
+    /// <summary>One FOLLOW.STEP takes so many due keys, and walks over as many.</summary>
+    public const int FollowStepKeysMax = 1000;
+
+    /// <summary>It ends earlier when their names have so many bytes.</summary>
+    public const long FollowStepBytesMax = 1 * MiB;
+
+    /// <summary>A due key of a sealed slot is looked at again after this time.</summary>
+    public const int SealedExpiryMilliseconds = 1000;
+
+    /// <summary>The leader looks so often for followed keys that are due.</summary>
+    public const int FollowPollMilliseconds = 20;
+
+    /// <summary>Feeds in all databases. This and the next six are a part of the log's meaning.</summary>
+    public const int FeedsMax = 64;
+
+    /// <summary>The longest key of a feed, and its longest prefix. Each step stores both.</summary>
+    public const int FeedKeyBytesMax = 1024;
+
+    /// <summary>The default of MAXLEN.</summary>
+    public const long FeedLength = 1_000_000;
+
+    /// <summary>The default of MAXBYTES.</summary>
+    public const long FeedBytes = 256 * MiB;
+
+    /// <summary>The entry of a longer string has no value.</summary>
+    public const long FeedValueBytesMax = 64 * KiB;
+
+    /// <summary>All feeds together take one in so many bytes of <c>maxmemory</c>.</summary>
+    public const int FeedsMemoryShare = 4;
+
+    /// <summary>One step trims so many entries of a feed, which is as many as it can add.</summary>
+    public const int FeedTrimMax = 2 * FollowedKeysMax;
+
+    /// <summary>The default of COUNT in FEED LIST.</summary>
+    public const int FeedPageKeys = 1000;
+
+    /// <summary>A page ends with the key that reaches this length.</summary>
+    public const long FeedPageBytesMax = 4 * MiB;
+
     /// <summary>RANDOMKEY draws so often before it takes all keys for hidden.</summary>
     public const int HiddenDrawsMax = 256;
 

@@ -82,7 +82,7 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
             var key = _candidates[seen].Key;
             view.Database = key.Database;
             if (view.TryGetInfo(key.Key, out var info) && (_evictsAnyKey || info.ExpireAtMs != 0)
-                && WorthOf(view, key.Database, key.Key, info) is var worth && worth <= _threshold && !view.Hides(key.Key))
+                && WorthOf(view, key.Database, key.Key, info) is var worth && worth <= _threshold && !IsSpared(view, key.Database, key.Key, info))
             {
                 _candidates[kept++] = new Candidate(worth, key with { Revision = info.Revision });
             }
@@ -146,7 +146,7 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         var sample = new List<(KeyWorth, SweepPlace, double)>(Draws);
         _sweep.Sample(view, draws, random, (database, key, in info, place, weight) =>
         {
-            if (!view.Hides(key))
+            if (!IsSpared(view, database, key, info))
             {
                 sample.Add((WorthOf(view, database, key, info), place, weight));
             }
@@ -180,7 +180,7 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         var revisionMax = _order == EvictionOrder.LeastRecent ? _threshold.Major : long.MaxValue;
         var isEnough = bytes >= CommandLimits.EvictionCandidateBytesMax || _sweep.Walk(view, (database, key, in info) =>
         {
-            if (info.Revision > revisionMax || WorthOf(view, database, key, info) is var worth && worth > _threshold || view.Hides(key))
+            if (info.Revision > revisionMax || WorthOf(view, database, key, info) is var worth && worth > _threshold || IsSpared(view, database, key, info))
             {
                 return SweepVerdict.Passed;
             }
@@ -196,6 +196,9 @@ internal sealed class EvictionChoice(Store store, ClusterSettings settings, KeyU
         _candidates.Sort(static (left, right) => left.Worth.CompareTo(right.Worth));
         return isEnough;
     }
+
+    private static bool IsSpared(StoreReadView view, int database, ReadOnlySpan<byte> key, in KeyInfo info) =>
+        view.Hides(key) || (info.Kind != ValueKind.String && view.IsFeed(database, key));
 
     private KeyWorth WorthOf(StoreReadView view, int database, ReadOnlySpan<byte> key, in KeyInfo info) => _order switch
     {

@@ -37,6 +37,7 @@ internal static class EvictionCommands
     private static void Evict(ref WriteContext cx)
     {
         var isSame = CommandNumbers.TryParse(cx.Args[2], out var revision) && cx.Db.TryGetInfo(cx.Args[1], out var info) && info.Revision == revision;
-        cx.Reply.Integer(isSame && !cx.Db.Hides(cx.Args[1]) && cx.Db.Remove(cx.Args[1]) ? 1 : 0);
+        cx.State.Indexes.NoteEviction();
+        cx.Reply.Integer(isSame && !cx.Db.Hides(cx.Args[1]) && !(cx.State.HasFeeds && cx.Db.IsFeed(cx.Args[1])) && cx.Db.Remove(cx.Args[1]) ? 1 : 0);
     }
 }

@@ -25,6 +25,9 @@ internal static class ClusterSlots
         return keys.MoveNext() ? Of(args[keys.Current]) : 0;
     }
 
+    /// <summary>The slot of all keys with this prefix; null: it has no whole hash tag.</summary>
+    public static int? OfPrefix(ReadOnlySpan<byte> prefix) => TagOf(prefix).Length < prefix.Length ? Of(prefix) : null;
+
     /// <summary>Looks at a key of ordinary length without a call. False: it has no <c>{</c>.</summary>
     private static bool MayHaveTag(ReadOnlySpan<byte> key)
     {

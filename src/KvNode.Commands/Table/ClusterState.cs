@@ -75,6 +75,9 @@ internal sealed class ClusterState
     /// <summary>Null: no feature has one. A feature sets it in <see cref="IFeature.Attach"/>.</summary>
     public IChangeFilter? Filter { get; set; }
 
+    /// <summary>False: no key is one of the <see cref="FeedKeys"/>. The apply thread's.</summary>
+    public bool HasFeeds { get; set; }
+
     /// <summary>Of this node alone. Null without <c>--meet</c>, and once the cluster serves keys.</summary>
     public INewShard? NewShard { get; set; }
 
@@ -129,6 +132,7 @@ internal sealed class ClusterState
         stats?.Apply(settings);
         channels.Tracking.Limit(settings.TrackedKeysMax);
         channels.Events.Kinds = settings.KeyEvents;
+        _features.ForEach(feature => feature.TakeSettings(settings));
         Indexes.Watch(view, channels.Events);
     }
 

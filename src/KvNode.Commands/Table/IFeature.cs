@@ -1,3 +1,4 @@
+using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Storage;
 
@@ -34,6 +35,11 @@ internal interface IFeature
     /// <summary>A write or a transaction was beyond its budget, and the view is as it was before. A feature whose memory a client's write can change
     /// takes that back.</summary>
     void Undo(WriteView view)
+    {
+    }
+
+    /// <summary>A write has changed the settings of the cluster.</summary>
+    void TakeSettings(ClusterSettings settings)
     {
     }
 

@@ -10,7 +10,9 @@ internal interface IKeyIndex : IKeyWatcher
     bool IsOn { get; }
 
     /// <summary>The state's clock has moved.</summary>
-    void TakeExpired(WriteView view);
+    void TakeExpired(WriteView view)
+    {
+    }
 
     /// <summary>A command is about to run.</summary>
     void BeginCommand(WriteView view);
@@ -20,8 +22,19 @@ internal interface IKeyIndex : IKeyWatcher
     {
     }
 
+    /// <summary>It removes a key to make room.</summary>
+    void NoteEviction()
+    {
+    }
+
     /// <summary>It has run: the view shows its effect.</summary>
-    void EndCommand();
+    void EndCommand()
+    {
+    }
+
+    /// <summary>A write, script or transaction has ended, and nothing can take it back.</summary>
+    /// <returns>True when the index may have written keys of clients.</returns>
+    bool EndStep(WriteView view) => false;
 }
 
 /// <summary>The features' indexes and the keyspace events, in the place of one: the store's writer knows one watcher. Apply thread.</summary>
@@ -58,6 +71,22 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     /// <inheritdoc cref="IKeyIndex.NoteOnlyExpiry"/>
     public void NoteOnlyExpiry() => Array.ForEach(all, static index => index.NoteOnlyExpiry());
+
+    /// <inheritdoc cref="IKeyIndex.NoteEviction"/>
+    public void NoteEviction() => Array.ForEach(all, static index => index.NoteEviction());
+
+    /// <summary>See <see cref="IKeyIndex.EndStep"/>. The other indexes take what one writes for a part of the last command.</summary>
+    public void EndStep(WriteView view)
+    {
+        foreach (var index in all)
+        {
+            if (index.EndStep(view))
+            {
+                using var paused = view.Meter.Pause();
+                EndCommand();
+            }
+        }
+    }
 
     /// <inheritdoc cref="IKeyIndex.EndCommand"/>
     public void EndCommand()

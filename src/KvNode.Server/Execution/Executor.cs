@@ -335,6 +335,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             Write(command, args, view, replies, level);
         }
+
+        if (view.KeyWatcher == State.Indexes)
+        {
+            State.Indexes.EndStep(view);
+        }
     }
 
     private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)

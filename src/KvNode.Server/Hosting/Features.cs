@@ -1,3 +1,5 @@
+using KvNode.Commands.Feeds;
+using KvNode.Commands.Following;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
@@ -22,6 +24,8 @@ internal static class Features
 #endif
         Feature.Of(DataTypes.Commands),
         Feature.Of<FieldExpiry>(),
+        Feature.Of<Followers>(),
+        Feature.Of<FeedsFeature>(),
         Feature.Of<NewCluster>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },

@@ -1,5 +1,5 @@
-using System.Buffers;
 using KvNode.Commands;
+using KvNode.Commands.Following;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Storage;
@@ -15,8 +15,7 @@ internal sealed class SlotIndexer : IKeyIndex
     // By database: no key of its index expires earlier. 0: nobody has looked.
     private readonly long[] _nextExpiryMs = new long[StoreLimits.Databases];
 
-    private readonly ArrayBufferWriter<byte> _bytes = new();
-    private readonly List<(int Database, int Length)> _changed = [];
+    private readonly ChangedKeys<ValueTuple> _changed = new();
     private WriteView _view = null!;
     private bool _isFollowing;
     private bool _hasBatches;
@@ -90,10 +89,9 @@ internal sealed class SlotIndexer : IKeyIndex
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        if (database < StoreLimits.Databases && !IsLast(database, key))
+        if (database < StoreLimits.Databases)
         {
-            _bytes.Write(key);
-            _changed.Add((database, key.Length));
+            _ = _changed.TryAdd(database, key, out _);
         }
     }
 
@@ -138,16 +136,13 @@ internal sealed class SlotIndexer : IKeyIndex
             return;
         }
 
-        var rest = _bytes.WrittenSpan;
-        foreach (var (database, length) in _changed)
+        for (var i = 0; i < _changed.Count; i++)
         {
-            using var selected = new SelectedDatabase(_view, database);
-            Follow(database, rest[..length]);
-            rest = rest[length..];
+            using var selected = new SelectedDatabase(_view, _changed.DatabaseAt(i));
+            Follow(_view.Database, _changed[i]);
         }
 
         _changed.Clear();
-        _bytes.ResetWrittenCount();
     }
 
     private void Follow(int database, ReadOnlySpan<byte> key)
@@ -196,8 +191,4 @@ internal sealed class SlotIndexer : IKeyIndex
             moving.Clear();
         }
     }
-
-    // A command that writes a key several times names it several times in a row.
-    private bool IsLast(int database, ReadOnlySpan<byte> key) =>
-        _changed.Count > 0 && _changed[^1] == (database, key.Length) && _bytes.WrittenSpan[^key.Length..].SequenceEqual(key);
 }

@@ -1,4 +1,4 @@
-using System.Buffers;
+using KvNode.Commands.Following;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Storage;
@@ -13,8 +13,8 @@ internal sealed class MirrorChangeTracker : IKeyIndex
     /// <summary>Other databases have no mirrors.</summary>
     public const int Database = 0;
 
-    private readonly ArrayBufferWriter<byte> _bytes = new();
-    private readonly List<(int Length, bool Existed)> _changed = [];
+    // The note says whether the key existed before.
+    private readonly ChangedKeys<bool> _changed = new();
     private MirrorChanges[] _mirrors = [];
     private WriteView _view = null!;
     private long _revision;
@@ -37,11 +37,6 @@ internal sealed class MirrorChangeTracker : IKeyIndex
         }
     }
 
-    public void TakeExpired(WriteView view)
-    {
-        // Both sites know when a key expires.
-    }
-
     public void BeginCommand(WriteView view)
     {
         _view = view;
@@ -54,14 +49,13 @@ internal sealed class MirrorChangeTracker : IKeyIndex
 
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        if (database != Database || IsTaking || Find(key) is null || (_changed.Count > 0 && _bytes.WrittenSpan.EndsWith(key) && _changed[^1].Length == key.Length))
+        if (database != Database || IsTaking || Find(key) is null || !_changed.TryAdd(database, key, out var index))
         {
             return;
         }
 
         using var selected = new SelectedDatabase(_view, Database);
-        _changed.Add((key.Length, _view.Exists(key)));
-        _bytes.Write(key);
+        _changed.NoteAt(index) = _view.Exists(key);
     }
 
     public void Clearing(int database) => Clear(database, MirrorWalk.None);
@@ -78,21 +72,18 @@ internal sealed class MirrorChangeTracker : IKeyIndex
         }
 
         using var selected = new SelectedDatabase(_view, Database);
-        var rest = _bytes.WrittenSpan;
-        foreach (var (length, existed) in _changed)
+        for (var i = 0; i < _changed.Count; i++)
         {
-            var key = rest[..length];
-            rest = rest[length..];
+            var key = _changed[i];
 
             // A script may have taken its writes back.
-            if (_view.TryGetInfo(key, out var info) ? info.Revision >= _revision : existed)
+            if ((_view.TryGetInfo(key, out var info) ? info.Revision >= _revision : _changed.NoteAt(i)) && !_view.IsFeed(key))
             {
                 Find(key)!.Add(_view, key, _view.ClockMs);
             }
         }
 
         _changed.Clear();
-        _bytes.ResetWrittenCount();
     }
 
     private MirrorChanges? Find(ReadOnlySpan<byte> key)

@@ -165,7 +165,7 @@ internal static class MirrorLogCommands
                 return keys.Key.ToArray();
             }
 
-            if (keys.IsLive)
+            if (keys.IsLive && !view.IsFeed(keys.Key))
             {
                 Pass(view, mirror, changes, keys.Key.ToArray());
             }

@@ -198,7 +198,7 @@ internal sealed class MirrorMerge(WriteView view, Mirror mirror, MirrorHeader he
 
     private bool TryStore(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long expireAtMs)
     {
-        if (value.SequenceEqual(MirrorMessage.TooLong))
+        if (value.SequenceEqual(MirrorMessage.TooLong) || view.IsFeed(key))
         {
             return false;
         }

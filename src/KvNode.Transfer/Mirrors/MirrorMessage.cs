@@ -112,7 +112,7 @@ internal static class MirrorMessage
     /// <exception cref="ReplyTooLargeException">The value is longer than the writer may be.</exception>
     public static long WriteValue(RespWriter payload, KeyspaceView view, ReadOnlySpan<byte> key, PayloadReader reader = PayloadReader.KvNode)
     {
-        if (!view.TryGetInfo(key, out var info))
+        if (!view.TryGetInfo(key, out var info) || (info.Kind != ValueKind.String && view.IsFeed(key)))
         {
             return 0;
         }

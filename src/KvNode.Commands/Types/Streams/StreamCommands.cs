@@ -121,7 +121,7 @@ internal static class StreamCommands
         }
 
         var stream = cx.Stream(cx.Args[1]);
-        if (stream.IsWrongType)
+        if (stream.IsWrongType || FeedStream.Refuses(cx))
         {
             return;
         }
@@ -287,7 +287,7 @@ internal static class StreamCommands
     private static void Delete(ref WriteContext cx)
     {
         using var stream = cx.Stream(cx.Args[1]);
-        if (stream.IsWrongType)
+        if (stream.IsWrongType || FeedStream.Refuses(cx))
         {
             return;
         }
@@ -318,7 +318,7 @@ internal static class StreamCommands
         }
 
         var stream = cx.Stream(cx.Args[1]);
-        if (stream.IsWrongType)
+        if (stream.IsWrongType || FeedStream.Refuses(cx))
         {
             return;
         }
@@ -356,7 +356,7 @@ internal static class StreamCommands
         }
 
         using var stream = cx.Stream(cx.Args[1]);
-        if (stream.IsWrongType)
+        if (stream.IsWrongType || FeedStream.Refuses(cx))
         {
             return;
         }

@@ -49,7 +49,7 @@ internal static class StreamDeleteCommands
     private static void Run(ref WriteContext cx, int optionsAt)
     {
         var stream = cx.Stream(cx.Args[1]);
-        if (stream.IsWrongType || !TryReadOptions(cx.Args, optionsAt, cx.Reply, out var mode, out var ids))
+        if (stream.IsWrongType || FeedStream.Refuses(cx) || !TryReadOptions(cx.Args, optionsAt, cx.Reply, out var mode, out var ids))
         {
             return;
         }

@@ -144,7 +144,8 @@ internal static class StreamReadCommands
                 return cx.Reply.Refuse("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."u8);
             }
 
-            if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second) && !StreamIds.TryRead(id, cx.Reply, out _))
+            if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second)
+                && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], position, stream.GreatestDeletedId, cx.Reply)))
             {
                 return false;
             }
@@ -241,7 +242,7 @@ internal static class StreamReadCommands
                 return false;
             }
 
-            if (!stream.TryGetGroup(cx.Args[request.GroupAt], out _))
+            if (!stream.TryGetGroup(cx.Args[request.GroupAt], out var group))
             {
                 StreamReplies.NoGroup(cx.Reply, cx.Args[i], cx.Args[request.GroupAt], "' in XREADGROUP with GROUP option"u8);
                 return false;
@@ -255,7 +256,8 @@ internal static class StreamReadCommands
                     .. "specifying a proper ID, or use the > ID to get new messages. The "u8, .. id, .. " ID would just return an empty result set."u8]);
             }
 
-            if (id is not [(byte)'>'] && !StreamIds.TryRead(id, cx.Reply, out _))
+            if ((id is not [(byte)'>'] && !StreamIds.TryRead(id, cx.Reply, out _))
+                || (cx.State.HasFeeds && IsNew(id, out _) && FeedStream.HasGap(cx.Db, cx.Args[i], group.LastId, stream.GreatestDeletedId, cx.Reply)))
             {
                 return false;
             }

@@ -12,6 +12,11 @@ internal static class StreamReplies
     {
         reply.ArrayHeader(2 + further);
         StreamIds.Write(reply, id);
+        WriteFields(reply, entry);
+    }
+
+    public static void WriteFields(RespWriter reply, ReadOnlySpan<byte> entry)
+    {
         var fields = new StreamFields(entry);
         reply.ArrayHeader(fields.Words);
         for (var i = fields.Words; i > 0; i--)

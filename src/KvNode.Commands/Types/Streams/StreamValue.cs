@@ -92,6 +92,9 @@ internal ref partial struct StreamValue : ICollectionValue
     /// <summary>The same for the groups and consumers that it ever had.</summary>
     public static long NamesGivenIn(ReadOnlySpan<byte> metadata) => metadata.IsEmpty ? 0 : BinaryPrimitives.ReadInt64BigEndian(metadata[NextNumberAt..]);
 
+    /// <summary>The bytes of an entry, as <c>maxmemory</c> counts them.</summary>
+    public static long StoredBytesOf(ReadOnlySpan<byte> fields) => Collection.BytesOfItem(StreamId.Bytes, fields.Length);
+
     /// <summary>Makes the stream go on after another id. The key exists from then on, with or without entries.</summary>
     /// <param name="lastId">No entry is behind it.</param>
     public void SetIds(StreamId lastId, long entriesAdded, StreamId greatestDeletedId)
@@ -184,6 +187,32 @@ internal ref partial struct StreamValue : ICollectionValue
         }
 
         return removed;
+    }
+
+    /// <summary>Deletes entries from the front, as XDEL does, until it has both so many and so many bytes. There is at least one to delete.</summary>
+    /// <param name="most">Fewer than the stream has.</param>
+    /// <returns>Their bytes: see <see cref="StoredBytesOf"/>.</returns>
+    public long DeleteFirst(long count, long bytes, long most)
+    {
+        var (deleted, freed, last) = (0L, 0L, FirstId);
+        using var entries = Scan(default, StreamId.Last);
+        using var run = _items.BeginRun(EntryKind);
+        for (; entries.MoveNext() && deleted < most && (deleted < count || freed < bytes); deleted++)
+        {
+            freed += StoredBytesOf(entries.Value);
+            last = entries.Id;
+            RemoveKnown(last);
+        }
+
+        (FirstId, _isFirstGone) = (entries.Id, false);
+        GreatestDeletedId = last > GreatestDeletedId ? last : GreatestDeletedId;
+        if (deleted > 1)
+        {
+            _items.Changes?.KeepEntries(_items.Key, Length + 1);
+        }
+
+        _items.Changes?.RemoveEntry(_items.Key, last);
+        return freed;
     }
 
     /// <summary>Walks entries, as they are now.</summary>

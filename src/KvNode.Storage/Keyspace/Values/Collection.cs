@@ -107,6 +107,9 @@ public ref struct Collection
 
     private readonly WatchedCollection Watched => new(Database, _key, Tag);
 
+    /// <summary>The live bytes of an item in a record of its own.</summary>
+    public static long BytesOfItem(int memberBytes, int valueBytes) => RecordSizes.OfItem(PrefixBytes + memberBytes, valueBytes);
+
     /// <summary>Writes the key of an item in the table of items: id 8, kind 1, member.</summary>
     internal static ReadOnlySpan<byte> NameItem(Span<byte> target, ulong id, byte kind, scoped ReadOnlySpan<byte> member)
     {

@@ -266,11 +266,6 @@ internal sealed class SlotFilter : IChangeFilter, ICommandWatcher, IItemWatcher,
         }
     }
 
-    void IKeyIndex.TakeExpired(WriteView view)
-    {
-        // The times of expiry travel with the keys.
-    }
-
     void IKeyIndex.BeginCommand(WriteView view)
     {
     }

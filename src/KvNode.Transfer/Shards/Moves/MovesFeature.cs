@@ -197,10 +197,6 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
         EndSteps(view, steps);
     }
 
-    public void TakeExpired(WriteView view)
-    {
-    }
-
     public void BeginCommand(WriteView view) => _view = view;
 
     public void EndCommand()

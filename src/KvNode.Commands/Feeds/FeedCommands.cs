@@ -1,0 +1,167 @@
+using System.Text;
+using KvNode.Commands.Following;
+using KvNode.Commands.Table;
+using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Feeds;
+
+/// <summary>Change feeds: streams to which the server writes the changes of a prefix.</summary>
+internal static class FeedCommands
+{
+    private const string Since = "1.2.0";
+
+    public static CommandSpec[] Table { get; } =
+    [
+        new ContainerCommand("FEED", "stream", "Change feeds: streams to which the server writes the changes of a prefix.")
+        {
+            Since = Since,
+            Level = ClusterLevel.Third,
+            Subcommands =
+            [
+                new WriteCommand("FEED|CREATE", -4, KeySpec.At(2), CommandFlags.DenyOutOfSpace | CommandFlags.NoScript, "stream",
+                    "Makes a stream follow the keys with a prefix, or sets the bounds of that feed.", Create)
+                {
+                    Syntax = "key prefix [VALUES] [MAXLEN entries] [MAXBYTES bytes]",
+                    Complexity = "O(N) with N being the number of entries that an ended feed has left, or that are trimmed.",
+                    Level = ClusterLevel.Third,
+                    KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+                    NeedsAllKeys = static _ => true,
+                    AppliesSlowly = true,
+                    Event = KeyEvent.Plain("feed-create"),
+                },
+                new WriteCommand("FEED|DROP", 3, KeySpec.At(2), CommandFlags.NoScript, "stream", "Ends a feed, and leaves an ordinary stream.", Drop)
+                {
+                    Syntax = "key",
+                    Level = ClusterLevel.Third,
+                    KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
+                    NeedsAllKeys = static _ => true,
+                    LeavesItems = true,
+                    Event = KeyEvent.Plain("feed-drop"),
+                },
+                new ReadCommand("FEED|LIST", -3, KeySpec.At(2), CommandFlags.NoScript, "stream",
+                    "Returns the last id of a feed, and a page of the keys that it follows.", List)
+                {
+                    Syntax = "key [AFTER name] [COUNT count]",
+                    Complexity = "O(N) with N being the number of keys returned.",
+                    Level = ClusterLevel.Third,
+                    LeavesItems = true,
+
+                    // Even a short page may pass any number of expired or hidden keys.
+                    Work = static (args, db) => db.IsFeed(args[2]) ? CommandLimits.PromptCostMax + 1 : 0,
+                },
+                CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
+            ],
+        },
+    ];
+
+    private static void Create(ref WriteContext cx)
+    {
+        if (!TryReadOptions(cx.Args, cx.Reply, out var wanted))
+        {
+            return;
+        }
+
+        var feeds = cx.State.Feature<FeedsFeature>();
+        var key = cx.Args[2];
+        var (name, prefix) = (FeedKeys.RecordName(cx.Db.Database, key), cx.Args[3].ToArray());
+        var known = FeedRecord.Find(cx.Db, name, out var followed);
+        if (known is { } record && record.HasValues == wanted.HasValues && followed.SequenceEqual(prefix))
+        {
+            (record with { LengthMax = wanted.LengthMax, BytesMax = wanted.BytesMax }).Save(cx.Db, name, prefix);
+            feeds.Find(cx.Db.Database, key)!.Wake();
+            cx.Reply.Ok();
+        }
+        else if (known is not null || (cx.Db.Exists(key) ? FeedStream.MeasureEnded(cx.Db, key, FeedEntry.End) : default(FeedExtent)) is not { } extent)
+        {
+            cx.Reply.Error("BUSYKEY Target key name already exists."u8);
+        }
+        else if (feeds.Count == CommandLimits.FeedsMax)
+        {
+            RespError.Because(cx.Reply, $"there cannot be more than {CommandLimits.FeedsMax} feeds");
+        }
+        else
+        {
+            new Feed(feeds, name, prefix).Begin(cx.Db, wanted with { Extent = extent });
+            cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
+            cx.Reply.Ok();
+        }
+    }
+
+    private static void Drop(ref WriteContext cx)
+    {
+        var feed = cx.State.Feature<FeedsFeature>().Find(cx.Db.Database, cx.Args[2]);
+        feed?.End(cx.Db);
+        cx.Reply.Integer(feed is null ? 0 : 1);
+    }
+
+    private static void List(ref ReadContext cx)
+    {
+        var (afterAt, count) = (0, (long)CommandLimits.FeedPageKeys);
+        for (var i = 3; i < cx.Args.Count; i += 2)
+        {
+            if (i + 1 < cx.Args.Count && Ascii.EqualsIgnoreCase(cx.Args[i], "AFTER"u8))
+            {
+                afterAt = i + 1;
+            }
+            else if (!TryReadNumber(cx.Args, i, "COUNT"u8, cx.Reply, out count))
+            {
+                return;
+            }
+        }
+
+        if (!cx.Db.IsFeed(cx.Args[2]) || FeedRecord.Find(cx.Db, FeedKeys.RecordName(cx.Db.Database, cx.Args[2]), out var prefix) is not { } record)
+        {
+            cx.Reply.Error("ERR no such feed"u8);
+            return;
+        }
+
+        var isAfter = afterAt > 0 && cx.Args[afterAt].SequenceCompareTo(prefix) >= 0;
+        using var keys = cx.Db.Scan(new KeyRange { Start = isAfter ? cx.Args[afterAt] : prefix, StartExclusive = isAfter });
+        cx.Reply.ArrayHeader(2);
+        StreamIds.Write(cx.Reply, record.Extent.LastId);
+        var (start, entry, listed) = (cx.Reply.Length, new FeedEntry(), 0);
+        while (listed < count && cx.Reply.Length - start < CommandLimits.FeedPageBytesMax && keys.MoveNext() && keys.Key.StartsWith(prefix))
+        {
+            if (Follower.IsOwn(cx.Db, keys.Key) && (keys.Info.Kind == ValueKind.String || !cx.Db.IsFeed(keys.Key)))
+            {
+                StreamReplies.WriteFields(cx.Reply, entry.OfKey(keys.Key, keys.Info, record.HasValues ? FeedEntry.ValueOf(cx.Db, keys.Key) : null));
+                listed++;
+            }
+        }
+
+        cx.Reply.InsertArrayHeader(start, listed);
+    }
+
+    private static bool TryReadOptions(CommandArgs args, RespWriter reply, out FeedRecord wanted)
+    {
+        var (lengthMax, bytesMax, hasValues) = (CommandLimits.FeedLength, CommandLimits.FeedBytes, false);
+        var isRight = Math.Max(args[2].Length, args[3].Length) <= CommandLimits.FeedKeyBytesMax
+            || reply.Refuse(Encoding.ASCII.GetBytes($"ERR the key and the prefix of a feed have at most {CommandLimits.FeedKeyBytesMax} bytes"));
+        for (var i = 4; isRight && i < args.Count; i++)
+        {
+            if (Ascii.EqualsIgnoreCase(args[i], "VALUES"u8))
+            {
+                hasValues = true;
+            }
+            else
+            {
+                isRight = Ascii.EqualsIgnoreCase(args[i], "MAXLEN"u8)
+                    ? TryReadNumber(args, i++, "MAXLEN"u8, reply, out lengthMax)
+                    : TryReadNumber(args, i++, "MAXBYTES"u8, reply, out bytesMax);
+            }
+        }
+
+        wanted = new FeedRecord(default, Resets: 0, lengthMax, bytesMax, hasValues);
+        return isRight;
+    }
+
+    private static bool TryReadNumber(CommandArgs args, int at, ReadOnlySpan<byte> option, RespWriter reply, out long number)
+    {
+        number = 0;
+        return at + 1 == args.Count || !Ascii.EqualsIgnoreCase(args[at], option) ? reply.Refuse(RespError.Syntax)
+            : !CommandNumbers.TryParse(args[at + 1], out number) ? reply.Refuse(RespError.NotInteger)
+            : number > 0 || reply.Refuse([.. "ERR "u8, .. option, .. " must be positive"u8]);
+    }
+}
