@@ -31,7 +31,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
     {
         using var selected = new SelectedDatabase(view, Database);
         var stream = new FeedStream(view, Key, RecordIn(view).Extent);
-        stream.Add(view.Revision, FeedEntry.End);
+        stream.Add(view.Revision, FeedStream.End);
         _ = stream.Save();
         feeds.Remove(view, this);
         Records.Clear(view);

@@ -73,7 +73,7 @@ internal static class FeedCommands
             feeds.Find(cx.Db.Database, key)!.Wake();
             cx.Reply.Ok();
         }
-        else if (known is not null || (cx.Db.Exists(key) ? FeedStream.MeasureEnded(cx.Db, key, FeedEntry.End) : default(FeedExtent)) is not { } extent)
+        else if (known is not null || (cx.Db.Exists(key) ? FeedStream.MeasureEnded(cx.Db, key) : default(FeedExtent)) is not { } extent)
         {
             cx.Reply.Error("BUSYKEY Target key name already exists."u8);
         }

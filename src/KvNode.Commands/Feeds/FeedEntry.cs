@@ -14,8 +14,6 @@ internal sealed class FeedEntry
 
     public static ReadOnlySpan<byte> Reset => "\u0004\u0002op\u0005reset\u0004left\u00010"u8;
 
-    public static ReadOnlySpan<byte> End => "\u0004\u0002op\u0003end\u0004left\u00010"u8;
-
     /// <returns>Null: the entry of this key has no value.</returns>
     public static StringValue? ValueOf(KeyspaceView view, ReadOnlySpan<byte> key) =>
         view.TryGet(key, out var value, out var kind) && kind == ValueKind.String && value.Length <= CommandLimits.FeedValueBytesMax ? value : null;

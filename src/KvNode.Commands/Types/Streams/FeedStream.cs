@@ -31,6 +31,9 @@ internal ref struct FeedStream
         }
     }
 
+    /// <summary>PERSISTED. The last entry of a feed.</summary>
+    public static ReadOnlySpan<byte> End => "\u0004\u0002op\u0003end\u0004left\u00010"u8;
+
     public bool IsNew { get; }
 
     /// <summary>For a command that adds or removes entries at its first key.</summary>
@@ -38,11 +41,11 @@ internal ref struct FeedStream
     public static bool Refuses(scoped in WriteContext cx) => cx.State.HasFeeds && !cx.State.IsReplaying && cx.Db.IsFeed(cx.Args[1])
         && !cx.Reply.Refuse("ERR the server writes this stream; FEED DROP ends that"u8);
 
-    /// <summary>A reader at this position would miss entries of a feed.</summary>
+    /// <summary>A reader at this position would miss entries of a feed. An ended one counts too, because a move of its slot can end it at any time.</summary>
     /// <inheritdoc cref="Refuses"/>
-    public static bool HasGap(KeyspaceView view, ReadOnlySpan<byte> key, StreamId position, StreamId deletedId, RespWriter reply)
+    public static bool HasGap(KeyspaceView view, ReadOnlySpan<byte> key, StreamId position, StreamId deletedId, int level, RespWriter reply)
     {
-        if (position >= deletedId || !view.IsFeed(key))
+        if (position >= deletedId || level < ClusterLevel.Third || !(view.IsFeed(key) || HasEnded(view, key)))
         {
             return false;
         }
@@ -51,15 +54,15 @@ internal ref struct FeedStream
         return true;
     }
 
-    /// <returns>Null unless the key is a stream that ends with this entry, at a revision that has passed.</returns>
-    public static FeedExtent? MeasureEnded(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
+    /// <returns>Null unless the key is the stream of a feed that has ended.</returns>
+    public static FeedExtent? MeasureEnded(KeyspaceView view, ReadOnlySpan<byte> key)
     {
-        var stream = view.Stream(key);
-        if (!stream.Exists || stream.LastId.Ms >= (ulong)view.Revision || !stream.TryGet(stream.LastId, out var last) || !last.SequenceEqual(end))
+        if (!HasEnded(view, key))
         {
             return null;
         }
 
+        var stream = view.Stream(key);
         var bytes = 0L;
         using var entries = stream.Scan(default, StreamId.Last);
         while (entries.MoveNext())
@@ -89,5 +92,13 @@ internal ref struct FeedStream
     {
         _stream.Dispose();
         return new FeedExtent(_stream.LastId, _stream.Length, _bytes);
+    }
+
+    /// <summary>An id beyond the present revision is not of this cluster.</summary>
+    private static bool HasEnded(KeyspaceView view, ReadOnlySpan<byte> key)
+    {
+        using var paused = view.Meter.Pause();
+        var stream = view.Stream(key);
+        return stream.Exists && stream.LastId.Ms <= (ulong)view.Revision && stream.TryGet(stream.LastId, out var last) && last.SequenceEqual(End);
     }
 }

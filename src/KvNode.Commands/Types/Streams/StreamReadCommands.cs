@@ -145,7 +145,7 @@ internal static class StreamReadCommands
             }
 
             if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second)
-                && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], position, stream.GreatestDeletedId, cx.Reply)))
+                && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], position, stream.GreatestDeletedId, cx.Level, cx.Reply)))
             {
                 return false;
             }
@@ -257,7 +257,7 @@ internal static class StreamReadCommands
             }
 
             if ((id is not [(byte)'>'] && !StreamIds.TryRead(id, cx.Reply, out _))
-                || (cx.State.HasFeeds && IsNew(id, out _) && FeedStream.HasGap(cx.Db, cx.Args[i], group.LastId, stream.GreatestDeletedId, cx.Reply)))
+                || (IsNew(id, out _) && FeedStream.HasGap(cx.Db, cx.Args[i], group.LastId, stream.GreatestDeletedId, cx.Level, cx.Reply)))
             {
                 return false;
             }
