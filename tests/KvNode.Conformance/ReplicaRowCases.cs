@@ -43,6 +43,7 @@ internal static class ReplicaRowCases
         {Read}; XTRIM x MAXLEN 0 ACKED | {Read}; XDEL x 1-1; XADD x ACKED MAXLEN 2 6-1 f v
         XDEL x 2-1; COPY x t | XTRIM x MAXLEN 3; COPY x t DB 1 | XTRIM x MAXLEN 0; COPY x t | XTRIM x MAXLEN 0; XSETID x 1-1; COPY x t
         XDEL x 2-1; RESTORE t 9000000 <x> | XTRIM x MAXLEN 0; RESTORE t 0 <x> | XGROUP CREATE t g $ MKSTREAM; RESTORE u 0 <t> | XGROUP CREATE t g $ MKSTREAM; COPY t u
+        FEED CREATE feed p VALUES MAXLEN 2 | FEED CREATE feed p VALUES MAXLEN 2; MSET p1 1 p2 2 p3 3; DEL p1; FEED DROP feed
         FUNCTION LOAD {Library} | FUNCTION LOAD {Library}; FUNCTION DELETE lib | FUNCTION LOAD {Library}; FUNCTION FLUSH | FUNCTION LOAD {Library}; FCALL f 1 s
         FUNCTION LOAD {Library}; FUNCTION RESTORE <none> FLUSH | EVAL redis.call('XDEL','x','1-1')redis.call('COPY','x','t') 0
         SCRIPT LOAD return\x20redis.call('incr',\x20KEYS[1]); EVALSHA 2bab3b661081db58bd2341920e0ba7cf5dc77b25 1 s

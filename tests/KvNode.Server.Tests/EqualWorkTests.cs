@@ -49,7 +49,7 @@ public sealed class EqualWorkTests : IDisposable
 
             for (var round = 0; round < Rounds; round++)
             {
-                byte[][] fill = [.. Fill(), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
+                byte[][] fill = [.. Fill(), Words($"FEED {(round % 4 < 2 ? "DROP feed" : "CREATE feed  VALUES MAXLEN 50")}"), Words($"CONFIG SET work-budget {(round % 2 == 0 ? 100 : 1)}")];
                 Array.ForEach(nodes, node => node.Apply(fill));
                 nodes[0].CountRanks();
                 RunRound(nodes, fuzz, random);

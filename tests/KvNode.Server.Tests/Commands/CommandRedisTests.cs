@@ -53,6 +53,7 @@ public class CommandRedisTests
     [
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "cluster|takeover", "cluster|detach",
+        "feed", "feed|create", "feed|drop", "feed|help", "feed|list",
         "delif", "pdel", "delex", "getrev", "raftleader", "raftstate", "raftstats", "raftpeers", "raftsnapshot", "raftshrinklog",
         "client|setinfo", "client|no-touch", "waitaof", "raftaddpeer", "raftremovepeer", "raft", "raft|info", "raft|server", "raft|transfer",
         "raft|snapshot", "raft|compact", "raft|follow", "raft|unfollow", "raft|mirror", "raft|dump", "raft|help", "sentinel",

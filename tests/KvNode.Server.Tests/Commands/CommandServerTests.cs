@@ -10,10 +10,10 @@ namespace KvNode.Server.Tests;
 public class CommandServerTests
 {
     private const string AllSections =
-        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Mirrors,Modules,Commandstats,Errorstats,Latencystats,Cluster,Keyspace";
+        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Commandstats,Errorstats,Latencystats,Cluster,Keyspace";
 
     private const string DefaultSections =
-        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Mirrors,Modules,Errorstats,Cluster,Keyspace";
+        "Server,Clients,Memory,Persistence,Stats,Replication,CPU,Raft,Feeds,Mirrors,Modules,Errorstats,Cluster,Keyspace";
 
     [Fact]
     public void InfoWithoutASectionIsAllButTheStatisticsOfCommands() =>

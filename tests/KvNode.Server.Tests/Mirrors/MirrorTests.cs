@@ -36,6 +36,20 @@ public sealed class MirrorTests : IDisposable
         static string Fields(MirrorSite site) => site.Run("EVAL", "return table.concat(redis.call('HKEYS', 'm:h'), ' ')", "0").Split("\r\n")[1];
     }
 
+    [Fact]
+    public void AFeedHearsOfTheOtherSiteAndItsStreamIsNotMirrored()
+    {
+        using var a = new MirrorSite(_directory.Sub("a"), "site-a") { Level = 3 };
+        using var b = new MirrorSite(_directory.Sub("b"), "site-b") { Level = 3 };
+        _ = a.Run("FEED", "CREATE", "m:f", "m:");
+        MirrorSite.Join(a, b);
+        _ = b.Run("MSET", "m:f", "own", "m:b", "1");
+        Settle(a, b);
+        _ = a.Run("SET", "m:a", "1");
+        Settle(a, b);
+        Assert.Equal((":3\r\n", "$3\r\nown\r\n"), (a.Run("EVAL", "return redis.call('XLEN', 'm:f')", "0"), b.Run("GETDEL", "m:f")));
+    }
+
     [Theory]
     [InlineData("both", "later")]
     [InlineData("both", "here")]

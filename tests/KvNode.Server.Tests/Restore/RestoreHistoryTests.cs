@@ -67,7 +67,7 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
             using var keys = view.Scan(default);
             while (keys.MoveNext())
             {
-                lines.Add($"{view.Database} {Wire.Text(keys.Key)} {keys.Info}");
+                lines.Add($"{view.Database} {Wire.Text(keys.Key)} {(view.IsFeed(keys.Key) ? "feed" : keys.Info)}");
             }
         }
 
@@ -160,7 +160,7 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
         Assert.Equal(_live[index].Digest, digest);
         using (var node = new MachineNode(data))
         {
-            // The new cluster's first entries change no key.
+            // The new cluster's first entries change no key but the streams of feeds.
             using var view = node.Store.OpenView();
             Assert.Equal(_live[index].Keys, KeysOf(view));
         }
