@@ -4,6 +4,7 @@ set -euo pipefail
 GATE_SECONDS=${GATE_SECONDS:-60}
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 . bench/clusters.sh
+. bench/etcd.sh
 
 quick=${1:-}
 KEYS=${KEYS:-100000}
@@ -14,7 +15,6 @@ CATCH_UP=${CATCH_UP:-1000000}
 scale=$([ "$quick" = quick ] && echo 10 || echo 1)
 etcd_seconds=$([ "$quick" = quick ] && echo 0.2 || echo 1.5)
 random=(-d $VALUE_BYTES -r "$KEYS")
-group[etcd]="etcd-1 etcd-2 etcd-3"
 
 has() { [[ " $SERVERS " = *" $1 "* ]]; }
 
@@ -45,40 +45,8 @@ start_dotnext() {
     load "$leader" 0 $((KEYS - 1))
 }
 
-etcd_ok() { # port
-    local answer=''
-    { exec 3<>"/dev/tcp/127.0.0.1/$1"; } 2>/dev/null || return 1
-    printf 'GET /health HTTP/1.0\r\n\r\n' >&3
-    answer=$(timeout 2 cat <&3) || true
-    exec 3>&- 3<&-
-    [[ $answer = *'"health":"true"'* ]]
-}
-
 start_etcd() {
-    local name cluster='' peer=() trace=() i=0
-    # A Go program makes its system calls without the C library, which slowsync.so needs.
-    [ "$delay" = 0 ] ||
-        trace=(strace -f --seccomp-bpf -qq -o /dev/null -e trace=fdatasync,fsync -e "inject=fdatasync,fsync:delay_exit=$delay")
-    for name in ${group[etcd]}; do
-        port[$name]=$(free_port)
-        port[$name-peer]=$(free_port)
-        peer+=("http://127.0.0.1:${port[$name-peer]}")
-        cluster+="${cluster:+,}$name=${peer[-1]}"
-    done
-    etcd_ports=''
-    for name in ${group[etcd]}; do
-        launch "$name" "${trace[@]}" etcd --name "$name" --data-dir "$work/$name" --log-level error \
-            --listen-client-urls "http://127.0.0.1:${port[$name]}" --advertise-client-urls "http://127.0.0.1:${port[$name]}" \
-            --listen-peer-urls "${peer[i]}" --initial-advertise-peer-urls "${peer[i]}" \
-            --initial-cluster "$cluster" --initial-cluster-token "bench-$$" --initial-cluster-state new
-        etcd_ports+="${etcd_ports:+,}${port[$name]}"
-        i=$((i + 1))
-    done
-    for name in ${group[etcd]}; do
-        until_true "the start of $name" etcd_ok "${port[$name]}"
-        # Of strace and what it runs, etcd is the one to measure and to stop.
-        [ ${#trace[@]} = 0 ] || pid[$name]=$(pgrep -P "${pid[$name]}" | head -1)
-    done
+    start_etcd_nodes "$delay"
     etcd_client load leader 1 0
 }
 
@@ -113,10 +81,6 @@ stop_group() { # name
 }
 
 # ---- loads ----
-
-etcd_client() { # verb role callers seconds
-    "$work/etcdload" "$1" "$etcd_ports" "$2" "$3" "$4" "$KEYS" $VALUE_BYTES
-}
 
 etcd_load() { # verb role callers
     local line
@@ -309,7 +273,7 @@ machine() {
     printf '%s, %s processors (%s), Linux %s. redis-server %s' "$(date -u +%F)" "$(nproc)" \
         "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)" "$(uname -r)" \
         "$(redis-server --version | sed 's/.*v=\([^ ]*\).*/\1/')"
-    ! has etcd || printf ', etcd %s' "$(etcd --version | sed -n 's/etcd Version: //p')"
+    ! has etcd || printf ', etcd %s' "$(etcd_version)"
     printf '. %s keys of %s B, median of %s%s.\n\n' "$KEYS" "$VALUE_BYTES" "$REPS" "${quick:+, QUICK: too short to quote}"
 }
 
@@ -327,7 +291,7 @@ require redis-server redis-server
 require redis-benchmark redis-tools
 require gcc gcc
 if has etcd; then
-    require etcd etcd-server
+    require "$ETCD" etcd-server
     [ -z "${SYNC_DELAYS_US//[0 ]/}" ] || require strace strace
 fi
 ./build.sh >&2

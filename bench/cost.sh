@@ -47,31 +47,8 @@ choose_servers() {
 }
 
 choose_programs() {
-    [ -n "${KVNODE:-}" ] || { ./build.sh release >&2; KVNODE=artifacts/release/kvnode; }
+    need_release_program
     program+=([kvnode]=$KVNODE [cluster]=$KVNODE [loops]=$KVNODE [old]=$BASELINE [old-cluster]=$BASELINE)
-}
-
-# Prints microseconds for one request: all threads, the loops, raft, wal, apply and the flush. The busiest loop's share follows.
-spent() { # requests
-    awk -v requests="$1" '
-        NR == FNR { before[$1] = $2; if ($3 == "sockets") loops[$1] = 1; next }
-        { delete loops[$1]; us = ($2 - before[$1]) / requests / 1000; of[$3] += us; if ($3 == "sockets" && us > busiest) busiest = us }
-        END { for (loop in loops) print "bench: loop " loop " was replaced during a load; its time counts only in all threads" >"/dev/stderr"
-              print of["all"], of["sockets"] + 0, of["raft"] + 0, of["wal"] + 0, of["apply"] + 0, of["kv-flush"] + 0, busiest ? busiest / of["sockets"] : 0 }
-    ' OFS=, "$work/before" "$work/after"
-}
-
-# Prints "requests a second,p99 ms," and what "spent" prints. It fails if the load does, or if the leader changes.
-timed_load() { # server requests args...
-    local node line
-    aim_at "$1"
-    node=$leader
-    "$work/threadtime" "${pid[$node]}" >"$work/before" || return
-    line=$(checked_load "$@") || return
-    ! is_kvnode "$1" || ask "$node" raftshrinklog >/dev/null || return
-    "$work/threadtime" "${pid[$node]}" >"$work/after" || return
-    aim_at "$1"
-    [ "$leader" = "$node" ] && echo "${line%,*},$(spent "$2")"
 }
 
 # The first turn is short and does not count: it makes the keys that the load adds, and warms the code.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The data and the loads of values.sh and cost.sh. Sourced after stores.sh, once COLLECTIONS is set.
+# The data and the loads of values.sh, cost.sh and feed.sh. Sourced after stores.sh, once COLLECTIONS is set.
 set -euo pipefail
 
 data=$work/data # each run begins empty, because its lists grow
@@ -42,6 +42,31 @@ checked_load() { # server requests args...
     redis_load "${port[$leader]}" "${@:2}" || return
     info_is "$leader" stats total_error_replies "$errors" || { say "bench: $1 answered with errors"; return 1; }
 }
+
+# Prints microseconds for one request: all threads, the loops, raft, wal, apply and the flush. The busiest loop's share follows.
+spent() { # requests
+    awk -v requests="$1" '
+        NR == FNR { before[$1] = $2; if ($3 == "sockets") loops[$1] = 1; next }
+        { delete loops[$1]; us = ($2 - before[$1]) / requests / 1000; of[$3] += us; if ($3 == "sockets" && us > busiest) busiest = us }
+        END { for (loop in loops) print "bench: loop " loop " was replaced during a load; its time counts only in all threads" >"/dev/stderr"
+              print of["all"], of["sockets"] + 0, of["raft"] + 0, of["wal"] + 0, of["apply"] + 0, of["kv-flush"] + 0, busiest ? busiest / of["sockets"] : 0 }
+    ' OFS=, "$work/before" "$work/after"
+}
+
+# Prints "requests a second,p99 ms," and what "spent" prints. It fails if the load does, or if the leader changes.
+timed_load() { # server requests args...
+    local node line
+    aim_at "$1"
+    node=$leader
+    "$work/threadtime" "${pid[$node]}" >"$work/before" || return
+    line=$(checked_load "$@") || return
+    ! is_kvnode "$1" || ask "$node" raftshrinklog >/dev/null || return
+    "$work/threadtime" "${pid[$node]}" >"$work/after" || return
+    aim_at "$1"
+    [ "$leader" = "$node" ] && echo "${line%,*},$(spent "$2")"
+}
+
+need_release_program() { [ -n "${KVNODE:-}" ] || { ./build.sh release >&2; KVNODE=artifacts/release/kvnode; }; }
 
 start_loaded() { # server
     start_server "$1"
