@@ -61,6 +61,15 @@ public sealed class FirstDayTests : IDisposable
 
     private static int WarningsOfALateArchive(Machine[] machines) => machines.Sum(static machine => machine.Log.AsSpan().Count("The archive is not up to date"));
 
+    /// <summary>A restored feed has the entries of the load, a reset, and the next change.</summary>
+    private static void RequireFeedGoesOn(Machine restored)
+    {
+        using var client = restored.Connect();
+        Assert.Equal("+OK", client.Text("SET", "load:restored", 1));
+        var initials = client.Call("XRANGE", "changes", "-", "+").Items!.Select(static entry => entry[1].Field("op")!.Text[0]);
+        Assert.Matches($"^rp{{{4 * LoadEntries}}}rp$", string.Concat(initials));
+    }
+
     private Machine AddMachine()
     {
         var machine = _stage.AddMachine();
@@ -75,6 +84,7 @@ public sealed class FirstDayTests : IDisposable
     {
         Assert.Equal($"{256 << 20}", machine.Info("memory", "memory_limit"));
         using var client = machine.Connect();
+        Assert.Equal("+OK", client.Text("FEED", "CREATE", "changes", "load:"));
         for (var i = 0; i < LoadEntries; i++)
         {
             var pairs = Enumerable.Range(0, 4).Select(part => (Key: $"load:{i}:{part}", Value: RandomNumberGenerator.GetBytes(5000))).ToList();
@@ -135,6 +145,7 @@ public sealed class FirstDayTests : IDisposable
         var machine = _stage.AddMachine();
         _ = machine.Run("kvnode", "restore", file, "--data", Machine.Data, "--advertise", machine.Address);
         RequireEveryKey(machine.Start());
+        RequireFeedGoesOn(machine);
         machine.Stop();
     }
 
@@ -149,6 +160,7 @@ public sealed class FirstDayTests : IDisposable
         Assert.Matches(@"and [1-9],?\d{3} later entries", report);
         machine.DropPageCache();
         RequireEveryKey(machine.Start());
+        RequireFeedGoesOn(machine);
 
         // Its first full backup has several parts.
         WaitUntilArchived(machine);

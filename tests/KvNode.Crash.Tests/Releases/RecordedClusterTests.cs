@@ -35,6 +35,25 @@ public sealed class RecordedClusterTests
         AssertOneState(first, second, third);
     }
 
+    [Fact]
+    public void AFeedIsRefusedUntilTheLastMemberIsUpgraded()
+    {
+        using var release = new RecordedRelease(Third);
+        using var second = release.StartMember(2);
+        using var third = release.StartMember(3);
+        release.AssertHasAll(third);
+        Assert.Contains("needs cluster level 3", Create(), StringComparison.Ordinal);
+        using var first = release.StartMember(1);
+        Waiting.Until(() => Create() == "+OK", "the upgraded cluster refuses the feed");
+        AssertOneState(first, second, third);
+
+        string Create()
+        {
+            using var client = third.Connect(TimeSpan.FromSeconds(60));
+            return client.Text("FEED", "CREATE", "feed of all keys", "");
+        }
+    }
+
     /// <summary>Compares the backups of all nodes at one position: keys, revisions, clock and the engine's own state.</summary>
     internal static void AssertOneState(params NodeProcess[] nodes)
     {
