@@ -22,6 +22,8 @@
 #   LargeValueTests   three nodes: 20 clients with 64 MiB each; takes its own time
 #   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
 #   CodisMoveTests    two clusters: 100,000 keys of one tag and as many others move; takes its own time
+#   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
+#   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
 #   DistributedLockTests
 #                     StackExchange.Redis: a lock passes on after the leader's death, 30 times; takes its own time
@@ -42,7 +44,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Containers.KubernetesTests Image Parsers}
+classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests FeedCopyTests FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Containers.KubernetesTests Image Parsers}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -83,7 +85,7 @@ for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
         Parsers) fuzz_parsers || failed=1; continue ;;
-        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | FailoverTests | NemesisTests | ShardNemesisTests) project=KvNode.Cluster.Tests ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | Feed*Tests | FailoverTests | NemesisTests | ShardNemesisTests) project=KvNode.Cluster.Tests ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)

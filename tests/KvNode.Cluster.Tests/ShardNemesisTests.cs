@@ -160,14 +160,10 @@ public sealed class ShardNemesisTests : IDisposable
         }
     }
 
-    /// <summary>Makes the job once, also if a busy machine changes the leader in between.</summary>
+    /// <summary>Makes the job, and waits until each member of the source shows it.</summary>
     private void Begin(int slot, Harness.Cluster target)
     {
-        var (id, number) = (ShardedCluster.IdOf(target.Nodes[0]), Slots[slot].Slot);
-        _sharded.WaitUntil(
-            () => Ask(Owner(slot).WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", number, number, "NODE", id).Text is var text &&
-                (text == "OK" || text.Contains("already being migrated", StringComparison.Ordinal) || text.Contains("not served", StringComparison.Ordinal)),
-            $"no job for {Slots[slot].Tag}");
+        Moves.Begin(_sharded, Owner(slot), target, Slots[slot].Slot);
         string? name = null;
         _sharded.WaitUntil(
             () => Owner(slot).Nodes.All(node => (name = Export(node, slot)?.Field("name")!.Text) is not null && !_jobs.Contains(name)),

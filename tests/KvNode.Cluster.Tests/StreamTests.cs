@@ -16,8 +16,9 @@ public sealed class StreamTests
     public async Task EachJobIsDoneThroughTheLeadersDeath()
     {
         using var cluster = Harness.Cluster.Start(3);
+        using var client = new RetryingClient(cluster);
         var leader = cluster.WaitForLeader();
-        Assert.Equal("+OK", Ask(cluster, "XGROUP", "CREATE", "jobs", "workers", "0", "MKSTREAM").ToString());
+        Assert.Equal("+OK", client.Require("XGROUP", "CREATE", "jobs", "workers", "0", "MKSTREAM").ToString());
         var queue = new Queue();
         var workers = cluster.Nodes.Select(node => Task.Run(() => Work(node, queue))).ToArray();
         for (var job = 0; job < Jobs; job++)
@@ -28,12 +29,12 @@ public sealed class StreamTests
             }
 
             // A job is added again when the fate of the first XADD is open.
-            queue.Added.Add(Ask(cluster, "XADD", "jobs", "*", "job", $"{job}").Text);
+            queue.Added.Add(client.Require("XADD", "jobs", "*", "job", $"{job}").Text);
         }
 
         leader.Start();
         Assert.True(SpinWait.SpinUntil(() => queue.Added.All(queue.Acknowledged.ContainsKey), Patience), $"{queue.Acknowledged.Count} jobs are done");
-        Assert.True(SpinWait.SpinUntil(() => Ask(cluster, "XPENDING", "jobs", "workers")[0].Integer == 0, Patience));
+        Assert.True(SpinWait.SpinUntil(() => client.Require("XPENDING", "jobs", "workers")[0].Integer == 0, Patience));
         queue.IsClosed = true;
         await Task.WhenAll(workers).WaitAsync(Patience);
         Assert.Empty(queue.DeliveredAgain);
@@ -91,29 +92,6 @@ public sealed class StreamTests
             {
                 _ = queue.Acknowledged.TryAdd(done[^1], queue.Tick());
                 done.RemoveAt(done.Count - 1);
-            }
-        }
-    }
-
-    /// <summary>Asks one node after the other until one has answered.</summary>
-    private static RespValue Ask(Harness.Cluster cluster, params string[] command)
-    {
-        for (var i = 0; ; i++)
-        {
-            try
-            {
-                using var client = Harness.Cluster.Connect(cluster.Nodes[i % cluster.Nodes.Count]);
-                var reply = client.Call([.. command.Select(static word => (RespArgument)word)]);
-                if (!reply.IsError)
-                {
-                    return reply;
-                }
-
-                Assert.NotEqual(Fate.Unexpected, Replies.FateOf(reply));
-            }
-            catch (Exception e) when (e is IOException or SocketException or TimeoutException)
-            {
-                // The next node answers.
             }
         }
     }

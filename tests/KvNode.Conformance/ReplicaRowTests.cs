@@ -44,7 +44,7 @@ public sealed class ReplicaRowTests : IDisposable
     [Fact]
     public void EachWriteRowHasACase()
     {
-        var names = ReplicaRowCases.All.Select(static line => line.Split("; ")[^1].ToLowerInvariant().Split(' ')).SelectMany(static words => (string[])[words[0], string.Join('|', words.Take(2))]);
+        var names = WriteRowCases.All.Select(static line => line.Split("; ")[^1].ToLowerInvariant().Split(' ')).SelectMany(static words => (string[])[words[0], string.Join('|', words.Take(2))]);
         Assert.Empty(_client.Call("COMMAND", "LIST", "FILTERBY", "ACLCAT", "write").Texts().Concat(["eval", "evalsha", "fcall"]).Except(names, StringComparer.Ordinal));
     }
 
@@ -54,10 +54,10 @@ public sealed class ReplicaRowTests : IDisposable
         using var other = new Codis.FakeTarget(Codis.FakeTarget.TakeAll).Start();
         StartReplicas();
         List<string> differences = [];
-        foreach (var line in ReplicaRowCases.All)
+        foreach (var line in WriteRowCases.All)
         {
             Assert.Equal("+OK", _client.Text("FUNCTION", "FLUSH"));
-            SampleKeys.Run(_node.Port, ReplicaRowCases.Keys);
+            SampleKeys.Run(_node.Port, WriteRowCases.Keys);
             var commands = line.Replace("<other>", $"127.0.0.1 {other.Port}", StringComparison.Ordinal).Split("; ");
             Assert.All(commands[..^1], command => Assert.False(Call(command).IsError, command));
             var before = Content(_client, Oracle.Redis8);
@@ -74,7 +74,7 @@ public sealed class ReplicaRowTests : IDisposable
     [Fact]
     public void AFullSyncBringsPendingEntriesThatAreDeleted()
     {
-        SampleKeys.Run(_node.Port, $"{ReplicaRowCases.Keys}; COPY x empty; XTRIM empty MAXLEN 0; COPY x trimmed; XTRIM trimmed MAXLEN 3; XDEL x 1-1 3-1");
+        SampleKeys.Run(_node.Port, $"{WriteRowCases.Keys}; COPY x empty; XTRIM empty MAXLEN 0; COPY x trimmed; XTRIM trimmed MAXLEN 3; XDEL x 1-1 3-1");
         StartReplicas();
         Assert.Empty(Differences(all: true));
         Assert.Equal(":3", _replicas[^1].Client.Call("XPENDING", "empty", "g")[0].ToString());

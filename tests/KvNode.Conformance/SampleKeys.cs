@@ -5,7 +5,7 @@ namespace KvNode.Conformance;
 /// <summary>Keys of all types, small and large, made by commands that give the same values on every server.</summary>
 internal static class SampleKeys
 {
-    public const string Far = "9999999999999";
+    public const string Far = WriteRowCases.Far;
 
     private const string Small = $"""
         SET text value PXAT {Far}; SET number 12; SET empty ""; PFADD seen a b c; RPUSH list a b 3; SADD set a b; SADD numbers 1 2 3; HSET hash a 1 b 2

@@ -252,6 +252,27 @@ internal sealed class Cluster : IDisposable
         }
     }
 
+    /// <summary>Waits until each node by itself has the same entries in a stream.</summary>
+    public void RequireEqualStreams(string key)
+    {
+        WaitUntil(() => WaitUntilLevel() > 0 && _nodes.Select(Digest).Distinct(StringComparer.Ordinal).Count() == 1, $"the nodes have different entries in {key}");
+
+        string Digest(ClusterNode node)
+        {
+            using var client = new RetryingClient(() => [node]);
+            using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+            var from = "-";
+            while (client.Pipeline([["READONLY"], ["XRANGE", key, from, "+", "COUNT", 1_000]])[1] is { Items: [.., var last] } page)
+            {
+                hash.AppendData(Encoding.UTF8.GetBytes(page.ToString()));
+                from = $"({last[0].Text}";
+            }
+
+            Assert.True(from != "-", $"{node} has no entries in {key}");
+            return Convert.ToHexString(hash.GetCurrentHash());
+        }
+    }
+
     /// <summary>Of the keys and values a node has by itself, whoever leads.</summary>
     public static string DigestOf(ClusterNode node) => DigestOf(node.Process);
 

@@ -20,6 +20,16 @@ internal static class Moves
 
     public static string Move(ClusterNode source, ClusterNode target) => Text(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", FooSlot, FooSlot, "NODE", IdOf(target));
 
+    /// <summary>Makes the job for a slot once, also if a busy machine changes the leader in between.</summary>
+    public static void Begin(ShardedCluster sharded, Cluster source, Cluster target, string slot)
+    {
+        var id = IdOf(target.Nodes[0]);
+        sharded.WaitUntil(
+            () => Ask(source.WaitForLeader(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id).Text is var text &&
+                (text == "OK" || text.Contains("already being migrated", StringComparison.Ordinal) || text.Contains("not served", StringComparison.Ordinal)),
+            $"no job for slot {slot}");
+    }
+
     public static void Fill(ClusterNode node, string prefix, int keys, int valueBytes = 100)
     {
         using var client = Connect(node);

@@ -1,10 +1,11 @@
-using static KvNode.Conformance.SampleKeys;
-
-namespace KvNode.Conformance;
+namespace KvNode.Testing;
 
 /// <summary>At least one case for each write command. The last command of a case is the one that it tries, and must change something.</summary>
-internal static class ReplicaRowCases
+/// <remarks>A key is one letter, but not <c>f</c>, so that a test can give all keys a prefix.</remarks>
+public static class WriteRowCases
 {
+    public const string Far = "9999999999999";
+
     /// <summary>Each case begins with these keys. The stream has two groups, whose pending entries overlap.</summary>
     public const string Keys = $"""
         FLUSHALL; SET s 10 PXAT {Far}; RPUSH l 3 1 2 1; SADD e a b c; ZADD z 1 a 2 b 3 c; HSET h a 1 b 2; HPEXPIREAT h {Far} FIELDS 1 a
