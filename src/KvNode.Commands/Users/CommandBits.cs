@@ -16,6 +16,8 @@ internal struct CommandBits
 
     public static CommandBits All => Table.All;
 
+    public static CommandBits UpToSecondLevel => Table.UpToSecondLevel;
+
     public readonly int Count => CountShared(this);
 
     /// <summary>A command and its subcommands.</summary>
@@ -76,6 +78,8 @@ internal struct CommandBits
             CommandTable.Default.All.Index().ToFrozenDictionary(static row => row.Item, static row => row.Index);
 
         public static readonly CommandBits All = Union(AclCategories.None, Only);
+
+        public static readonly CommandBits UpToSecondLevel = Union(AclCategories.None, static row => row.Level <= ClusterLevel.Second ? Only(row) : default);
 
         public static readonly FrozenDictionary<AclCategories, (CommandBits Members, CommandBits Changed)> Categories =
             CommandDescription.Categories.ToFrozenDictionary(

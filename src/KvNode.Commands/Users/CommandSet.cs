@@ -53,6 +53,11 @@ internal sealed class CommandSet
         }
     }
 
+    /// <summary>Whether nothing is forbidden in an entry of this level. A restricted user's script pays more steps, and below level 3 a rule such
+    /// as <c>-@json</c> restricts nobody.</summary>
+    public bool IsAllAt(int entryLevel) =>
+        IsAll || (entryLevel < ClusterLevel.Third && AllowsNewCommands && _allowed.CountShared(CommandBits.UpToSecondLevel) == CommandBits.UpToSecondLevel.Count);
+
     public bool Contains(CommandSpec command, CommandArgs args)
     {
         if (IsAll || _allowed.Contains(command))

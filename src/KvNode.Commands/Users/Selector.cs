@@ -133,12 +133,15 @@ internal sealed class Selector(bool isStrict, int level)
         return HasAllChannels;
     }
 
+    /// <inheritdoc cref="CommandSet.IsAllAt"/>
+    public bool IsUnrestrictedAt(int entryLevel) => HasAllKeys && HasAllChannels && Commands.IsAllAt(entryLevel);
+
     /// <summary>Whether the user may run a command that stands within another one.</summary>
     /// <remarks>A script in there would run with all rights, because nothing tells it the user. The outer command itself refuses one that
     /// has a further one within.</remarks>
     private bool HasInner(CommandArgs args, int entryLevel) =>
         !CommandTable.Default.TryFindAtLevel(args, entryLevel, out var inner) || !FirstArity.Fits(inner, args.Count, entryLevel) || inner.InnerCommandAt > 0
-        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestricted : Check(inner, args, entryLevel, out _) == Denial.None);
+        || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestrictedAt(entryLevel) : Check(inner, args, entryLevel, out _) == Denial.None);
 
     private string Describe(string commands) => string.Join(
         ' ', [.. Words(KeyRules), .. HasAllChannels ? [] : (string[])["resetchannels"], .. Words(ChannelRules), commands]);

@@ -42,6 +42,20 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
 
     public bool IsUnrestricted => Selectors.Exists(static selector => selector.IsUnrestricted);
 
+    /// <inheritdoc cref="CommandSet.IsAllAt"/>
+    public bool IsUnrestrictedAt(int entryLevel)
+    {
+        foreach (var selector in Selectors)
+        {
+            if (selector.IsUnrestrictedAt(entryLevel))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>A script pays so many steps for each argument of a command, because all patterns may be compared with it.</summary>
     public int StepsPerKey => Selectors.Sum(static selector => 1 + selector.Patterns);
 
