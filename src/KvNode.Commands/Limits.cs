@@ -281,6 +281,22 @@ internal static class CommandLimits
     /// <summary>RANDOMKEY draws so often before it takes all keys for hidden.</summary>
     public const int HiddenDrawsMax = 256;
 
+    /// <summary>The stored text of a JSON document. This and the next five are a part of the log's meaning, so no flag of a node changes them.</summary>
+    public const int JsonBytesMax = 64 * MiB;
+
+    /// <summary>Arrays and objects within each other. Code recurses so deep.</summary>
+    public const int JsonDepthMax = 128;
+
+    public const int JsonNumberBytesMax = 2 * KiB;
+
+    public const int JsonPathBytesMax = 64 * KiB;
+
+    /// <summary>Filters and parentheses within each other.</summary>
+    public const int JsonFilterDepthMax = 32;
+
+    /// <summary>The matches after any step of a path.</summary>
+    public const int JsonMatchesMax = 4_000_000;
+
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);
 

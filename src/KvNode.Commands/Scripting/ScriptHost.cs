@@ -81,7 +81,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         _random = new SeededRandom(seed);
         (HasRead, HasWritten) = (false, false);
         var rights = user.Rights;
-        (_user, _restricted) = (user.Name, rights.IsUnrestricted ? null : rights);
+        (_user, _restricted) = (user.Name, rights.IsUnrestrictedAt(level) ? null : rights);
         _reply.FollowsRedis70 = level < ClusterLevel.Second;
         _channels = channels;
         _view = view;
@@ -182,7 +182,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
         var isFirstLevel = _level < ClusterLevel.Second;
         if (!TryFind(ref args, out spec))
         {
-            var reason = isFirstLevel ? null : MissingFamilies.Explain(args[0]);
+            var reason = isFirstLevel ? null : MissingFamilies.Explain(args[0], _level);
             return Encoding.ASCII.GetBytes("ERR Unknown Redis command called from script" + (reason is null ? "" : $", {reason}"));
         }
 

@@ -54,6 +54,7 @@ internal static class CommandDescription
         (AclCategories.Connection, "connection"),
         (AclCategories.Transaction, "transaction"),
         (AclCategories.Scripting, "scripting"),
+        (AclCategories.Json, "json"),
     ];
 
     private static readonly (KeyAccess Access, string Name)[] AccessNames =

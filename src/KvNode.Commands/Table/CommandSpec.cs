@@ -78,6 +78,7 @@ internal enum AclCategories
     Stream = 262144,
     Geo = 524288,
     Blocking = 1048576,
+    Json = 2097152,
 }
 
 /// <summary>A command's access to the keys it names, in the words of Redis's key specifications.</summary>

@@ -30,7 +30,7 @@ internal abstract class DataType
 
     /// <summary>The codec that reads a payload; null: there is none.</summary>
     /// <param name="bytes">The type byte and the value.</param>
-    public static IRdbCodec? CodecOf(ReadOnlySpan<byte> bytes) => bytes.IsEmpty ? null : s_byRdbType[bytes[0]]?.Codec;
+    public static IRdbCodec? CodecOf(ReadOnlySpan<byte> bytes) => !bytes.IsEmpty && s_byRdbType[bytes[0]] is { } row && row.Encoding.Fits(bytes) ? row.Codec : null;
 
     /// <summary>The meaning of a payload's type byte; null: no codec reads it.</summary>
     public static RdbEncoding? EncodingOf(byte rdbType) => s_byRdbType[rdbType]?.Encoding;
@@ -54,6 +54,9 @@ internal abstract class DataType
     /// <param name="key">It holds a value of this type.</param>
     public abstract ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key);
 
+    /// <summary>The whole value, if the type keeps it as one text in an item; else null.</summary>
+    public virtual StringValue? DocumentOf(KeyspaceView db, ReadOnlySpan<byte> key) => null;
+
     /// <summary>Writes the commands that make a value at a server that does not have the key. The caller sets the key's expiry.</summary>
     public abstract void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
         where T : IItemSource, allows ref struct;
@@ -72,7 +75,8 @@ internal abstract class DataType
         }
     }
 
-    /// <summary>Writes the commands that give the members of a key their times, for a server that has the members.</summary>
+    /// <summary>Writes the commands that give the members of a key their times, for a server that has the members. A type that
+    /// <see cref="ValueLayout.IsReportedWhole"/> writes its value here.</summary>
     /// <param name="members">Null: all.</param>
     public virtual void RewriteTimes(KeyspaceView db, ReadOnlySpan<byte> key, IReadOnlyList<byte[]>? members, ICommandSink sink)
     {

@@ -51,7 +51,7 @@ internal interface ICommandWatcher : IValueWatcher
     /// <summary>The sink for the commands of a key, valid until the next call on the watcher; null: nobody wants them.</summary>
     ICommandSink? SinkOf(int database, scoped ReadOnlySpan<byte> key, ValueKind tag);
 
-    /// <summary>A member has a time that the other server does not know.</summary>
+    /// <summary>A member has a time that the other server does not know, or a value that <see cref="ValueLayout.IsReportedWhole"/> has changed.</summary>
     void NoteTime(int database, ReadOnlySpan<byte> key, ReadOnlySpan<byte> member);
 }
 

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types.Hashes;
+using KvNode.Commands.Types.Json;
 using KvNode.Commands.Types.Lists;
 using KvNode.Commands.Types.Sets;
 using KvNode.Commands.Types.SortedSets;
@@ -24,6 +25,7 @@ internal static class DataTypes
         new ListType(),
         new SortedSetType(),
         new StreamType(),
+        new JsonType(),
 #if NEXT_CLUSTER_LEVEL
         new Bags.BagType(),
 #endif

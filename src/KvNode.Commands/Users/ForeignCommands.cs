@@ -18,7 +18,7 @@ internal static class ForeignCommands
         sentinel|debug sentinel|info-cache sentinel|simulate-failure
         """);
 
-    private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo json search tdigest timeseries topk");
+    private static readonly FrozenSet<string> Categories = Names("array bloom cms cuckoo search tdigest timeseries topk");
 
     /// <param name="name">A rule without its sign: <c>vadd</c>, <c>script|debug</c> or <c>@array</c>.</param>
     /// <param name="isAllowed">Only a rule with <c>+</c> may name a first argument.</param>
@@ -37,7 +37,7 @@ internal static class ForeignCommands
         };
     }
 
-    // KvNode has no command of these modules, so a mistyped one does no harm.
+    // The commands of a module depend on its version, so any name with its prefix counts.
     private static bool IsOfModule(string command) => command.Contains('.', StringComparison.Ordinal) && MissingFamilies.Of(command) is not null;
 
     private static FrozenSet<string> Names(string text) =>

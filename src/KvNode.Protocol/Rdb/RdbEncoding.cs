@@ -2,7 +2,24 @@ namespace KvNode.Protocol.Rdb;
 
 /// <summary>The meaning of the byte that stands before a value.</summary>
 /// <param name="Width">The elements of one item: 2 for a field and its value, or a member and its score.</param>
-internal readonly record struct RdbEncoding(byte Type, RdbForm Form, int Width = 1);
+internal readonly record struct RdbEncoding(byte Type, RdbForm Form, int Width = 1)
+{
+    private const int VersionBits = 10;
+
+    /// <summary>With <see cref="RdbForm.Module"/>: the name and the version of the one module type that is meant.</summary>
+    public ulong ModuleId { get; init; }
+
+    /// <param name="value">This type byte, and at least the beginning of the value.</param>
+    public bool Fits(ReadOnlySpan<byte> value) => Form != RdbForm.Module || IdOf(value) == ModuleId;
+
+    /// <summary>The value is of this module type, in a version that is not read.</summary>
+    public bool IsOtherVersion(ReadOnlySpan<byte> value) => !Fits(value) && IdOf(value) >> VersionBits == ModuleId >> VersionBits;
+
+    /// <summary>Names a value that does not fit.</summary>
+    public string NameOf(ReadOnlySpan<byte> value) => RdbNames.OfValue(value) + (IsOtherVersion(value) ? $" in version {IdOf(value) % (1 << VersionBits)}" : "");
+
+    private static ulong IdOf(ReadOnlySpan<byte> value) => new RdbReader(value[1..]).TryReadNumber(out var id) ? id : 0;
+}
 
 /// <summary>How a value's elements stand in a payload.</summary>
 internal enum RdbForm : byte
@@ -34,6 +51,9 @@ internal enum RdbForm : byte
 
     /// <summary>Fields, values and times, which <see cref="RdbTimedFields"/> reads.</summary>
     TimedFields,
+
+    /// <summary>The id of a module's type, and parts that each say their kind.</summary>
+    Module,
 }
 
 /// <summary>PERSISTED by every Redis: type bytes that several readers need.</summary>

@@ -252,6 +252,7 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
             case RdbForm.Stream:
                 CopyStream();
                 break;
+            case RdbForm.Module:
             case null when _type is RdbTypes.Module or RdbTypes.Array:
                 CopyUnknown();
                 break;
@@ -378,10 +379,10 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
     {
         // The id of the module, or the number of elements.
         var count = CopyLength(_value);
-        UnknownType = RdbNames.OfValue(_value.Written);
+        UnknownType = _encoding is not { } known ? RdbNames.OfValue(_value.Written) : known.Fits(_value.Written) ? null : known.NameOf(_value.Written);
         if (_type == RdbTypes.Module)
         {
-            CopyModuleParts(CopiesUnknown);
+            CopyModuleParts(CopiesUnknown || UnknownType is null);
         }
         else
         {

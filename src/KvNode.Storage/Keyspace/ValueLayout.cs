@@ -28,6 +28,9 @@ public sealed class ValueLayout(ValueKind tag)
     /// <summary>Commands cannot repeat all of its state, so an <see cref="IItemWatcher"/> hears of its items. It has no <see cref="Packing"/>.</summary>
     public bool ReportsItems { get; init; }
 
+    /// <summary>A watcher gets the whole value, and only after the entry. It may not have the key yet, so it hears of a renamed key as of a copy.</summary>
+    public bool IsReportedWhole { get; init; }
+
     /// <summary>How a small collection keeps its items in its head.</summary>
     public ItemPacking Packing { get; init; }
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
@@ -174,7 +175,7 @@ internal static class SlotPieceCommands
             return "invalid payload checksum"u8;
         }
 
-        if (DataType.CodecOf(value) is null)
+        if (DataType.CodecOf(value) is null || (value[0] == RdbTypes.Module && cx.Level < ClusterLevel.Third))
         {
             return "invalid payload type"u8;
         }

@@ -33,7 +33,7 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
     public void Run(string id, long offset)
     {
         _input.Open();
-        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, DataType.EncodingOf) { ValueBytesMax = valueBytesMax };
+        using var file = new RdbFile(connection.Input, TransferLimits.SourcePieceBytes, EncodingOf) { ValueBytesMax = valueBytesMax };
         file.Open();
         var position = log.Position with { Phase = SourcePhase.Copy, Id = id, Offset = offset, Copies = log.Position.Copies + 1 };
         log.Commit(position);
@@ -69,6 +69,9 @@ internal sealed class FullSyncLoader(PsyncConnection connection, SourceLog log, 
 
         log.Commit(position with { Phase = SourcePhase.Follow, Database = file.StreamDatabase });
     }
+
+    /// <summary>Below level 3 the cluster stores no value of a module.</summary>
+    private RdbEncoding? EncodingOf(byte type) => type == RdbTypes.Module && level < ClusterLevel.Third ? null : DataType.EncodingOf(type);
 
     private bool MoveNext(RdbFile file)
     {

@@ -81,7 +81,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
     private string? Problem(CommandSpec? spec, CommandArgs args, int database)
     {
         _refusal.Reset();
-        return spec is not (WriteCommand or ReadCommand) || !spec.ArityFits(args.Count) || (spec.AppliesSlowly && !IsSource(spec))
+        return spec is not (WriteCommand or ReadCommand) || spec.Level > host.Level || !spec.ArityFits(args.Count) || (spec.AppliesSlowly && !IsSource(spec))
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
             : database >= StoreLimits.Databases
                 ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"

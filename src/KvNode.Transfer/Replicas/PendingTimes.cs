@@ -4,7 +4,7 @@ using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;
 
-/// <summary>The fields whose times replicas get behind an entry's transaction. Redis 7.0 discards a transaction that has a command which it does
+/// <summary>The times of fields, and the JSON documents, that replicas get behind an entry's transaction. Redis 7.0 discards a transaction that has a command which it does
 /// not know, and goes on after such a command alone.</summary>
 /// <remarks>The times are read at the entry's end, so a note too many does no harm, and none is taken back. The apply thread's.</remarks>
 internal sealed class PendingTimes

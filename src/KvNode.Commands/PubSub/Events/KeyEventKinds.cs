@@ -24,7 +24,7 @@ internal enum KeyEventKinds
     Evicted = 512,
     Stream = 1024,
 
-    /// <summary>Nothing here has events of this class.</summary>
+    /// <summary>The types that Redis has as modules: JSON.</summary>
     Module = 2048,
 
     /// <summary>A read found no key. Only the subscribers of its node hear of it.</summary>

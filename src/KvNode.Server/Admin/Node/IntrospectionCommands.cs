@@ -145,8 +145,8 @@ internal static class IntrospectionCommands
         }
         else if (Ascii.EqualsIgnoreCase(filter, "MODULE"u8))
         {
-            // There are no modules.
-            cx.Reply.ArrayHeader(0);
+            var isJson = Ascii.Equals(cx.Args[4], ModuleCommands.Json);
+            CommandDescription.WriteNames(cx.Reply, row => isJson && isEnabled(row) && row.Acl.HasFlag(AclCategories.Json));
         }
         else if (Ascii.EqualsIgnoreCase(filter, "ACLCAT"u8))
         {

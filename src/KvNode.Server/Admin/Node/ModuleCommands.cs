@@ -5,15 +5,20 @@ namespace KvNode.Server.Admin;
 /// <summary>MODULE: tools ask which modules there are before they use a server.</summary>
 internal static class ModuleCommands
 {
+    public const string Json = "ReJSON";
+
+    // Clients choose what they send by it: 2.10.0.
+    private const int Version = 21000;
+
     public static CommandSpec[] Table { get; } =
     [
-        new ContainerCommand("MODULE", "server", "Modules, of which there are none.")
+        new ContainerCommand("MODULE", "server", "The modules of Redis whose commands are built in.")
         {
             Since = "4.0.0",
             Subcommands =
             [
                 new LocalCommand("MODULE|LIST", 2, CommandFlags.Admin | CommandFlags.NoScript, "server",
-                    "Returns an empty list: there are no modules.", (ref LocalContext cx) => cx.Reply.ArrayHeader(0))
+                    "Names ReJSON, whose commands are built in.", List)
                 {
                     Tips = ["nondeterministic_output_order"],
                 },
@@ -21,4 +26,16 @@ internal static class ModuleCommands
             ],
         },
     ];
+
+    private static void List(ref LocalContext cx)
+    {
+        cx.Reply.ArrayHeader(1);
+        cx.Reply.MapHeader(4);
+        cx.Reply.Pair("name"u8, Json);
+        cx.Reply.Bulk("ver"u8);
+        cx.Reply.Integer(Version);
+        cx.Reply.Pair("path"u8, "");
+        cx.Reply.Bulk("args"u8);
+        cx.Reply.ArrayHeader(0);
+    }
 }

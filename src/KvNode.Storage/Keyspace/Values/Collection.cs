@@ -215,6 +215,9 @@ public ref struct Collection
         return isFound;
     }
 
+    /// <summary>Reads an item for code that also takes strings. It is empty where there is none.</summary>
+    public readonly StringValue StringOf(byte kind, scoped ReadOnlySpan<byte> member) => TryGet(kind, member, out var value) ? new StringValue(value) : default;
+
     /// <summary>Stores an item, replacing the one of this name.</summary>
     /// <returns>True when there was none.</returns>
     public bool Put(byte kind, scoped ReadOnlySpan<byte> member, scoped ReadOnlySpan<byte> value)

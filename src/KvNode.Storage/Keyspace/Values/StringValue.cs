@@ -16,7 +16,7 @@ public readonly unsafe struct StringValue
 
     internal StringValue(LayerStack layers, ulong id, int length) => (Layers, Id, Length) = (layers, id, length);
 
-    private StringValue(ReadOnlySpan<byte> whole)
+    internal StringValue(ReadOnlySpan<byte> whole)
     {
         _whole = (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(whole));
         Length = whole.Length;

@@ -12,13 +12,14 @@ public sealed partial class WriteView
     /// <summary>The same, and null also for another database.</summary>
     internal IValueWatcher? Watcher => Database < StoreLimits.Databases ? ValueWatcher : null;
 
-    private void TellMove(ReadOnlySpan<byte> key, int database, ReadOnlySpan<byte> newKey)
+    private void TellMove(ReadOnlySpan<byte> key, int database, ReadOnlySpan<byte> newKey, ValueKind kind)
     {
-        if (database == Database)
+        var hasKey = !Layouts[kind].IsReportedWhole;
+        if (hasKey && database == Database)
         {
             Watcher?.Rename(database, key, newKey);
         }
-        else if (key.SequenceEqual(newKey))
+        else if (hasKey && key.SequenceEqual(newKey))
         {
             Watcher?.Move(Database, key, database);
         }

@@ -379,10 +379,11 @@ public sealed partial class WriteView : KeyspaceView
 
         Meter.Write(key.Length);
         KeyWatcher?.Changing(Database, key);
-        PutAgain(database, newKey, stored, ValueHead.Info(stored).ExpireAtMs);
+        var info = ValueHead.Info(stored);
+        PutAgain(database, newKey, stored, info.ExpireAtMs);
         WrittenKeys?.NoteLoss(Database, key);
         DeleteKey(key);
-        TellMove(key, database, newKey);
+        TellMove(key, database, newKey, info.Kind);
         return true;
     }
 

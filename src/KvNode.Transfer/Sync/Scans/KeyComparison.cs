@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Json;
 using KvNode.Commands.Types.Strings.HyperLogLogs;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
@@ -39,7 +40,7 @@ internal sealed class KeyComparison(ScannedServer first, ScannedServer second, s
                 return Verdict.Different;
             }
 
-            var hasCommands = ValuePages.LengthCommandOf(type) is not null;
+            var hasCommands = type == ValuePages.Json || ValuePages.LengthCommandOf(type) is not null;
             if (type == "none" || ((!hasCommands || !(await isLarge || await isOtherLarge)) && await HasSamePayloadAsync()))
             {
                 return Verdict.Same;
@@ -104,6 +105,12 @@ internal sealed class KeyComparison(ScannedServer first, ScannedServer second, s
 
     private async Task<bool> HasSameValueAsync(string type)
     {
+        if (type == ValuePages.Json)
+        {
+            var (one, other) = await AskBothAsync("JSON.GET", key);
+            return JsonComparison.AreSameDocument(one.Text, other.Text);
+        }
+
         var (length, otherLength) = await AskBothAsync(ValuePages.LengthCommandOf(type)!, key);
         var isSameLength = AreEqual(length, otherLength);
         return type switch

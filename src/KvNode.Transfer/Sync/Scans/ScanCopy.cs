@@ -77,7 +77,7 @@ internal sealed class ScanCopy(ScannedServer source, ISyncTarget target, SyncCop
             return null;
         }
 
-        if (payload.IsError || payload.Text is not { } bytes || !PayloadFile.Reads(bytes))
+        if (payload.IsError || payload.Text is not { } bytes || !PayloadFile.Reads(bytes) || PayloadFile.IsOtherVersion(bytes))
         {
             return payload.IsError ? $"{source} refuses DUMP: {ScannedServer.TextOf(payload)}" : "its payload is in a form that is not known";
         }
@@ -111,6 +111,10 @@ internal sealed class ScanCopy(ScannedServer source, ISyncTarget target, SyncCop
                 if (words.Length > 0 && type == "hash")
                 {
                     AddFields(place, words, await source.FieldTimesAsync(key, [.. words.Where(static (_, i) => i % 2 == 0)]));
+                }
+                else if (words is [var document] && type == ValuePages.Json)
+                {
+                    Write(place, "JSON.SET", "$", document);
                 }
                 else if (words.Length > 0)
                 {

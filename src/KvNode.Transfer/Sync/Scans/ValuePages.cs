@@ -2,12 +2,15 @@ using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Sync.Scans;
 
-/// <summary>Reads a string, a list, a set, a hash or a sorted set by commands, a page at a time. An element that has a name may come twice.</summary>
+/// <summary>Reads a string, a list, a set, a hash, a sorted set or JSON by commands, a page at a time. An element that has a name may come twice.</summary>
 /// <param name="type">As TYPE says it.</param>
 internal sealed class ValuePages(ScannedServer server, string key, string type)
 {
     /// <summary>The elements of a first page. Nothing is known of their size yet.</summary>
     public const int FirstCount = 16;
+
+    /// <summary>The type of a JSON document, which is one page.</summary>
+    public const string Json = "ReJSON-RL";
 
     private string _cursor = "0";
     private long _offset;
@@ -15,7 +18,7 @@ internal sealed class ValuePages(ScannedServer server, string key, string type)
 
     public bool IsAtEnd { get; private set; }
 
-    public static bool Reads(string type) => type is "string" or "list" or "set" or "hash" or "zset";
+    public static bool Reads(string type) => type is "string" or "list" or "set" or "hash" or "zset" or Json;
 
     /// <returns>Null: the type is none of Redis 7.0's.</returns>
     public static string? LengthCommandOf(string type) => type switch
@@ -36,6 +39,12 @@ internal sealed class ValuePages(ScannedServer server, string key, string type)
     /// <returns>A piece of a string; elements; or names with their values or scores by turns. A page may be empty before the end.</returns>
     public async Task<string[]> ReadAsync()
     {
+        if (type == Json)
+        {
+            IsAtEnd = true;
+            return await server.AskAsync(key, "JSON.GET", key) is { IsNull: false } document ? [document.ToString()] : [];
+        }
+
         if (type == "string")
         {
             var piece = (await server.AskAsync(key, "GETRANGE", key, $"{_offset}", $"{_offset + TransferLimits.ScanValueBytes - 1}")).ToString();

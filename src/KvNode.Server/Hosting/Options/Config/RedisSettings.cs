@@ -206,6 +206,7 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
 
     private static string? WarningOf(string name, string value) => name switch
     {
+        "loadmodule" when value.Contains("rejson.so", StringComparison.Ordinal) => "the commands of JSON are built in",
         "loadmodule" => "the module's commands do not exist",
         "databases" when value != $"{StoreLimits.Databases}" => $"there are {StoreLimits.Databases} databases",
         "min-replicas-to-write" or "min-slaves-to-write" when value != "0" => "a write needs a majority of the nodes, and a single node is one",
