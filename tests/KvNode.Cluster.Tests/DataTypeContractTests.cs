@@ -23,6 +23,7 @@ public sealed partial class DataTypeContractTests(DataTypeContractTests.Nodes no
         ["StreamType"] = new(
             "stream", "XADD @ 1-1 a 1; XADD @ 2-1 b 2; XGROUP CREATE @ g 0; XREADGROUP GROUP g c COUNT 1 STREAMS @ >",
             "XACK @ g 1-1; XADD @ 3-1 c 3", "XRANGE @ - +; XPENDING @ g"),
+        ["JsonType"] = new("ReJSON-RL", """JSON.SET @ $ {"a":[1],"b":0.1}""", "JSON.ARRAPPEND @ $.a 2; JSON.DEL @ $.b", "JSON.GET @"),
         ["BagType"] = new("bag", "BAGSET @ a 1 b 20", "BAGDEL @ a; BAGSET @ b 300 c 4000", "BAGTOTAL @; BAGCOUNT @ a; BAGCOUNT @ b; BAGCOUNT @ c"),
     };
 

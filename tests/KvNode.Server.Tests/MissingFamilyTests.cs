@@ -7,7 +7,7 @@ public sealed class MissingFamilyTests
     [Theory]
     [InlineData("ARSET", "KvNode lacks the commands of arrays")]
     [InlineData("vadd", "KvNode lacks the commands of vector sets")]
-    [InlineData("JSON.SET", "KvNode lacks the commands of JSON")]
+    [InlineData("JSON.RESP", "KvNode lacks this command of JSON")]
     [InlineData("FT._LIST", "KvNode lacks the commands of search")]
     [InlineData("bf.add", "KvNode lacks the commands of Bloom filters")]
     [InlineData("TS.ADD", "KvNode lacks the commands of time series")]

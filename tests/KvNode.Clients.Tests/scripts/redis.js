@@ -8,6 +8,20 @@ const [node, ...cluster] = process.argv.slice(2).map(Number);
 
 const connect = (port, RESP) => createClient({ url: `redis://127.0.0.1:${port}`, RESP }).on('error', () => {}).connect();
 
+async function documents(client, key) {
+  const { json } = client;
+  assert.strictEqual(await json.set(key, '$', { name: 'é', n: 1, tags: ['a'] }, { NX: true }), 'OK');
+  assert.strictEqual(await json.set(key, '$', {}, { NX: true }), null);
+  assert.deepStrictEqual(await json.numIncrBy(key, '$.n', 1.5), [2.5]);
+  assert.deepStrictEqual(await json.arrAppend(key, '$.tags', 'b', { c: null }), [3]);
+  assert.deepStrictEqual(await json.arrPop(key, { path: '$.tags' }), [{ c: null }]);
+  assert.deepStrictEqual(await json.type(key, { path: '$.n' }), ['number']);
+  assert.strictEqual(await json.merge(key, '$', { n: null }), 'OK');
+  assert.deepStrictEqual(await json.get(key), { name: 'é', tags: ['a', 'b'] });
+  assert.deepStrictEqual(await json.mGet([key, 'nothing'], '$.name'), [['é'], null]);
+  assert.strictEqual(await json.del(key), 1);
+}
+
 async function everyday(RESP) {
   const client = await connect(node, RESP);
   const subscriber = await client.duplicate().on('error', () => {}).connect();
@@ -16,6 +30,7 @@ async function everyday(RESP) {
   assert.deepStrictEqual(await Promise.all([client.get(key), client.incr(`${key}:n`), client.mGet([key, 'nothing'])]), ['value', 1, ['value', null]]);
   await client.hSet(`${key}:h`, { name: 'ada' });
   assert.strictEqual((await client.hGetAll(`${key}:h`)).name, 'ada');
+  await documents(client, `${key}:json`);
 
   const heard = [];
   const take = (message, channel) => heard.push(`${channel} ${message}`);

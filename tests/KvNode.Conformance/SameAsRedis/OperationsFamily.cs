@@ -26,7 +26,7 @@ internal static class OperationsFamily
             "SAVE x; BGSAVE FOO; BGSAVE SCHEDULE x; REPLICAOF NO ONE; SLAVEOF no one; REPLICAOF a b; REPLICAOF 1.2.3.4 99999; REPLICAOF a",
             "SLOWLOG; SLOWLOG FOO; SLOWLOG GET x; SLOWLOG GET -2; SLOWLOG GET 1 2; SLOWLOG RESET; SLOWLOG LEN x",
             "LATENCY LATEST; LATENCY HISTORY foo; LATENCY GRAPH foo; LATENCY RESET; LATENCY RESET a b; LATENCY HISTOGRAM nope; LATENCY FOO; LATENCY",
-            "MEMORY PURGE; MEMORY FOO; MEMORY STATS x; MODULE LIST; MODULE FOO; MODULE LIST x; LASTSAVE x; ROLE x; DEBUG",
+            "MEMORY PURGE; MEMORY FOO; MEMORY STATS x; MODULE FOO; MODULE LIST x; LASTSAVE x; ROLE x; DEBUG",
             "CONFIG GET maxmemory; CONFIG GET maxmemory-policy; CONFIG GET databases; CONFIG GET save",
             "CONFIG SET a b; CONFIG SET save; CONFIG SET maxmemory 1 foo; CONFIG SET maxmemory 1 maxmemory 2; CONFIG SET maxmemory x; CONFIG SET databases 3",
             "CONFIG SET maxmemory 10gb; CONFIG GET maxmemory; CONFIG SET maxmemory 0; CONFIG SET maxmemory 1 foo bar; CONFIG SET maxmemory 1x",

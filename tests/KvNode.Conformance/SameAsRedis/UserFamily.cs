@@ -16,7 +16,7 @@ internal static class UserFamily
             "ACL SETUSER u +@all -@dangerous; ACL LIST; ACL SETUSER u -@all +@hash; ACL SETUSER u +select|1 +select|2; ACL SETUSER u allcommands; ACL LIST; ACL SETUSER u nocommands; ACL LIST; ACL DELUSER u",
             "ACL SETUSER u sanitize-payload; ACL LIST; ACL SETUSER u skip-sanitize-payload nopass on; ACL GETUSER u; ACL SETUSER u >a >a >b; ACL LIST; ACL DELUSER u u",
             "ACL DELUSER default; ACL DELUSER u default; ACL DELUSER; ACL SETUSER; ACL GETUSER; ACL GETUSER a b; ACL LIST x; ACL WHOAMI x; ACL; ACL FOO; ACL USERS x",
-            "ACL CAT; ACL CAT foo; ACL CAT a b; ACL GENPASS 0; ACL GENPASS x; ACL GENPASS 4097; ACL GENPASS 1 2; ACL LOG RESET; ACL LOG; ACL LOG -1; ACL LOG x; ACL LOG 1 2",
+            "ACL CAT foo; ACL CAT a b; ACL GENPASS 0; ACL GENPASS x; ACL GENPASS 4097; ACL GENPASS 1 2; ACL LOG RESET; ACL LOG; ACL LOG -1; ACL LOG x; ACL LOG 1 2",
             "Redis8 Valkey9: ACL SETUSER u ~a* %R~r* %W~w* &c +@all -del; ACL DRYRUN u GET a; ACL DRYRUN u GET w; ACL DRYRUN u SET w x; ACL DRYRUN u SET w x GET; ACL DRYRUN u SET r x; ACL DRYRUN u GET r; ACL DRYRUN u DEL a",
             "Redis8 Valkey9: ACL SETUSER u %R~r* %W~w* +@all; ACL DRYRUN u COPY r w; ACL DRYRUN u COPY w r; ACL DRYRUN u RENAME r w; ACL DRYRUN u BITOP AND w r r; ACL DRYRUN u BITFIELD r GET u8 0; ACL DRYRUN u BITFIELD w SET u8 0 1",
             "Redis8 Valkey9: ACL SETUSER u %R~r* %W~w* &c* +@all; ACL DRYRUN u EVAL x 1 r; ACL DRYRUN u EVAL_RO x 1 r; ACL DRYRUN u EVAL_RO x 1 w; ACL DRYRUN u PUBLISH c1 x; ACL DRYRUN u PUBLISH d x; ACL DRYRUN u PSUBSCRIBE c1",

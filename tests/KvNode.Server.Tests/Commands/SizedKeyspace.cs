@@ -50,6 +50,7 @@ internal sealed class SizedKeyspace : IDisposable
         AddChurn(churn, '~', firstId: 2 * FirstId);
         Write("XREADGROUP GROUP g c STREAMS stream stream3 > >", "XGROUP CREATE stream new 0", "XGROUP CREATECONSUMER stream g idle");
         Write($"APPEND string {new string('a', 20 * size)}", "SET string3 123", "SET expiring v PX 100000", "PFADD hll3 a b c");
+        Write($"JSON.SET json $ [{string.Join(',', Enumerable.Repeat("[1,true,\"s\",{\"a\":1}]", size / 4))}]");
         WriteEach("PFADD hll", size, static i => $"{i}");
         _store.Store.Checkpoint();
         RemoveChurn(churn, '!', firstId: 1, "LPOP");

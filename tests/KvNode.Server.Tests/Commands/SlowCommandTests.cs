@@ -93,7 +93,7 @@ public sealed class SlowCommandTests
     public void ReadsOfLargeCollectionsKeepNobodyWaiting(bool readsLocally) => Seeds.Run(nameof(ReadsOfLargeCollectionsKeepNobodyWaiting), random =>
     {
         using var node = new LoneNode(readsLocally);
-        string[] keys = ["set1", "set2", "hash", "list", "zset1", "zset2"];
+        string[] keys = ["set1", "set2", "hash", "list", "zset1", "zset2", "json"];
         using (var client = node.Connect())
         {
             for (var i = 0; i < 300_000; i += 10_000)
@@ -106,9 +106,11 @@ public sealed class SlowCommandTests
             }
 
             Assert.Equal(":300000\r\n", client.Ask("SCARD", "set2"));
+            Assert.Equal("+OK\r\n", client.Ask("JSON.SET", "json", "$", $"[{string.Join(',', Enumerable.Range(0, 300_000))}]"));
         }
 
-        foreach (var line in (string[])["SINTER set1 set2", "SINTERCARD 2 set1 set2", "SDIFF set1 set1", "ZINTER 2 zset1 set2", "SORT_RO list LIMIT 0 1", "SORT list LIMIT 0 1", "LPOS list x"])
+        foreach (var line in (string[])["SINTER set1 set2", "SINTERCARD 2 set1 set2", "SDIFF set1 set1", "ZINTER 2 zset1 set2", "SORT_RO list LIMIT 0 1", "SORT list LIMIT 0 1", "LPOS list x",
+            "JSON.GET json $[?@<0||@<-1||@<-2]"])
         {
             RequireShort(node, [[.. line.Split(' ').Select(Wire.Bytes)]]);
         }

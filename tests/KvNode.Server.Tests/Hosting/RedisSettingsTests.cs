@@ -149,7 +149,8 @@ public sealed class RedisSettingsTests : IDisposable
     [Theory]
     [InlineData("databases 32", "16 databases")]
     [InlineData("min-replicas-to-write 1", "majority")]
-    [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "do not exist")]
+    [InlineData("loadmodule /usr/lib/redis/modules/redisbloom.so", "do not exist")]
+    [InlineData("loadmodule /usr/lib/redis/modules/rejson.so", "built in")]
     [InlineData("tls-cert-file c", "needs tls-port")]
     public void ALineThatDoesLessThanExpectedGetsAWarning(string line, string warning) =>
         Assert.Contains(warning, Assert.Single(_folder.Options(line).Warnings), StringComparison.Ordinal);

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Storage;
@@ -31,12 +32,12 @@ public sealed class RandomCopyTests
 
     private sealed class Move(TempDirectory directory, Random random, bool hasReplicas) : IDisposable
     {
-        private readonly CopyNode _source = new(directory.Sub("source"));
+        private readonly CopyNode _source = new(directory.Sub("source")) { Level = ClusterLevel.OfThisProgram };
 
         // Members that have no filter, and that flush, restart and install snapshots at other moments.
-        private readonly CopyNode _sourceFollower = new(directory.Sub("source2"));
-        private readonly CopyNode _target = new(directory.Sub("target"));
-        private readonly CopyNode _targetFollower = new(directory.Sub("target2"));
+        private readonly CopyNode _sourceFollower = new(directory.Sub("source2")) { Level = ClusterLevel.OfThisProgram };
+        private readonly CopyNode _target = new(directory.Sub("target")) { Level = ClusterLevel.OfThisProgram };
+        private readonly CopyNode _targetFollower = new(directory.Sub("target2")) { Level = ClusterLevel.OfThisProgram };
         private readonly CopyLoad _load = new(random);
         private readonly SlotSet _slots = SlotSet.Where(_ => random.Next(5) > 0);
         private readonly Queue<byte[]> _inFlight = new();

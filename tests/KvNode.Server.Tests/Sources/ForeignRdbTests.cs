@@ -21,7 +21,7 @@ public sealed class ForeignRdbTests
     [InlineData("1c", AllTags, "array")]
     [InlineData("1c", Inserted, "array")]
     [InlineData("07", Vectors, "vector set")]
-    [InlineData("07", "8145e25238df912c03" + "05027b7d00", "value of the module type ReJSON-RL")]
+    [InlineData("07", "8145e25238df912c04" + "05027b7d00", "value of the module type ReJSON-RL in version 4")]
     public void AValueIsNamedAndSteppedOver(string type, string value, string name)
     {
         foreach (var copies in (bool[])[false, true])

@@ -27,6 +27,7 @@ public sealed class ValueLayoutTests : IDisposable
             (4, "zset", 0, "ms", false, ItemPacking.ByValue),
             (5, "stream", 80, "egipqu", true, ItemPacking.None),
             (6, "hash", 40, "mntx", false, ItemPacking.None),
+            (7, "ReJSON-RL", 0, "m", false, ItemPacking.ByName),
         ],
         DataTypes.All.OrderBy(static type => type.Layout.Tag).Select(static type =>
             ((int)type.Layout.Tag, Encoding.ASCII.GetString(type.Name), type.Layout.MetadataBytes, type.Layout.ItemKinds, type.Layout.MayBeEmpty,
