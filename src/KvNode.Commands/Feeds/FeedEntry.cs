@@ -16,7 +16,8 @@ internal sealed class FeedEntry
 
     /// <returns>Null: the entry of this key has no value.</returns>
     public static StringValue? ValueOf(KeyspaceView view, ReadOnlySpan<byte> key) =>
-        view.TryGet(key, out var value, out var kind) && kind == ValueKind.String && value.Length <= CommandLimits.FeedValueBytesMax ? value : null;
+        view.TryGet(key, out var text, out var kind) && (kind == ValueKind.String ? text : DataType.Of(kind).DocumentOf(view, key)) is { } value
+        && value.Length <= CommandLimits.FeedValueBytesMax ? value : null;
 
     /// <param name="left">The number of further entries of the step.</param>
     public ReadOnlySpan<byte> OfChange(ReadOnlySpan<byte> key, in KeyChange change, StringValue? value, int left)
