@@ -159,6 +159,7 @@ public sealed class EqualWorkTests : IDisposable
             "COPY zset a REPLACE", "SUNIONSTORE b set", $"SETBIT text {at * 100} 1", "APPEND text x", $"HSET small {at % 200} v", $"HDEL small {at % 200}",
             "HGETALL small", $"ZADD few {at} {at % 200}", "ZPOPMIN few", "ZRANK few 7", $"HSETEX small PX {at % 50} FIELDS 1 {at % 200} v",
             $"HPEXPIRE hash {at % 50} FIELDS 2 {at} {at + 1}", "HLEN hash",
+            $"JSON.SET json $ [{at},[0.5]]", $"JSON.ARRAPPEND json $..* {at}", "JSON.NUMINCRBY json ..* 1", "JSON.GET json $..[?@>9]", "RENAME json a",
         ];
         return commands[random.Next(commands.Length)];
     }

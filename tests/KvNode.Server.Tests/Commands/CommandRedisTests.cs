@@ -51,6 +51,9 @@ public class CommandRedisTests
     /// <summary>Commands that Redis 7.0 does not have, or only as a Sentinel.</summary>
     private static readonly string[] Own =
     [
+        "json.set", "json.mset", "json.merge", "json.del", "json.forget", "json.clear", "json.get", "json.mget", "json.numincrby", "json.nummultby", "json.toggle",
+        "json.strappend", "json.arrappend", "json.arrinsert", "json.arrpop", "json.arrtrim", "json.type", "json.strlen", "json.objkeys", "json.objlen", "json.arrlen",
+        "json.arrindex",
         "cluster|myshardid", "cluster|migrateslots", "cluster|getslotmigrations", "cluster|cancelslotmigrations", "raftbackup",
         "cluster|takeover", "cluster|detach",
         "feed", "feed|create", "feed|drop", "feed|help", "feed|list",

@@ -87,6 +87,18 @@ public sealed class JsonCommandTests
         Assert.Equal(runner.Run("ACL CAT json"), runner.Run("COMMAND LIST FILTERBY MODULE ReJSON"));
     }
 
+    [Fact]
+    public void AFeedCarriesTheTextOfADocumentThatIsNotLong()
+    {
+        using var node = new LoneNode();
+        using var client = node.Connect();
+        Assert.Equal("+OK\r\n", client.Ask("FEED", "CREATE", "feed", "p", "VALUES"));
+        Assert.Equal("+OK\r\n", client.Ask("JSON.MSET", "p1", "$", "[ 1 ]", "p2", "$", $"\"{new string('a', 64 << 10)}\""));
+        var entries = Wire.ToJson(client.Ask("XRANGE", "feed", "-", "+")).ToJsonString();
+        Assert.Contains("""["op","put","key","p1","type","ReJSON-RL","value","[1]","left","1"]""", entries, StringComparison.Ordinal);
+        Assert.Contains("""["op","put","key","p2","type","ReJSON-RL","left","0"]""", entries, StringComparison.Ordinal);
+    }
+
     private static CommandRunner Filled(int protocol)
     {
         var runner = new CommandRunner(protocol: protocol);
