@@ -1,10 +1,12 @@
 using System.Text.Json.Nodes;
 using KvNode.Commands.Table;
+using KvNode.Commands.Types.Json;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
 using KvNode.Testing;
 using Xunit;
+using JsonValue = System.Text.Json.Nodes.JsonValue;
 
 namespace KvNode.Server.Tests;
 
@@ -116,8 +118,9 @@ public sealed class RandomFeedTests
                 var (key, info) = (Wire.Text(keys.Key), keys.Info);
                 if (key.StartsWith(prefix, StringComparison.Ordinal) && !view.IsFeed(keys.Key))
                 {
+                    var text = info.Kind == JsonType.Tag ? view.Json(keys.Key).Find() : keys.Value;
                     lines.Add($"{info.Revision} key {key} type {Wire.Text(DataType.Of(info.Kind).Name)}{(info.ExpireAtMs == 0 ? "" : $" pxat {info.ExpireAtMs}")}"
-                        + (info.Kind == ValueKind.String && keys.Value.Length <= 65_536 ? $" value {Wire.Text(keys.Value.Join())}" : ""));
+                        + (info.Kind is ValueKind.String or JsonType.Tag && text.Length <= 65_536 ? $" value {Wire.Text(text.Join())}" : ""));
                 }
             }
 
