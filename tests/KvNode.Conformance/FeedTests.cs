@@ -6,6 +6,18 @@ namespace KvNode.Conformance;
 public sealed class FeedTests
 {
     [Fact]
+    public void AReaderCanRepeatItsCreateInAFullStore()
+    {
+        using var directory = new TempDirectory("feed");
+        using var node = NodeProcess.Start(directory.Sub("data"));
+        using var client = node.Connect(RedisServers.Patience);
+        SampleKeys.Run(node.Port, "FEED CREATE outbox outbox:; CONFIG SET maxmemory 2mb");
+        var value = new string('v', 100_000);
+        Assert.Contains(Enumerable.Range(0, 1000), i => client.Text("SET", $"outbox:{i}", value).StartsWith("-OOM", StringComparison.Ordinal));
+        Assert.Equal("+OK", client.Text("FEED", "CREATE", "outbox", "outbox:"));
+    }
+
+    [Fact]
     public void AReaderResumesAfterACrashAndGetsEachChangeOnce()
     {
         using var directory = new TempDirectory("feed");

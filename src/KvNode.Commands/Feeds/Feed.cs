@@ -31,6 +31,12 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
     {
         using var selected = new SelectedDatabase(view, Database);
         var stream = new FeedStream(view, Key, RecordIn(view).Extent);
+        if (HasChanges)
+        {
+            // The earlier writes of this transaction get no entries.
+            stream.Add(view.Revision, FeedEntry.Reset);
+        }
+
         stream.Add(view.Revision, FeedStream.End);
         _ = stream.Save();
         feeds.Remove(view, this);

@@ -20,7 +20,8 @@ internal static class FeedCommands
             Level = ClusterLevel.Third,
             Subcommands =
             [
-                new WriteCommand("FEED|CREATE", -4, KeySpec.At(2), CommandFlags.DenyOutOfSpace | CommandFlags.NoScript, "stream",
+                // It runs in a full store too: readers repeat it, and may be those who make room.
+                new WriteCommand("FEED|CREATE", -4, KeySpec.At(2), CommandFlags.NoScript, "stream",
                     "Makes a stream follow the keys with a prefix, or sets the bounds of that feed.", Create)
                 {
                     Syntax = "key prefix [VALUES] [MAXLEN entries] [MAXBYTES bytes]",

@@ -48,6 +48,9 @@ internal abstract class Follower
 
     protected Followers All { get; }
 
+    /// <summary>This step may have changed keys of the prefix.</summary>
+    protected bool HasChanges => _keys.Count > 0 || _hasGap;
+
     /// <summary>A shard follows a sealed slot until it knows that the target has taken it.</summary>
     public static bool IsOwn(SlotTable? table, int slot) => table is null || table[slot] is SlotState.Served or SlotState.Sealed;
 

@@ -117,6 +117,8 @@ def work(recipe, feed, prefix, submit):
         return done == submitted
 
     write()
+    writer.execute_command("FEED", "CREATE", feed, prefix)
+    writer.xgroup_create(feed, "others")
     start(recipe, do, "steady", retry_ms=200)
     wait_for(is_complete)
     for _ in through_failover(writer.get):
@@ -135,6 +137,8 @@ def timers():
     page.set_timer(writer, "late", "not due", 3_600_000)
     work(page.run_timers, "timers", "timer:", lambda job: page.set_timer(writer, job, job, 2))
     eventually(lambda: writer.hgetall("jobs") == {"timer:late": "not due"})
+    writer.pexpire("timer:late", 0)
+    eventually(lambda: not writer.exists("jobs"))
 
 
 def outbox():

@@ -46,6 +46,14 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
+    public void AResetStandsForTheWritesBeforeADropInItsTransaction()
+    {
+        _node.Create();
+        _ = _node.Multi("SET p:a 1", "FEED DROP f");
+        Assert.Equal("reset, end", _node.News());
+    }
+
+    [Fact]
     public void AnUndoneTransactionNeitherMakesNorEndsAFeed()
     {
         _node.Create();
