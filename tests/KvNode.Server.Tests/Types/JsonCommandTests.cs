@@ -19,6 +19,7 @@ public sealed class JsonCommandTests
     [InlineData("SET j $ {`a`:1,`b`:2,`\\u0061`:3}; GET j", "+OK $13 {`a`:3,`b`:2}")]
     [InlineData("SET j $ [1e2,-0,0.10,1E30,18446744073709551615]; GET j", "+OK $43 [100.0,-0.0,0.1,1e+30,18446744073709551615]")]
     [InlineData("SET j $ `\\/\\u000A\\u001F\\ud83d\\ude00`; GET j", "+OK $15 `/\\n\\u001f😀`")]
+    [InlineData("MSET k n 5; MSET k n 6 k $.no.parent 1; GET k n", "+OK $-1 $1 5")]
     [InlineData("MSET j $ {} k n 5 j a 1; MGET j k $['a','n']", "+OK *2 $3 [1] $11 [[1,2,3],5]")]
     [InlineData("MERGE k o {`a`:null,`n`:{`x`:null},`b`:[null]}; GET k o", "+OK $19 {`n`:{},`b`:[null]}")]
     [InlineData("DEL k $.a[2,0,2]; GET k a; FORGET k $..*; GET k; DEL k; DEL k", ":2 $3 [2] :5 $2 {} :1 :0")]

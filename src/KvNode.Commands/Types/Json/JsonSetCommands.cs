@@ -65,7 +65,7 @@ internal static class JsonSetCommands
         return null;
     }
 
-    /// <summary>Makes all documents before it stores one, so that an error changes nothing.</summary>
+    /// <summary>Makes all documents before it stores one, so that an error or an absent parent changes nothing.</summary>
     private static string? SetMany(ref WriteContext cx)
     {
         if (cx.Args.Count % TripleWords != 1)
@@ -75,7 +75,6 @@ internal static class JsonSetCommands
         }
 
         var drafts = new OrderedDictionary<string, (int KeyAt, ReadOnlyMemory<byte> Text)>(StringComparer.Ordinal);
-        var areAllSet = true;
         for (var i = 1; i < cx.Args.Count; i += TripleWords)
         {
             var value = cx.Json(cx.Args[i]);
@@ -91,12 +90,14 @@ internal static class JsonSetCommands
                 return error;
             }
 
-            areAllSet &= !changed.IsEmpty;
-            if (!changed.IsEmpty)
+            if (changed.IsEmpty)
             {
-                cx.Db.Meter.Release(draft.Text.Length);
-                drafts[key] = (i, changed);
+                cx.Reply.Null();
+                return null;
             }
+
+            cx.Db.Meter.Release(draft.Text.Length);
+            drafts[key] = (i, changed);
         }
 
         foreach (var (keyAt, text) in drafts.Values)
@@ -104,7 +105,7 @@ internal static class JsonSetCommands
             cx.Db.Json(cx.Args[keyAt]).Store(text.Span);
         }
 
-        Answer(cx.Reply, areAllSet);
+        cx.Reply.Ok();
         return null;
     }
 
