@@ -40,7 +40,7 @@ internal static class KeyWarmer
     /// <summary>The same for a command among others, of which nobody has checked anything. A SELECT changes the view's database.</summary>
     public static bool WarmNext(CommandTable table, CommandArgs args, KeyspaceView view)
     {
-        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || (!view.CountsWrites && spec.IsBlind?.Invoke(args) == true))
+        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || (!view.ReadsReplacedKeys && spec.IsBlind?.Invoke(args) == true))
         {
             return false;
         }

@@ -149,7 +149,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Filter?.EndBatch(last.Id.Index);
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
         Pending.NoteApplied(last.Id.Index);
-        store.Size.CountsWrites = executor.Stats.Settings.MaxMemoryBytes > 0;
+        NoteLookups(executor.Stats.Settings);
         HoldClock();
         executor.Channels.Release();
         executor.State.Sink?.Release();
@@ -264,7 +264,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         HoldClock();
         var settings = ClusterSettings.In(view);
         executor.Channels.Events.Kinds = settings.KeyEvents;
-        store.Size.CountsWrites = settings.MaxMemoryBytes > 0;
+        NoteLookups(settings);
         WatchExpiry();
     }
 
@@ -273,6 +273,17 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     {
         executor.Channels.Events.HasTimedFields = store.HoldsItemTimes;
         store.WatchExpiry(executor.Channels.Events.WantsExpired || executor.Channels.Tracking.WantsExpired || executor.State.Sink is not null);
+    }
+
+    private void NoteLookups(ClusterSettings settings)
+    {
+        store.Size.CountsWrites = settings.MaxMemoryBytes > 0;
+
+        // The loops read this cache line for each write.
+        if (store.IsWatcherReading != executor.State.HasFeeds)
+        {
+            store.IsWatcherReading = executor.State.HasFeeds;
+        }
     }
 
     private void HoldClock() => store.HoldClock(executor.State.IsClockHeld ? executor.ClusterMs : null);

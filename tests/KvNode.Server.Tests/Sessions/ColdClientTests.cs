@@ -94,6 +94,25 @@ public sealed class ColdClientTests
     }
 
     [Fact]
+    public async Task APlainSetUnderAFeedFetchesItsPageBeforeItEntersTheLog()
+    {
+        using var node = NewNode(readsLocally: true);
+        using var slow = node.Connect();
+        using var other = node.Connect();
+        var disk = new ColdDisk(node.Store);
+        _ = other.Ask(Encode("FEED CREATE zfeed k70"));
+        disk.Evict();
+        _ = other.Ask(Encode("GET zhot|INCR zcount"));
+        disk.Hold();
+        var reply = slow.Begin(Encode("SET k700 v"));
+        var waits = WaitsForDisk(disk, reply);
+        var answer = other.Begin(Encode("INCR zcount"));
+        var first = await Task.WhenAny(answer, Task.Delay(Patience, TestContext.Current.CancellationToken));
+        disk.Answer(staysHeld: false);
+        Assert.Equal((true, true, "+OK\r\n"), (waits, first == answer, await reply));
+    }
+
+    [Fact]
     public async Task TwoColdClientsWaitAtTheSameTime()
     {
         using var node = NewNode(readsLocally: true);

@@ -15,6 +15,9 @@ internal sealed class StoreNotes
 
     public DueKeys DueKeys { get; } = new();
 
+    /// <summary>The writer's watcher may look at any key that a write replaces. It is a hint for warming, and changes no result.</summary>
+    public bool IsWatcherReading { get; set; }
+
     /// <summary>See <see cref="KeyspaceView.KeepTime"/>.</summary>
     public long KeptTimeMs
     {

@@ -177,8 +177,8 @@ public abstract class KeyspaceView
     /// <summary>Number of keys with <see cref="ItemTimes"/>, and how many of them expire only because all their members do; exact.</summary>
     public KeyCounts TimedCounts => Notes.HoldsItemTimes ? Notes.TimedCounter.Count(Layers, Table, ClockMs) : default;
 
-    /// <summary>Each write looks up the key that it replaces, for the count of live bytes.</summary>
-    public bool CountsWrites => Layers.Top.Sizes is not null;
+    /// <summary>Any write may look up the key that it replaces: for the count of live bytes, or for the watcher.</summary>
+    public bool ReadsReplacedKeys => Layers.Top.Sizes is not null || Notes.IsWatcherReading;
 
     /// <summary>The table of the selected database.</summary>
     internal byte Table { get; private set; }
