@@ -8,6 +8,15 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
     /// <summary>Small, so that pages and replies end inside steps.</summary>
     private const int Count = 5;
 
+    /// <summary>A consumer that polls in vain changes only its <c>seen-time</c>, which is no write of the key.</summary>
+    private const string Content = """
+        local function content(key)
+            local type = redis.call('TYPE', key).ok
+            if type ~= 'stream' then return redis.call(type == 'string' and 'GET' or 'DUMP', key) end
+            return (cjson.encode(redis.call('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0)):gsub('"seen%-time",[^,]*', ''))
+        end
+        """;
+
     private readonly RetryingClient _reader = new(nodes);
     private readonly RetryingClient _keys = new(nodes);
     private readonly Dictionary<string, string> _lines = new(StringComparer.Ordinal);
@@ -128,16 +137,19 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
     private void Put(RespValue fields)
     {
         var key = fields.Field("key")!.Text;
-        _lines[key] = Line(key, fields.Field("type")!, fields.Field("pxat"), fields.Field("value") ?? _keys.Require("DUMP", key));
+        _lines[key] = Line(key, fields.Field("type")!, fields.Field("pxat"), fields.Field("value") ?? ContentOf(key, fields.Field("type")!.Text));
     }
+
+    private RespValue ContentOf(string key, string type) =>
+        type == "stream" ? _keys.Require("EVAL_RO", Content + " return content(KEYS[1])", 1, key) : _keys.Require("DUMP", key);
 
     private IEnumerable<string> ReadKeys()
     {
-        const string Script = """
+        const string Script = $$"""
+            {{Content}}
             local all = redis.call('KEYS', KEYS[1] .. '*')
             for i, key in ipairs(all) do
-                local type = redis.call('TYPE', key).ok
-                all[i] = {key, type, redis.call('PEXPIRETIME', key), redis.call(type == 'string' and 'GET' or 'DUMP', key)}
+                all[i] = {key, redis.call('TYPE', key).ok, redis.call('PEXPIRETIME', key), content(key)}
             end
             return all
             """;
