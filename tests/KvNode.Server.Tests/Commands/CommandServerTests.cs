@@ -55,7 +55,7 @@ public class CommandServerTests
             Assert.DoesNotContain('\n', line);
             if (line.Length > 0 && !line.StartsWith("# ", StringComparison.Ordinal))
             {
-                Assert.Matches("^[a-z0-9_|-]+:", line);
+                Assert.Matches("^[a-z0-9_|.-]+:", line);
                 Assert.True(fields.Add(line[..line.IndexOf(':', StringComparison.Ordinal)]), line);
             }
         }
