@@ -9,7 +9,7 @@ public sealed class ReadmeTests : IDisposable
     private readonly TempDirectory _directory = new("readme");
     private readonly List<ChildProcess> _nodes = [];
     private readonly (string Written, string Used)[] _ports =
-        [("4920", $"{Ports.Free()}"), ("4921", $"{Ports.Free()}"), ("4922", $"{Ports.Free()}")];
+        [("4920", FreePort()), ("4921", FreePort()), ("4922", FreePort())];
 
     private string _path = Environment.GetEnvironmentVariable("PATH") ?? "";
 
@@ -79,6 +79,13 @@ public sealed class ReadmeTests : IDisposable
     }
 
     private static List<TranscriptBlock> ReadTranscripts(string file) => TranscriptBlock.ReadAll(File.ReadLines(file));
+
+    /// <summary>A port such as 24921 would be replaced once more.</summary>
+    private static string FreePort()
+    {
+        var port = $"{Ports.Free()}";
+        return port.Contains("492", StringComparison.Ordinal) ? FreePort() : port;
+    }
 
     private string WithOurPorts(string line) =>
         _ports.Aggregate(line, static (text, port) => text.Replace(port.Written, port.Used, StringComparison.Ordinal));
