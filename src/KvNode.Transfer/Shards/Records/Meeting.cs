@@ -42,7 +42,11 @@ internal static class Meeting
 
             if (hasOthers)
             {
-                return await MeetAgainAsync(host, records, address, gone);
+                var reply = await MeetAgainAsync(host, records, address, gone);
+
+                // Right after its start, a restored shard still has the record of its original, with the old addresses.
+                return records[0].Cluster == other.Peer.ClusterId ? reply
+                    : throw new IOException($"the restored shard at {address} has not stored its new addresses yet: try again");
             }
         }
 
