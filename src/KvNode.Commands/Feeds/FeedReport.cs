@@ -41,11 +41,7 @@ internal sealed record FeedReport(int Database, string Key, string Prefix, FeedR
     private static List<FeedReport> All(IFeatureHost host)
     {
         using var view = host.OpenView();
-        return FeedRecord.All(view).ConvertAll(feed => new FeedReport(feed.Name[1], Show(feed.Name[FeedKeys.KeyAt..]), Show(feed.Prefix), feed.Record,
-            host.State.Feature<FeedsFeature>().BytesMaxOf(feed.Record), new FollowerRecords(feed.Name).NextOfWalk(view) is not null));
+        return FeedRecord.All(view).ConvertAll(feed => new FeedReport(feed.Name[1], MetricsText.Show(feed.Name[FeedKeys.KeyAt..]), MetricsText.Show(feed.Prefix),
+            feed.Record, host.State.Feature<FeedsFeature>().BytesMaxOf(feed.Record), new FollowerRecords(feed.Name).NextOfWalk(view) is not null));
     }
-
-    /// <summary>Two keys never get the same text, because Prometheus refuses two samples with the same labels.</summary>
-    private static string Show(byte[] key) =>
-        string.Concat(key.Select(static octet => octet is > 32 and < 127 && !"%,="u8.Contains(octet) ? $"{(char)octet}" : $"%{octet:X2}"));
 }

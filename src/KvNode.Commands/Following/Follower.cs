@@ -18,9 +18,8 @@ internal enum KeyFate
 /// <param name="Info">Of a key that is gone, only the revision at which it went.</param>
 internal readonly record struct KeyChange(int Index, KeyFate Fate, KeyInfo Info);
 
-/// <summary>Finds out what each step has done to the keys of a prefix. A step is one write, script or transaction. Apply thread.</summary>
-/// <remarks>It keeps nothing in memory from one step to the next, so a node that starts from a snapshot finds the same.</remarks>
-internal abstract class Follower
+/// <summary>Finds out what each step has done to the keys of a prefix. Apply thread.</summary>
+internal abstract class Follower : IFollower
 {
     private const int KeptChanges = 256;
 
@@ -31,7 +30,6 @@ internal abstract class Follower
     private bool _hasGap;
     private bool _hasLostTrack;
 
-    /// <param name="name">Unique among all followers: the key of the owner's record in the system database.</param>
     protected Follower(Followers all, byte[] name, int database, byte[] prefix) =>
         (All, Name, Database, Prefix, Records, _order) = (all, name, database, prefix, new FollowerRecords(name), Compare);
 
@@ -43,7 +41,6 @@ internal abstract class Follower
 
     public FollowerRecords Records { get; }
 
-    /// <summary>It has something to do at the end of this step.</summary>
     public bool IsPending { get; private set; }
 
     protected Followers All { get; }
@@ -68,7 +65,6 @@ internal abstract class Follower
         Wake();
     }
 
-    /// <summary>A key of its database is about to be written.</summary>
     public virtual void Changing(WriteView view, ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(Prefix) || _hasLostTrack || !IsOwn(view, key))
@@ -90,10 +86,10 @@ internal abstract class Follower
         _keys.NoteAt(index).Last = view.Revision;
     }
 
-    /// <summary>Its database is about to get the keys of another one.</summary>
+    public void Clearing(WriteView view, bool isFlush) => NoteGap(hasLostTrack: true);
+
     public virtual void Swapping(WriteView view) => NoteGap(hasLostTrack: true);
 
-    /// <summary>The step has changed the slot table.</summary>
     public virtual void FollowSlots(WriteView view, SlotTable? before, SlotTable? after)
     {
         var (first, last) = ClusterSlots.OfPrefix(Prefix) is { } only ? (only, only) : (0, ClusterSlots.Count - 1);
@@ -106,12 +102,11 @@ internal abstract class Follower
         }
     }
 
-    /// <summary>The leader must log a <see cref="Step"/>. Any thread.</summary>
     public virtual bool NeedsStep(KeyspaceView view, long nowMs) => Records.NextOfWalk(view) is not null || Records.FindDue(view, nowMs, most: 1).Count > 0;
 
-    /// <summary>Takes some keys that have expired, and goes on with the walk.</summary>
-    public void Step(WriteView view)
+    public void Step(scoped in WriteContext cx)
     {
+        var view = cx.Db;
         Wake();
         foreach (var key in Records.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax))
         {
@@ -157,7 +152,7 @@ internal abstract class Follower
         IsPending = _hasGap = _hasLostTrack = false;
     }
 
-    /// <summary>Gets the result of a step, with its database selected. No follower hears of what it writes.</summary>
+    /// <summary>Gets the result of a step, with its database selected. No other of this class hears of what it writes.</summary>
     /// <param name="changes">By revision, and then by key.</param>
     /// <param name="hasGap">They are not all that has happened.</param>
     protected abstract void Take(WriteView view, ReadOnlySpan<KeyChange> changes, bool hasGap);

@@ -10,7 +10,7 @@ internal sealed class FollowerAlarm
     public const string Step = "FOLLOW.STEP";
 
     private readonly Lock _lock = new();
-    private Follower[] _followers = [];
+    private IFollower[] _followers = [];
     private ITimer? _timer;
     private int _isBusy;
 
@@ -24,7 +24,7 @@ internal sealed class FollowerAlarm
         }
     }
 
-    public void Watch(Follower[] followers)
+    public void Watch(IFollower[] followers)
     {
         lock (_lock)
         {
@@ -67,7 +67,7 @@ internal sealed class FollowerAlarm
         }
     }
 
-    private Follower[] FindDue(IFeatureHost host)
+    private IFollower[] FindDue(IFeatureHost host)
     {
         // The store is closed after Stop has returned.
         lock (_lock)

@@ -62,6 +62,14 @@ internal sealed class FollowerRecords(byte[] follower)
         return due;
     }
 
+    /// <summary>The first key whose time has not come by the view's clock; null: there is none. Any thread.</summary>
+    public byte[]? FindNext(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        using var fields = view.Hash(_name).Scan(new KeyRange { Start = WriteTime(new byte[KeyAt], view.ClockMs + 1) });
+        return fields.MoveNext() ? fields.Name[KeyAt..].ToArray() : null;
+    }
+
     /// <summary>Null: the walk has ended. Any thread.</summary>
     public byte[]? NextOfWalk(KeyspaceView view)
     {

@@ -3,7 +3,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Following;
 
-/// <summary>Tells each <see cref="Follower"/> of the writes to its database. Without one, the store's writer does not know it. Apply thread.</summary>
+/// <summary>Tells each <see cref="IFollower"/> of the writes to its database. Without one, the store's writer does not know it. Apply thread.</summary>
 internal sealed class Followers : IFeature, IKeyIndex
 {
     private readonly FollowerAlarm _alarm = new();
@@ -11,12 +11,13 @@ internal sealed class Followers : IFeature, IKeyIndex
     private WriteView _view = null!;
 
     // By name: their order decides which of them finds no memory in a large step.
-    private Follower[] _all = [];
+    private IFollower[] _all = [];
 
     // As it was when the step began.
     private SlotTable? _slots;
     private long _reservedBytes;
     private bool _isEviction;
+    private bool _isFlush;
     private bool _isEnding;
 
     public static CommandSpec[] NodeCommands { get; } =
@@ -44,11 +45,11 @@ internal sealed class Followers : IFeature, IKeyIndex
     public void Stop() => _alarm.Stop();
 
     /// <summary>Readers may have seen writes that this state lacks.</summary>
-    public void BeginCluster(WriteView view, NewCluster cluster) => Array.ForEach(_all, static follower => follower.NoteGap(hasLostTrack: false));
+    public void BeginCluster(WriteView view, NewCluster cluster) => Array.ForEach(_all, static follower => (follower as Follower)?.NoteGap(hasLostTrack: false));
 
     /// <summary>Replaces the followers of one class. A command that adds one then calls <see cref="KeyIndexes.Watch"/>.</summary>
     public void Set<T>(KeyspaceView view, T[] followers)
-        where T : Follower
+        where T : class, IFollower
     {
         _slots = IsOn ? _slots : SlotTable.In(view);
         _view = view as WriteView ?? _view;
@@ -67,17 +68,30 @@ internal sealed class Followers : IFeature, IKeyIndex
         return fits;
     }
 
-    public void BeginCommand(WriteView view) => (_view, _isEviction) = (view, false);
+    public void BeginCommand(WriteView view) => (_view, _isEviction, _isFlush) = (view, false, false);
 
     public void NoteEviction() => _isEviction = IsOn;
 
+    public void NoteFlush() => _isFlush = IsOn;
+
     public void Changing(int database, ReadOnlySpan<byte> key)
     {
-        foreach (var follower in _isEnding ? [] : _all)
+        foreach (var follower in _all)
+        {
+            if (follower.Database == database && !(_isEnding && follower is Follower))
+            {
+                follower.Changing(_view, key);
+            }
+        }
+    }
+
+    public void Removing(int database, ReadOnlySpan<byte> key)
+    {
+        foreach (var follower in _all)
         {
             if (follower.Database == database)
             {
-                follower.Changing(_view, key);
+                follower.Removing(_view, key);
             }
         }
     }
@@ -86,7 +100,7 @@ internal sealed class Followers : IFeature, IKeyIndex
     {
         foreach (var follower in _all.Where(follower => follower.Database == database))
         {
-            follower.NoteGap(hasLostTrack: true);
+            follower.Clearing(_view, _isFlush);
         }
     }
 
@@ -97,6 +111,17 @@ internal sealed class Followers : IFeature, IKeyIndex
         foreach (var follower in _all.Where(follower => (follower.Database == first) != (follower.Database == second)))
         {
             follower.Swapping(_view);
+        }
+    }
+
+    public void FinishCommand()
+    {
+        foreach (var follower in HasPending ? _all : [])
+        {
+            if (follower.IsPending)
+            {
+                follower.EndCommand(_view);
+            }
         }
     }
 
@@ -114,23 +139,27 @@ internal sealed class Followers : IFeature, IKeyIndex
             follower.FollowSlots(view, _slots, slots);
         }
 
-        _isEnding = true;
-        foreach (var follower in _all)
+        // A feed writes its key, which an index may follow.
+        for (_isEnding = true; HasPending;)
         {
-            if (follower.IsPending)
+            HasPending = false;
+            foreach (var follower in _all)
             {
-                follower.EndStep(view, _isEviction);
+                if (follower.IsPending)
+                {
+                    follower.EndStep(view, _isEviction);
+                }
             }
         }
 
-        (_slots, _reservedBytes, _isEnding, HasPending) = (slots, 0, false, false);
+        (_slots, _reservedBytes, _isEnding) = (slots, 0, false);
         return true;
     }
 
     private static void Step(ref WriteContext cx)
     {
         var name = cx.Args[1].ToArray();
-        Array.Find(cx.State.Feature<Followers>()._all, follower => follower.Name.AsSpan().SequenceEqual(name))?.Step(cx.Db);
+        Array.Find(cx.State.Feature<Followers>()._all, follower => follower.Name.AsSpan().SequenceEqual(name))?.Step(cx);
         cx.Reply.Ok();
     }
 }

@@ -171,6 +171,7 @@ internal static class KeyCommands
     {
         // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size.
         MassDeletion.Report(ref cx, static db => $"FLUSHDB of database {db.Database} with {db.Count} keys");
+        cx.State.Indexes.NoteFlush();
         cx.Db.Clear();
         cx.Reply.Ok();
     }
@@ -178,6 +179,7 @@ internal static class KeyCommands
     private static void FlushAll(ref WriteContext cx)
     {
         MassDeletion.Report(ref cx, static _ => "FLUSHALL");
+        cx.State.Indexes.NoteFlush();
         cx.Db.ClearAll();
         cx.Reply.Ok();
     }

@@ -34,6 +34,10 @@ internal sealed class MetricsText
     public static string Label(string name, string value) =>
         $"{name}=\"{new StringBuilder(value).Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n").Replace('\r', ' ')}\"";
 
+    /// <summary>Two keys never get the same text, because Prometheus refuses two samples with the same labels.</summary>
+    public static string Show(byte[] key) =>
+        string.Concat(key.Select(static octet => octet is > 32 and < 127 && !"%,="u8.Contains(octet) ? $"{(char)octet}" : $"%{octet:X2}"));
+
     /// <param name="labels">As <c>name="value",...</c>; empty for none. Text from outside the program needs <see cref="Label"/>.</param>
     /// <param name="suffix">Behind the family's name, as histograms have them.</param>
     public void Add(string labels, double value, string suffix = "")

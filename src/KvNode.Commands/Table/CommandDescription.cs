@@ -55,6 +55,7 @@ internal static class CommandDescription
         (AclCategories.Transaction, "transaction"),
         (AclCategories.Scripting, "scripting"),
         (AclCategories.Json, "json"),
+        (AclCategories.Search, "search"),
     ];
 
     private static readonly (KeyAccess Access, string Name)[] AccessNames =

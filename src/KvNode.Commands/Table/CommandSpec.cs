@@ -79,6 +79,7 @@ internal enum AclCategories
     Geo = 524288,
     Blocking = 1048576,
     Json = 2097152,
+    Search = 4194304,
 }
 
 /// <summary>A command's access to the keys it names, in the words of Redis's key specifications.</summary>
@@ -482,6 +483,7 @@ internal sealed class WriteCommand(
         cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
         RunMetered(ref cx);
+        cx.State.Indexes.FinishCommand();
         using var paused = cx.Db.Meter.Pause();
         if (events.IsHeard && errors == cx.Reply.Errors)
         {

@@ -27,7 +27,17 @@ internal interface IKeyIndex : IKeyWatcher
     {
     }
 
-    /// <summary>It has run: the view shows its effect.</summary>
+    /// <summary>It is FLUSHDB or FLUSHALL.</summary>
+    void NoteFlush()
+    {
+    }
+
+    /// <summary>It has run, and its budget pays for what the index writes now.</summary>
+    void FinishCommand()
+    {
+    }
+
+    /// <summary>It has run or was ended: the view shows its effect.</summary>
     void EndCommand()
     {
     }
@@ -74,6 +84,18 @@ internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
 
     /// <inheritdoc cref="IKeyIndex.NoteEviction"/>
     public void NoteEviction() => Array.ForEach(all, static index => index.NoteEviction());
+
+    /// <inheritdoc cref="IKeyIndex.NoteFlush"/>
+    public void NoteFlush() => Array.ForEach(all, static index => index.NoteFlush());
+
+    /// <inheritdoc cref="IKeyIndex.FinishCommand"/>
+    public void FinishCommand()
+    {
+        foreach (var index in all)
+        {
+            index.FinishCommand();
+        }
+    }
 
     /// <summary>See <see cref="IKeyIndex.EndStep"/>. The other indexes take what one writes for a part of the last command.</summary>
     public void EndStep(WriteView view)

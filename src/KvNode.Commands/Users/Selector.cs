@@ -119,6 +119,9 @@ internal sealed class Selector(bool isStrict, int level)
         return HasAllChannels || HasChannels(command, args, ref at) ? Denial.None : Denial.Channel;
     }
 
+    /// <summary>One pattern allows every key that begins so.</summary>
+    public bool HasPrefix(byte[] prefix, bool isWritten) => HasAllKeys || _keys.Exists(pattern => (isWritten ? pattern.Writes : pattern.Reads) && pattern.Covers(prefix));
+
     /// <param name="isPattern">The user listens by this pattern, so it must be one of the rules itself.</param>
     public bool HasChannel(ReadOnlySpan<byte> name, bool isPattern)
     {
@@ -295,6 +298,9 @@ internal sealed class AccessPattern(string text, bool reads = true, bool writes 
     public string KeyRule => (Reads && Writes ? "~" : Reads ? "%R~" : "%W~") + Text;
 
     public bool Matches(ReadOnlySpan<byte> name) => (_matcher ??= new KeyMatcher(_bytes)).Matches(name);
+
+    /// <summary>It matches the prefix with any ending.</summary>
+    public bool Covers(ReadOnlySpan<byte> prefix) => KeyPattern.MatchesAll(_bytes) || (Matches(prefix) && _matcher!.EndsWithStar);
 
     public bool IsSame(ReadOnlySpan<byte> pattern) => pattern.SequenceEqual(_bytes);
 }

@@ -2,6 +2,7 @@ using KvNode.Commands.Feeds;
 using KvNode.Commands.Following;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
+using KvNode.Commands.Search;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
@@ -26,6 +27,7 @@ internal static class Features
         Feature.Of<FieldExpiry>(),
         Feature.Of<Followers>(),
         Feature.Of<FeedsFeature>(),
+        Feature.Of<SearchFeature>(),
         Feature.Of<NewCluster>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },

@@ -105,7 +105,7 @@ internal static class PassReads
     /// <summary>The thread that would run it applies everybody's writes: it has no time to copy long values.</summary>
     private static bool IsTooLongAmongWrites(ref Pass pass, ReadCommand command, CommandArgs args) =>
         (pass.Services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Work is not null)
-        && CommandCost.ReadsValues(command, args)
+        && (command.ReplyWork is not null || CommandCost.ReadsValues(command, args))
         && CommandCost.EstimateAtOnce(command, args, pass.Estimates()) > CommandLimits.PromptCostMax;
 
     public static bool TryAddRead(ref Pass pass, ReadOnlySpan<byte> raw, bool needsClock)

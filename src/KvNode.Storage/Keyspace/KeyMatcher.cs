@@ -53,6 +53,8 @@ public sealed class KeyMatcher
     /// <summary>The pattern is a literal with only stars behind it.</summary>
     public bool IsPrefix => _last == 0 && _endsWithStar;
 
+    public bool EndsWithStar => _endsWithStar;
+
     /// <summary>The work of matching so many bytes, for <see cref="WorkMeter.Compute"/>.</summary>
     public long StepsFor(long bytes) => IsPrefix ? 0 : bytes * _words / 4;
 

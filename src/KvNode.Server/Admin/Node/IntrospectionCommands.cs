@@ -145,8 +145,8 @@ internal static class IntrospectionCommands
         }
         else if (Ascii.EqualsIgnoreCase(filter, "MODULE"u8))
         {
-            var isJson = Ascii.Equals(cx.Args[4], ModuleCommands.Json);
-            CommandDescription.WriteNames(cx.Reply, row => isJson && isEnabled(row) && row.Acl.HasFlag(AclCategories.Json));
+            var category = ModuleCommands.CategoryOf(Encoding.Latin1.GetString(cx.Args[4]));
+            CommandDescription.WriteNames(cx.Reply, row => isEnabled(row) && (row.Acl & category) != AclCategories.None);
         }
         else if (Ascii.EqualsIgnoreCase(filter, "ACLCAT"u8))
         {

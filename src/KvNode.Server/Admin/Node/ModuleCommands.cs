@@ -5,10 +5,10 @@ namespace KvNode.Server.Admin;
 /// <summary>MODULE: tools ask which modules there are before they use a server.</summary>
 internal static class ModuleCommands
 {
-    public const string Json = "ReJSON";
-
     // Clients choose what they send by it: 2.10.0.
     private const int Version = 21000;
+
+    private static readonly (string Name, AclCategories Category)[] Modules = [("ReJSON", AclCategories.Json), ("search", AclCategories.Search)];
 
     public static CommandSpec[] Table { get; } =
     [
@@ -18,7 +18,7 @@ internal static class ModuleCommands
             Subcommands =
             [
                 new LocalCommand("MODULE|LIST", 2, CommandFlags.Admin | CommandFlags.NoScript, "server",
-                    "Names ReJSON, whose commands are built in.", List)
+                    "Names ReJSON and search, whose commands are built in.", List)
                 {
                     Tips = ["nondeterministic_output_order"],
                 },
@@ -27,15 +27,21 @@ internal static class ModuleCommands
         },
     ];
 
+    /// <summary>The category of a module's commands; none for any other name.</summary>
+    public static AclCategories CategoryOf(string name) => Array.Find(Modules, module => module.Name == name).Category;
+
     private static void List(ref LocalContext cx)
     {
-        cx.Reply.ArrayHeader(1);
-        cx.Reply.MapHeader(4);
-        cx.Reply.Pair("name"u8, Json);
-        cx.Reply.Bulk("ver"u8);
-        cx.Reply.Integer(Version);
-        cx.Reply.Pair("path"u8, "");
-        cx.Reply.Bulk("args"u8);
-        cx.Reply.ArrayHeader(0);
+        cx.Reply.ArrayHeader(Modules.Length);
+        foreach (var (name, _) in Modules)
+        {
+            cx.Reply.MapHeader(4);
+            cx.Reply.Pair("name"u8, name);
+            cx.Reply.Bulk("ver"u8);
+            cx.Reply.Integer(Version);
+            cx.Reply.Pair("path"u8, "");
+            cx.Reply.Bulk("args"u8);
+            cx.Reply.ArrayHeader(0);
+        }
     }
 }

@@ -1,4 +1,5 @@
 using KvNode.Commands;
+using KvNode.Commands.Search;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Storage;
@@ -36,6 +37,11 @@ internal static class Obstacles
         if (Mirror.All(view).Count > 0)
         {
             return "it has a mirror: RAFT MIRROR REMOVE ends that";
+        }
+
+        if (IndexCatalog.Names(view).Count > 0)
+        {
+            return "it has a search index: FT.DROPINDEX removes that";
         }
 
         for (var database = 0; database < StoreLimits.Databases; database++)

@@ -7,15 +7,18 @@ namespace KvNode.Commands.Types.SortedSets.Geo;
 /// <summary>Places and lengths as clients write them.</summary>
 internal static class GeoUnit
 {
+    /// <summary>0: the word is no unit.</summary>
+    public static double MetersOf(ReadOnlySpan<byte> word) =>
+        Ascii.EqualsIgnoreCase(word, "M"u8) ? 1
+        : Ascii.EqualsIgnoreCase(word, "KM"u8) ? 1000
+        : Ascii.EqualsIgnoreCase(word, "FT"u8) ? 0.3048
+        : Ascii.EqualsIgnoreCase(word, "MI"u8) ? 1609.34
+        : 0;
+
     /// <summary>Finds how many meters a unit has. False after the error.</summary>
     public static bool TryRead(ReadOnlySpan<byte> word, RespWriter reply, out double meters)
     {
-        meters =
-            Ascii.EqualsIgnoreCase(word, "M"u8) ? 1
-            : Ascii.EqualsIgnoreCase(word, "KM"u8) ? 1000
-            : Ascii.EqualsIgnoreCase(word, "FT"u8) ? 0.3048
-            : Ascii.EqualsIgnoreCase(word, "MI"u8) ? 1609.34
-            : 0;
+        meters = MetersOf(word);
         return meters != 0 || reply.Refuse("ERR unsupported unit provided. please use M, KM, FT, MI"u8);
     }
 

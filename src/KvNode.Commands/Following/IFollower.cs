@@ -1,0 +1,50 @@
+using KvNode.Commands.Table;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Following;
+
+/// <summary>Keeps replicated records about some keys of one database. <see cref="Followers"/> calls it. Apply thread.</summary>
+/// <remarks>It keeps nothing in memory from one step to the next, so a node that starts from a snapshot does the same. A step is one write,
+/// script or transaction.</remarks>
+internal interface IFollower
+{
+    /// <summary>Unique among all followers: the key of the owner's record in the system database.</summary>
+    byte[] Name { get; }
+
+    int Database { get; }
+
+    /// <summary>It has something to do at the end of this command or step. It sets <see cref="Followers.HasPending"/> too.</summary>
+    bool IsPending { get; }
+
+    /// <summary>A key of its database is about to be written.</summary>
+    void Changing(WriteView view, ReadOnlySpan<byte> key);
+
+    /// <inheritdoc cref="IKeyWatcher.Removing"/>
+    void Removing(WriteView view, ReadOnlySpan<byte> key) => Changing(view, key);
+
+    /// <summary>All keys of its database are about to go. Others may come in their place.</summary>
+    /// <param name="isFlush">The command is FLUSHDB or FLUSHALL.</param>
+    void Clearing(WriteView view, bool isFlush);
+
+    /// <summary>Its database is about to get the keys of another one.</summary>
+    void Swapping(WriteView view);
+
+    /// <summary>The step has changed the slot table.</summary>
+    void FollowSlots(WriteView view, SlotTable? before, SlotTable? after)
+    {
+    }
+
+    /// <summary>A command has run. Its budget may still hold.</summary>
+    void EndCommand(WriteView view)
+    {
+    }
+
+    /// <summary>Nothing can take the step back any more.</summary>
+    void EndStep(WriteView view, bool isEviction);
+
+    /// <summary>The leader must log a <see cref="Step"/>. Any thread.</summary>
+    bool NeedsStep(KeyspaceView view, long nowMs);
+
+    /// <summary>Takes some keys that have expired, and goes on with its walk.</summary>
+    void Step(scoped in WriteContext cx);
+}

@@ -1,0 +1,276 @@
+using KvNode.Commands.Following;
+using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Search.Records;
+using KvNode.Commands.Search.Schemas;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Search;
+
+/// <summary>Keeps one index equal to its keys. Apply thread.</summary>
+/// <remarks>It writes after each command, so a later query of the same transaction sees the change, and an undo covers it. Only removals may wait:
+/// such a key has a due time in the follower's records, or the index has a sweep. Queries leave these documents out.</remarks>
+internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
+{
+    private const long DueAtOnceMs = 1;
+
+    private readonly byte[] _items = IndexCatalog.KeyOf(IndexCatalog.ItemsLetter, schema.Name);
+    private readonly FollowerRecords _times = IndexCatalog.TimesOf(schema.Name);
+
+    // Of the present command.
+    private readonly ChangedKeys<bool> _keys = new(isDistinct: true);
+    private byte[]? _sweepFrom;
+
+    // Of the present step.
+    private long _removalWork;
+    private bool _hasLostKeys;
+
+    public Schema Schema => schema;
+
+    public byte[] Name { get; } = IndexCatalog.KeyOf(IndexCatalog.DefinitionLetter, schema.Name);
+
+    public int Database => 0;
+
+    public bool IsPending { get; private set; }
+
+    /// <summary>Makes the first step of a backfill, for a new index or for further fields.</summary>
+    /// <param name="skipsKeys">Only later writes are indexed.</param>
+    public void Begin(WriteView view, bool skipsKeys)
+    {
+        using (var writer = new IndexWriter(view, _items))
+        {
+            writer.SetState(writer.Exists ? writer.State : default);
+        }
+
+        Backfill(view, skipsKeys ? _times.NextOfWalk(view) : []);
+    }
+
+    /// <summary>Makes the first step of deleting the documents. The last one drops the index.</summary>
+    public void BeginDrop(scoped in WriteContext cx)
+    {
+        _times.Clear(cx.Db);
+        using (var writer = new IndexWriter(cx.Db, _items))
+        {
+            writer.SetState(writer.State with { IsDropping = true });
+            writer.SetSweep([]);
+        }
+
+        Step(cx);
+    }
+
+    public void Changing(WriteView view, ReadOnlySpan<byte> key)
+    {
+        if (schema.Covers(key) && _keys.TryAdd(Database, key, out _))
+        {
+            IsPending = search.Followers.HasPending = true;
+        }
+    }
+
+    public void Removing(WriteView view, ReadOnlySpan<byte> key)
+    {
+        if (_keys.Count < SearchLimits.RemovedKeysMax)
+        {
+            Changing(view, key);
+        }
+        else if (schema.Covers(key) && (_sweepFrom is null || key.SequenceCompareTo(_sweepFrom) < 0))
+        {
+            _sweepFrom = key.ToArray();
+        }
+    }
+
+    public void Clearing(WriteView view, bool isFlush)
+    {
+        IsPending = search.Followers.HasPending = _hasLostKeys = true;
+        if (isFlush || IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, schema.Name)) is not { IsDropping: false })
+        {
+            IndexCatalog.Remove(view, schema.Name);
+            return;
+        }
+
+        _times.Clear(view);
+        _times.SetNextOfWalk(view, []);
+        using var writer = new IndexWriter(view, _items);
+        writer.Clear();
+        writer.SetState(default);
+    }
+
+    public void Swapping(WriteView view) => Clearing(view, isFlush: false);
+
+    public void EndCommand(WriteView view)
+    {
+        try
+        {
+            for (var i = 0; i < _keys.Count; i++)
+            {
+                var (work, bytes) = Update(view, _keys[i]);
+
+                // No budget ends a removal, because users need it to make room.
+                if (search.Document.Exists)
+                {
+                    view.Meter.Write(bytes, count: 0);
+                    view.Meter.Compute(work / WorkMeter.StepPrice);
+                }
+            }
+
+            if (_sweepFrom is not null)
+            {
+                BeginSweep(view, _sweepFrom);
+            }
+        }
+        finally
+        {
+            _keys.Clear();
+            _sweepFrom = null;
+        }
+    }
+
+    public void EndStep(WriteView view, bool isEviction)
+    {
+        EndCommand(view);
+        if (_hasLostKeys && IndexCatalog.DefinitionOf(view, schema.Name).IsEmpty)
+        {
+            // Until now an undo could have brought the index back.
+            search.Load(view);
+        }
+        else if (_hasLostKeys && _times.NextOfWalk(view) is { } next)
+        {
+            Backfill(view, next);
+        }
+
+        (IsPending, _hasLostKeys, _removalWork) = (false, false, 0);
+    }
+
+    public bool NeedsStep(KeyspaceView view, long nowMs) => _times.NextOfWalk(view) is not null
+        || _times.FindDue(view, Math.Max(nowMs, view.ClockMs), most: 1).Count > 0 || IndexCatalog.ItemsOf(view, schema.Name).TryGetMember(Items.Sweep, out _);
+
+    public void Step(scoped in WriteContext cx)
+    {
+        var view = cx.Db;
+        using var selected = new SelectedDatabase(view, Database);
+        foreach (var key in _times.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax).TakeWhile(_ => _removalWork < SearchLimits.StepWorkMax))
+        {
+            _ = Update(view, key);
+        }
+
+        if (_times.NextOfWalk(view) is { } next)
+        {
+            Backfill(view, next);
+        }
+        else if (IndexCatalog.ItemsOf(view, schema.Name) is var items && items.TryGetMember(Items.Sweep, out var from))
+        {
+            Sweep(cx, items, from);
+        }
+
+        _removalWork = 0;
+    }
+
+    /// <summary>Makes the records of a key agree with its value.</summary>
+    /// <returns>The cost, which the meter has not counted.</returns>
+    private (long Work, long Bytes) Update(WriteView view, ReadOnlySpan<byte> key)
+    {
+        using var paused = view.Meter.Pause();
+        using var selected = new SelectedDatabase(view, Database);
+        var (work, bytes, document) = (view.Meter.Work, view.Meter.WrittenBytes, search.Document);
+        document.Read(view, schema, key);
+        var timeMs = document.Exists && view.TryGetInfo(key, out var info) ? info.AbsentAtMs : 0;
+        using var writer = new IndexWriter(view, _items);
+        if (!writer.Exists || !(document.Exists || writer.Knows(key)))
+        {
+            return default;
+        }
+
+        if (writer.State.IsDropping)
+        {
+            // A write after FT.DROPINDEX is not lost.
+            writer.Forget(key);
+        }
+        else if (document.Exists || _removalWork < SearchLimits.StepWorkMax)
+        {
+            writer.Update(schema, key, document);
+            _ = _times.SetTime(view, key, timeMs);
+            _removalWork += document.Exists ? 0 : view.Meter.Work - work;
+            IsPending = search.Followers.HasPending = true;
+        }
+        else
+        {
+            _ = _times.SetTime(view, key, DueAtOnceMs);
+        }
+
+        return (view.Meter.Work - work, view.Meter.WrittenBytes - bytes);
+    }
+
+    /// <param name="from">Null: no key is left.</param>
+    private void Backfill(WriteView view, byte[]? from)
+    {
+        using var selected = new SelectedDatabase(view, Database);
+        var (work, passed) = (0L, 0);
+        foreach (var prefix in from is null ? [] : schema.Prefixes.Order(KeyComparer.Instance).ToArray())
+        {
+            // One prefix may begin with another, so the position only goes forward.
+            using var keys = view.Scan(new KeyRange { Start = prefix.SequenceCompareTo(from) > 0 ? prefix : from });
+            while (keys.MoveNext() && (from = keys.Key.ToArray()).StartsWith(prefix))
+            {
+                if (work >= SearchLimits.StepWorkMax || passed++ == CommandLimits.FollowStepKeysMax)
+                {
+                    _times.SetNextOfWalk(view, from);
+                    return;
+                }
+
+                work += from.Length + (keys.Info.Kind == ValueKind.String ? 0 : Update(view, from).Work);
+                from = [.. from, 0];
+            }
+        }
+
+        _times.SetNextOfWalk(view, null);
+        using var writer = new IndexWriter(view, _items);
+        writer.SetState(writer.State with { ReadyFields = schema.Fields.Length });
+    }
+
+    private void BeginSweep(WriteView view, byte[] from)
+    {
+        using var paused = view.Meter.Pause();
+        using var writer = new IndexWriter(view, _items);
+        if (writer.Exists && !(IndexCatalog.ItemsOf(view, schema.Name).TryGetMember(Items.Sweep, out var next) && next.SequenceCompareTo(from) < 0))
+        {
+            writer.SetSweep(from);
+        }
+    }
+
+    /// <summary>Goes on through the index's keys. It removes the records of those that are gone, or the keys of an index that is being dropped.</summary>
+    private void Sweep(scoped in WriteContext cx, in ItemsOfKey items, ReadOnlySpan<byte> from)
+    {
+        var (view, isDropping, next) = (cx.Db, IndexCatalog.StateOf(items)!.Value.IsDropping, (byte[]?)null);
+        using var known = items.Members(new KeyRange { Start = (byte[])[Items.ByKey, .. from], End = [Items.ByKey + 1], HasEnd = true });
+
+        // The keys of a cluster that has begun to follow a Redis are its primary's.
+        for (var passed = 0; next is null && !(isDropping && cx.State.IsReadOnly) && known.MoveNext(); passed++)
+        {
+            var key = known.Name[1..].ToArray();
+            if (passed == CommandLimits.FollowStepKeysMax || _removalWork >= SearchLimits.StepWorkMax)
+            {
+                next = key;
+            }
+            else if (isDropping && new Packed(known.Value).Number() != 0 && new Document(view, key, schema.IsJson, view.Meter).Exists)
+            {
+                _ = view.Remove(key);
+                cx.Channels.Events.EndWithoutEvent();
+                cx.Channels.Events.Publish(KeyEventKinds.Generic, "del"u8, Database, key);
+            }
+            else if (!view.Exists(key))
+            {
+                _ = Update(view, key);
+            }
+        }
+
+        if (isDropping && next is null)
+        {
+            IndexCatalog.Remove(view, schema.Name);
+            search.Load(view);
+            return;
+        }
+
+        using var writer = new IndexWriter(view, _items);
+        writer.SetSweep(next);
+    }
+}

@@ -1,0 +1,37 @@
+namespace KvNode.Commands.Search.Queries;
+
+/// <summary>Keeps the first so many elements by an order.</summary>
+/// <param name="bytesOf">The memory of an element.</param>
+internal sealed class Best<T>(long most, Comparison<T> order, QueryBudget budget, Func<T, long> bytesOf)
+{
+    private readonly PriorityQueue<bool, T> _worstFirst = new(Comparer<T>.Create((left, right) => order(right, left)));
+
+    public bool IsFull => _worstFirst.Count >= most;
+
+    public T Worst => _worstFirst.TryPeek(out _, out var worst) ? worst : default!;
+
+    public void Offer(T element)
+    {
+        if (IsFull)
+        {
+            if (most == 0 || order(element, Worst) >= 0)
+            {
+                return;
+            }
+
+            budget.Hold(-bytesOf(Worst));
+            _ = _worstFirst.Dequeue();
+        }
+
+        budget.Spend(4);
+        budget.Hold(bytesOf(element));
+        _worstFirst.Enqueue(element: false, element);
+    }
+
+    public List<T> Sorted()
+    {
+        var all = _worstFirst.UnorderedItems.Select(static pair => pair.Priority).ToList();
+        all.Sort(order);
+        return all;
+    }
+}

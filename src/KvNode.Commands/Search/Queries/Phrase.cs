@@ -1,0 +1,53 @@
+using KvNode.Commands.Search.Records;
+using KvNode.Commands.Search.Schemas;
+
+namespace KvNode.Commands.Search.Queries;
+
+/// <summary>Words that follow each other in one value. The index has no positions, so it reads the documents that have all of them.</summary>
+internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
+{
+    private readonly Intersection _all = new([.. words.Select(word => PostingRange.OfWord(fields, TermPattern.Exact(word)))]);
+    private readonly byte[] _joined = [0, .. words.SelectMany(static word => word.Append((byte)0))];
+    private readonly List<byte> _text = [];
+
+    public override IReadOnlyList<Clause> Ranked => [_all];
+
+    public override List<long>? Select(IndexView index, long until) => _all.Select(index, until)?.FindAll(number => IsIn(index, number));
+
+    public override List<long> Narrow(IndexView index, List<long> candidates) => _all.Narrow(index, candidates).FindAll(number => IsIn(index, number));
+
+    private bool IsIn(IndexView index, long number)
+    {
+        var document = index.Open(index.KeyOf(number));
+        _text.Clear();
+        foreach (var field in document.Exists ? fields : [])
+        {
+            if (!index.Schema.IsJson)
+            {
+                Add(index, document.Hash.TryGet(field.Source, out var value) ? value : default);
+                continue;
+            }
+
+            foreach (var value in index.Match(document, field, flattens: true))
+            {
+                Add(index, document.TextOf(value));
+            }
+        }
+
+        index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
+        return _text.AsSpan().IndexOf(_joined) >= 0;
+    }
+
+    /// <summary>A 00 stands between two words, and two between two values.</summary>
+    private void Add(IndexView index, ReadOnlySpan<byte> value)
+    {
+        _text.Add(0);
+        while (Terms.TryTakeWord(ref value, out var word))
+        {
+            var at = _text.Count;
+            Terms.Normalize(word, _text, unescapes: true);
+            _text.Add(0);
+            _text.RemoveRange(at, index.Schema.IsStopWord(_text.AsSpan()[at..^1]) ? _text.Count - at : 0);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+using KvNode.Commands.Following;
+using KvNode.Commands.Search.Aggregates;
+using KvNode.Commands.Search.Records;
+using KvNode.Commands.Search.Schemas;
+using KvNode.Commands.Settings;
+using KvNode.Commands.Stats;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Search;
+
+/// <summary>The search indexes of the cluster.</summary>
+internal sealed class SearchFeature : IFeature
+{
+    public const string BeingBuilt = "TRYAGAIN the index is being built";
+
+    public static readonly CommandGroup Group = new("search", AclCategories.Search);
+
+    private ClusterState _state = null!;
+
+    // The apply thread replaces it; any thread reads.
+    private volatile Dictionary<string, Indexer> _indexers = new(StringComparer.Ordinal);
+
+    public static CommandSpec[] Commands => [.. IndexCommands.Table, .. QueryCommands.Table];
+
+    public static CommandSpec[] NodeCommands => IndexChange.OfNodes;
+
+    public Followers Followers => _state.Feature<Followers>();
+
+    /// <summary>The apply thread's.</summary>
+    public DocumentRecords Document { get; } = new();
+
+    public Cursors Cursors { get; } = new();
+
+    public Indexer this[string name] => _indexers[name];
+
+    public void Attach(ClusterState state) => _state = state;
+
+    /// <summary>An index whose definition is the same keeps its indexer, which may have work left in this step.</summary>
+    public void Load(KeyspaceView view)
+    {
+        _indexers = SystemDatabase.ReadAll(view, [IndexCatalog.DefinitionLetter])
+            .Select(stored => Loaded(stored.Key[1..].ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
+            .ToDictionary(static indexer => indexer.Schema.Name, StringComparer.Ordinal);
+        Followers.Set(view, _indexers.Values.ToArray());
+    }
+
+    public void Poll(IFeatureHost host) => Cursors.DropIdle();
+
+    public void WriteMetrics(MetricsText text, IFeatureHost host) => IndexReport.WriteMetrics(text, host);
+
+    /// <summary>Finds an index by its name or an alias. The view's moment may be older than the node's memory. Any thread.</summary>
+    /// <returns>Null: there is none, or it is being dropped.</returns>
+    public Schema? Find(KeyspaceView view, string name)
+    {
+        var definition = IndexCatalog.DefinitionOf(view, name);
+        if (definition.IsEmpty && IndexCatalog.TargetOf(view, name) is { } target)
+        {
+            definition = IndexCatalog.DefinitionOf(view, name = target);
+        }
+
+        return definition.IsEmpty || IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, name))!.Value.IsDropping ? null : Loaded(name, definition)?.Schema ?? Parse(definition);
+    }
+
+    /// <summary>A query shows keys that it does not name. So one selector of the user must have the command, and all keys of each prefix.</summary>
+    public void CheckRights(string user, CommandArgs args, Schema schema, bool writes)
+    {
+        _ = _state.Table.TryFindRow(args, out var command);
+        foreach (var selector in _state.Users.Find(user.ToBytes())?.Rights.Selectors ?? [])
+        {
+            if (selector.IsUnrestricted || (selector.Commands.Contains(command!, args) && Array.TrueForAll(schema.Prefixes, prefix => selector.HasPrefix(prefix, writes))))
+            {
+                return;
+            }
+        }
+
+        throw new SearchException($"NOPERM User {user} has no permissions to {(writes ? "write" : "read")} all keys of the index");
+    }
+
+    private static Schema Parse(ReadOnlySpan<byte> definition) => new(CommandReader.Parse(definition).CopyFrom(0));
+
+    private Indexer? Loaded(string name, ReadOnlySpan<byte> definition) =>
+        _indexers.GetValueOrDefault(name) is { } indexer && definition.SequenceEqual(indexer.Schema.Definition) ? indexer : null;
+}
