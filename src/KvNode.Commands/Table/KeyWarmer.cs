@@ -40,7 +40,7 @@ internal static class KeyWarmer
     /// <summary>The same for a command among others, of which nobody has checked anything. A SELECT changes the view's database.</summary>
     public static bool WarmNext(CommandTable table, CommandArgs args, KeyspaceView view)
     {
-        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || (!view.ReadsReplacedKeys && spec.IsBlind?.Invoke(args) == true))
+        if (args.Count < 2 || !table.TryFindRow(args, out var spec) || !spec.ArityFits(args.Count) || !LooksUpKeys(spec, args, view.ReadsReplacedKeys))
         {
             return false;
         }
@@ -52,6 +52,9 @@ internal static class KeyWarmer
 
         return NamesKeys(spec) && Warm(spec, args, view);
     }
+
+    /// <param name="readsReplacedKeys">See <see cref="KeyspaceView.ReadsReplacedKeys"/>.</param>
+    public static bool LooksUpKeys(CommandSpec spec, CommandArgs args, bool readsReplacedKeys) => readsReplacedKeys || spec.IsBlind?.Invoke(args) != true;
 
     public static bool NamesKeys(CommandSpec spec) => spec.HasKeys && !spec.KeyAccess.HasFlag(KeyAccess.NotKey);
 }

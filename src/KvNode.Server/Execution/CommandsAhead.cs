@@ -125,7 +125,7 @@ internal sealed class CommandsAhead(CommandTable table)
             var first = command is { Keys.First: 0, KeyCountAt: > 0 } ? command.KeyCountAt + 1 : command.Keys.First;
             if (first > 0 && first < args.Count)
             {
-                view.Expect(args[first], isRead: command.IsBlind is null || view.ReadsReplacedKeys);
+                view.Expect(args[first], isRead: command.IsBlind is null);
             }
         }
 

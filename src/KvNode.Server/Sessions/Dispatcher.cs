@@ -148,8 +148,7 @@ internal ref struct Dispatcher
     // A long command gets a thread of its own anyway. The estimate of a blind write looks at the old value if that may be long.
     private readonly bool MayNeedPages(CommandSpec spec, CommandArgs args) =>
         (spec.HasKeys || spec is ReadCommand) && spec.ArityFits(args.Count) && !CommandCost.IsLong(args)
-        && (spec.IsBlind?.Invoke(args) != true || _services.Store.Size.CountsWrites || _services.Store.IsWatcherReading
-            || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
+        && (KeyWarmer.LooksUpKeys(spec, args, _services.Store.ReadsReplacedKeys) || (_services.Store.HoldsLongValues && CommandCost.ReadsValues(spec, args)));
 
     private Turn DispatchSupervised(CommandArgs args)
     {

@@ -163,16 +163,8 @@ internal sealed class Session : IDisposable
             _ = Services.Stats.NetInputBytes.Add(_received.Length - carried);
             _ = Services.Stats.NetReads.Add();
             var turn = IsTooLate ? Turn.Close : RunPass(now);
-            var hasAdvanced = false;
             while (turn is not (Turn.NeedMore or Turn.Close))
             {
-                if (turn is Turn.Round or Turn.Cold && _received.IsEmpty && !hasAdvanced)
-                {
-                    // The held command is a copy. Hundreds of clients that wait with their arrays would empty the pool.
-                    input.AdvanceTo(_received.End);
-                    (_received, hasAdvanced) = (ReadOnlySequence<byte>.Empty, true);
-                }
-
                 if (turn == Turn.Round)
                 {
                     await Reader.WhenRoundEndsAsync();
@@ -192,11 +184,7 @@ internal sealed class Session : IDisposable
 
             carried = _received.Length;
             Info.QueryBufferBytes = carried + Connection.Parser.BufferedBytes;
-            if (!hasAdvanced)
-            {
-                input.AdvanceTo(_received.Start, _received.End);
-            }
-
+            input.AdvanceTo(_received.Start, _received.End);
             _received = default;
             if (turn == Turn.Close || result.IsCompleted || Connection.IsEnding || Client.HasLostRights())
             {

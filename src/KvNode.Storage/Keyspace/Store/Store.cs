@@ -120,6 +120,9 @@ public sealed partial class Store : IDisposable
     /// <summary>False: no key in any view ever expires. True: one may, or did. Any thread.</summary>
     public bool HoldsExpiring => _notes.HoldsExpiring;
 
+    /// <inheritdoc cref="KeyspaceView.ReadsReplacedKeys"/>
+    public bool ReadsReplacedKeys => Size.CountsWrites || IsWatcherReading;
+
     /// <inheritdoc cref="StoreNotes.IsWatcherReading"/>
     public bool IsWatcherReading { get => _notes.IsWatcherReading; set => _notes.IsWatcherReading = value; }
 

@@ -196,7 +196,9 @@ public abstract class KeyspaceView
         var hash = KeyHash.Of(Table, key);
         _expected[_expectedCount++] = hash;
         Layers.Top.Index.PrefetchSlot(hash);
-        if (isRead)
+
+        // The count of live bytes looks up every key. A watcher looks up only some, which is not worth a fetch for all.
+        if (isRead || Layers.Top.Sizes is not null)
         {
             _expectsReads = true;
             Layers.Disk.Leaves?.PrefetchSlots(hash);
