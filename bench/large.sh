@@ -51,12 +51,6 @@ record() { # row figure
     say "  $server: $1: $2"
 }
 
-hold_memory() {
-    launch holder "$work/holdmem" "$MEMORY_MB"
-    await "the holding of memory" grep -qs '^[0-9]*,' "$work/holder.log"
-    say "MiB held, and left: $(<"$work/holder.log")"
-}
-
 # Shows the data through a file system that delays reads. Its mount point lies outside $work, which is deleted with all in it.
 mount_slow_disk() {
     [ -e /usr/include/fuse3/fuse_lowlevel.h ] || { say "bench: libfuse3 is missing: apt-get install libfuse3-dev"; exit 69; }
@@ -265,7 +259,7 @@ device=/sys/dev/block/$(stat -c '%Hd:%Ld' "$data")
 for server in $SERVERS; do fill "$server"; done
 [ "$parts" != fill ] || exit 0
 [ "$READ_DELAY_US" = 0 ] || mount_slow_disk
-[ "$MEMORY_MB" = 0 ] || hold_memory
+[ "$MEMORY_MB" = 0 ] || hold_memory "$MEMORY_MB"
 for server in $SERVERS; do
     run_shared_parts
     if is_kvnode "$server"; then run_kvnode_parts; fi

@@ -124,6 +124,12 @@ evict() { # path...
     find "$@" -type f -exec sync {} + -exec sh -c 'for f; do dd if="$f" iflag=nocache count=0 status=none; done' sh {} +
 }
 
+hold_memory() { # MiB that stay free
+    launch holder "$work/holdmem" "$1"
+    await "the holding of memory" grep -qs '^[0-9]*,' "$work/holder.log"
+    say "MiB held, and left: $(<"$work/holder.log")"
+}
+
 is_compacted() { info_is "$1" rocksdb is_compacting no && info_is "$1" rocksdb num_running_compactions 0; } # node
 
 # Loads the keys, unless an earlier run has, and leaves the server stopped.

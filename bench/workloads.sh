@@ -88,6 +88,6 @@ hold_stores() {
     local stores
     mapfile -t stores < <(find "$data" -name data.mdb)
     launch cache "$work/holdcache" "${stores[@]}"
-    until_true "an answer of holdcache" test -s "$work/cache.log"
+    await "an answer of holdcache" test -s "$work/cache.log"
     grep -q held "$work/cache.log" || { say "bench: the stores are not locked in the page cache: $(<"$work/cache.log")"; unset 'pid[cache]'; }
 }

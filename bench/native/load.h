@@ -1,4 +1,4 @@
-// What paced.c, keyload.c, cacheload.c and feeddelay.c share: the clock, random keys and values, and connections on loopback that speak RESP.
+// What the load generators share: the clock, random keys and values, and connections on loopback that speak RESP.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
