@@ -30,10 +30,10 @@ public sealed class ReadmeTests : IDisposable
     }
 
     [Fact]
-    public void TheReadmeAndFivePagesHaveTranscripts()
+    public void TheReadmeAndSixPagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/operation.md", "docs/shards.md"];
+        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
     }
 

@@ -21,6 +21,7 @@ internal sealed class AggregateRequest(Query query)
     private bool _isGrouped;
     private bool _hasAllFields;
     private bool _hasScores;
+    private bool _readsDocuments;
 
     /// <summary>The number of matches, or of the last groups.</summary>
     public long Total { get; private set; }
@@ -65,6 +66,7 @@ internal sealed class AggregateRequest(Query query)
         switch (args.Option())
         {
             case "LOAD":
+                _readsDocuments = true;
                 ReadLoad(args);
                 break;
             case "APPLY":
@@ -226,14 +228,16 @@ internal sealed class AggregateRequest(Query query)
         }
 
         var isInRow = field.Kind == FieldKind.Numeric || (field.IsSortable && !_hasAllFields && !_index.Schema.IsJson);
+        _readsDocuments |= !isInRow;
         return row => row.Load(name, isInRow ? _index.SortValueOf(row.Number, field) : _index.Read(_index.Open(_index.KeyOf(row.Number)), field));
     }
 
     private IEnumerable<Row> Documents(List<(string Name, Func<long, Value> Read)> given)
     {
-        var matches = query.Run();
+        var matches = query.Run(_hasScores);
         Total = matches.Count;
-        foreach (var number in query.Nearest is { } nearest ? matches.Numbers.OrderBy(number => nearest.Distances[number]) : matches.Numbers)
+        var numbers = query.Nearest is { } nearest ? matches.Numbers.OrderBy(number => nearest.Distances[number]) : matches.Numbers;
+        foreach (var number in _readsDocuments ? _index.Ahead.Documents(numbers) : _index.Ahead.Rows(numbers))
         {
             var row = new Row(number, _index.Budget);
             _index.Budget.Spend(2);

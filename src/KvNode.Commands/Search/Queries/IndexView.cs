@@ -21,6 +21,8 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public IndexState State => _state ??= IndexCatalog.StateOf(_items)!.Value;
 
+    public ReadAhead Ahead => field ??= new ReadAhead(view, this);
+
     public long Records => _items.Count - 1;
 
     /// <summary>Those that the backfill has completed.</summary>

@@ -14,7 +14,7 @@ internal sealed class Matches
         if (_dead is null || clause is not Everything { Ranked: [] })
         {
             Listed = clause.Select(index, long.MaxValue)!;
-            Listed = _dead is { Count: 0 } ? Listed : Listed.FindAll(number => !_dead?.Contains(number) ?? index.IsAlive(number));
+            Listed = _dead is null ? [.. index.Ahead.Documents(Listed).Where(index.IsAlive)] : _dead.Count > 0 ? Listed.FindAll(number => !_dead.Contains(number)) : Listed;
             index.Budget.Hold((long)Listed.Capacity * sizeof(long));
         }
     }

@@ -12,9 +12,11 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 
     public override IReadOnlyList<Clause> Ranked => [_all];
 
-    public override List<long>? Select(IndexView index, long until) => _all.Select(index, until)?.FindAll(number => IsIn(index, number));
+    public override List<long>? Select(IndexView index, long until) => _all.Select(index, until) is { } found ? Check(index, found) : null;
 
-    public override List<long> Narrow(IndexView index, List<long> candidates) => _all.Narrow(index, candidates).FindAll(number => IsIn(index, number));
+    public override List<long> Narrow(IndexView index, List<long> candidates) => Check(index, _all.Narrow(index, candidates));
+
+    private List<long> Check(IndexView index, List<long> numbers) => [.. index.Ahead.Documents(numbers).Where(number => IsIn(index, number))];
 
     private bool IsIn(IndexView index, long number)
     {

@@ -74,7 +74,7 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
     public override List<long> Narrow(IndexView index, List<long> candidates) =>
         Select(index, index.Budget.Steps + ((long)ProbeSteps * candidates.Count)) is { } found
             ? Filter(index, candidates, found, areWanted: true)
-            : candidates.FindAll(number => IsAmong(index, index.PostingsOf(number)));
+            : [.. index.Ahead.Postings(candidates).Where(number => IsAmong(index, index.PostingsOf(number)))];
 
     /// <summary>Stands on each posting whose term matches.</summary>
     /// <inheritdoc cref="Clause.Select"/>

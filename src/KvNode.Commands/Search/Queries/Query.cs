@@ -9,6 +9,7 @@ internal sealed class Query(IndexView index, byte[] text)
     private Clause _filter = null!;
     private Matches _matches = null!;
     private double[]? _scores;
+    private string? _lackingScorer;
 
     public IndexView Index => index;
 
@@ -48,7 +49,8 @@ internal sealed class Query(IndexView index, byte[] text)
                 Schema.ReadLanguage(args);
                 return true;
             case "SCORER":
-                return args.Option() is not ("BM25" or "BM25STD") and var scorer ? throw SearchException.Lacks($"the scorer {scorer}") : true;
+                _lackingScorer = args.Option() is not ("BM25" or "BM25STD") and var scorer ? scorer : null;
+                return true;
             case "PARAMS":
                 for (var pairs = args.Counted(); pairs.HasMore;)
                 {
@@ -79,9 +81,10 @@ internal sealed class Query(IndexView index, byte[] text)
         IsRanked = Ranking.HasWords(_filter);
     }
 
-    public Matches Run()
+    /// <param name="needsScores">Otherwise the scorer does not matter. redis-py names TFIDF in each FT.AGGREGATE.</param>
+    public Matches Run(bool needsScores)
     {
-        _matches = new Matches(index, _filter);
+        _matches = needsScores && _lackingScorer is not null ? throw SearchException.Lacks($"the scorer {_lackingScorer}") : new Matches(index, _filter);
         return _matches = Nearest is null ? _matches : new Matches(index, Nearest.Find(index, _matches));
     }
 

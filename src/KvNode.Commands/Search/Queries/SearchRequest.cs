@@ -30,11 +30,11 @@ internal sealed class SearchRequest(Query query)
         var keyOf = field is not null ? number => _index.SortValueOf(number, field)
             : (_sortBy ?? query.Nearest?.Alias) is { } name ? query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema")
             : query.IsRanked ? number => -query.ScoreOf(number) : null;
-        var matches = query.Run();
-        var page = _count == 0 ? [] : (keyOf is null ? matches.Numbers : TryWalkInOrder(matches, field) ?? Sort(matches, keyOf)).Skip(_offset).Take(_count).ToList();
+        var matches = query.Run(needsScores: true);
+        var page = _count == 0 ? [] : (keyOf is null ? matches.Numbers : TryWalkInOrder(matches, field) ?? Sort(matches, field, keyOf)).Skip(_offset).Take(_count).ToList();
         var (replyAt, parts) = (reply.Length, 1 + (_hasScores ? 1 : 0) + (_hasSortKeys ? 1 : 0) + (_hasNoContent ? 0 : 1));
         ResultReply.Begin(reply, matches.Count, page.Count, parts);
-        foreach (var number in page)
+        foreach (var number in _hasNoContent ? _index.Ahead.Rows(page) : _index.Ahead.Documents(page))
         {
             ResultReply.BeginResult(reply, parts);
             Write(reply, number, _hasSortKeys && _sortBy is not null ? keyOf!(number) : default);
@@ -93,12 +93,12 @@ internal sealed class SearchRequest(Query query)
     }
 
     /// <summary>Equal values stand in the order of their documents' numbers, in the same direction.</summary>
-    private List<long> Sort(Matches matches, Func<long, Value> keyOf)
+    private List<long> Sort(Matches matches, Field? field, Func<long, Value> keyOf)
     {
         var best = new Best<(Value Key, long Number)>(_offset + _count,
             (left, right) => Value.Order(left.Key, right.Key, _isDescending) is not 0 and var order ? order : left.Number.CompareTo(right.Number) * (_isDescending ? -1 : 1),
             _index.Budget, static result => 2 * result.Key.Bytes);
-        foreach (var number in matches.Numbers)
+        foreach (var number in field is null ? matches.Numbers : field.IsInRow ? _index.Ahead.Rows(matches.Numbers) : _index.Ahead.Documents(matches.Numbers))
         {
             best.Offer((keyOf(number), number));
         }

@@ -58,10 +58,7 @@ internal sealed class VectorSearch(Field field, float[] target) : Clause
         }
         else
         {
-            foreach (var number in candidates.Numbers)
-            {
-                Offer(nearest, number, index.Get(_vectors, number));
-            }
+            Measure(index, candidates.Numbers.Select(static number => (float.NegativeInfinity, number)), nearest);
         }
 
         var found = nearest.Sorted();
@@ -104,23 +101,25 @@ internal sealed class VectorSearch(Field field, float[] target) : Clause
         return float.IsNaN(similarity) ? 1 : 1 - similarity;
     }
 
+    /// <summary>Looks up the vectors whose bounds could still get them into the list.</summary>
+    private void Measure(IndexView index, IEnumerable<Neighbor> bounds, Best<Neighbor> nearest)
+    {
+        foreach (var number in index.Ahead.Records(_vectors, bounds.Where(bound => !(bound.Distance > LimitOf(nearest))).Select(static bound => bound.Number)))
+        {
+            Offer(nearest, number, index.Get(_vectors, number));
+        }
+    }
+
     private void FindBySigns(IndexView index, Matches candidates, Best<Neighbor> nearest)
     {
         var shortlist = NewList(index, ShortlistMin + (ShortlistPerResult * Math.Min(Most, ShortlistMin)));
         WalkSigns(index, candidates, shortlist, shortlist.Offer);
-        foreach (var (bound, number) in shortlist.Sorted())
+        Measure(index, shortlist.Sorted(), nearest);
+        if (shortlist.IsFull && !(shortlist.Worst.Distance > LimitOf(nearest)))
         {
-            if (bound > LimitOf(nearest))
-            {
-                return;
-            }
-
-            Offer(nearest, number, index.Get(_vectors, number));
-        }
-
-        if (shortlist.IsFull)
-        {
-            WalkSigns(index, candidates, nearest, next => Offer(nearest, next.Number, next.CompareTo(shortlist.Worst) > 0 ? index.Get(_vectors, next.Number) : default));
+            var further = new List<Neighbor>();
+            WalkSigns(index, candidates, nearest, next => index.Budget.Add(further, next));
+            Measure(index, further.Where(next => next.CompareTo(shortlist.Worst) > 0), nearest);
         }
     }
 

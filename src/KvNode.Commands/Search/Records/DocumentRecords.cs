@@ -142,7 +142,7 @@ internal sealed class DocumentRecords
             return false;
         }
 
-        if (isFirst && value.Length <= SortBytesMax && (field.Kind == FieldKind.Numeric || field.IsSortable))
+        if (isFirst && value.Length <= SortBytesMax && field.IsInRow)
         {
             Row.AddNumber(field.Number);
             Row.AddString(value);

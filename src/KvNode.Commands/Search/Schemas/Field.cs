@@ -98,6 +98,9 @@ internal sealed class Field
 
     public bool IsSortable => Flags.Contains("SORTABLE");
 
+    /// <summary>The index has its first value beside the key, unless that is long.</summary>
+    public bool IsInRow => Kind == FieldKind.Numeric || IsSortable;
+
     public bool KeepsCase => Flags.Contains("CASESENSITIVE");
 
     public bool SortsInLowerCase => Path is null && IsSortable && !KeepsCase && !Flags.Contains("UNF");

@@ -14,6 +14,9 @@ public sealed class StoreReadView : KeyspaceView, IDisposable
 
     public ulong Term { get; private set; }
 
+    /// <inheritdoc cref="Store.HasColdPages"/>
+    public bool HasColdPages => _store.HasColdPages;
+
     /// <summary>About how many keys and items all databases have, and how many bytes they take. It looks nothing up.</summary>
     internal (long Records, long Bytes) Extent => (
         Layers.Disk.Records + Layers.Top.Keys + (Layers.Flushing?.Keys ?? 0),
