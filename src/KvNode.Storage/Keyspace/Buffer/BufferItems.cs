@@ -14,6 +14,10 @@ internal sealed unsafe class BufferItems
     // A fill indexes its items when it has so many, so its lists stay short.
     private const int FilledMax = 512 * 1024;
 
+    private const int ShortListKeysMax = 4096;
+    private const int Beginnings = 64 * 1024;
+    private const int NumberBytes = 3;
+
     private readonly BufferIndex _index;
     private readonly RecordWriter _writer;
     private readonly BufferPins _pins;
@@ -27,6 +31,7 @@ internal sealed unsafe class BufferItems
     // The new items since BeginFill, which are neither in the hash table nor in a skip list yet.
     private List<nint>? _filled;
     private bool _isFilling;
+    private nint[]? _lastByBeginning;
 
     public BufferItems(Arena arena, BufferIndex index, RecordWriter writer, BufferPins pins)
     {
@@ -138,7 +143,24 @@ internal sealed unsafe class BufferItems
         else if (place.IsNew)
         {
             _index.Insert(place.Slot, place.Hash, place.Key);
-            SkipList.Insert(ListOf(BufferKey.Bytes(place.Key)), place.Key);
+            Insert(ListOf(BufferKey.Bytes(place.Key)), place.Key);
+        }
+    }
+
+    /// <summary>A search in a long list misses the processor's cache at each step. But many names end with a growing number, as the postings of an index
+    /// do. Such an item belongs behind the last one with the same beginning.</summary>
+    private void Insert(BufferKey* list, BufferKey* key)
+    {
+        var guess = (nint)0;
+        if (SkipList.LengthOf(list) > ShortListKeysMax)
+        {
+            ref var last = ref (_lastByBeginning ??= new nint[Beginnings])[KeyHash.Of(BufferKey.Bytes(key)[..^NumberBytes]) % Beginnings];
+            (guess, last) = (last, (nint)key);
+        }
+
+        if (!SkipList.TryInsertBehind(list, (BufferKey*)guess, key))
+        {
+            SkipList.Insert(list, key);
         }
     }
 

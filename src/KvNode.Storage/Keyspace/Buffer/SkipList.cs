@@ -32,6 +32,26 @@ internal static unsafe class SkipList
         LinkBehind(before, list, key);
     }
 
+    /// <summary>The same without a search, if the key belongs right behind another one that has all its levels.</summary>
+    /// <param name="guess">A key that has been in some list of the buffer, or null.</param>
+    public static bool TryInsertBehind(BufferKey* list, BufferKey* guess, BufferKey* key)
+    {
+        var bytes = BufferKey.Bytes(key);
+        if (guess == null || guess->Height < key->Height || guess->Place == ItemPlace.Unlinked
+            || !BufferKey.Bytes(guess).StartsWith(BufferKey.Bytes(list)) || BufferKey.Bytes(guess).SequenceCompareTo(bytes) > 0
+            || (Next(guess) != null && BufferKey.Bytes(Next(guess)).SequenceCompareTo(bytes) < 0))
+        {
+            return false;
+        }
+
+        var before = stackalloc nint[HeightMax];
+        new Span<nint>(before, HeightMax).Fill((nint)guess);
+        LinkBehind(before, list, key);
+        return true;
+    }
+
+    public static int LengthOf(BufferKey* list) => CountsOf(list)->Keys;
+
     /// <summary>Adds keys that ascend. Each search begins at the key before, so a list that has few others takes them in linear time.</summary>
     public static void InsertAll(BufferKey* list, ReadOnlySpan<nint> keys)
     {
