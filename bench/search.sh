@@ -43,7 +43,7 @@ start_empty() {
 }
 
 # shellcheck disable=SC2086
-create() { ask "$server" ft.create docs on hash prefix 1 doc: schema ${schema[$1]} >/dev/null; } # kind
+create() { ask "$server" ft.create docs on hash prefix 1 doc: schema ${schema[$1]} >/dev/null || give_up "$server refused the index"; } # kind
 
 add() { "$work/documents" "$@" | ask "$server" --pipe --pipe-timeout 0 >/dev/null; } # kind first count
 
@@ -58,7 +58,7 @@ cost() { # row requests command...
 
 repeat() { cost "$1" "$2" redis_load "${port[$server]}" "$2" -c 8 -P 16 -r "${@:3}"; } # row requests range command...
 
-expect_total() { [ "$(ask "$server" ft.search docs "$2" nocontent | sed -n 1p)" = "$1" ] || give_up "$server does not find $1 documents by $2"; } # total query
+expect_total() { [ "$(ask "$server" ft.search docs "$2" | sed -n 1p)" = "$1" ] || give_up "$server does not find $1 documents by $2"; } # total query
 
 measure_json() {
     local text

@@ -81,7 +81,7 @@ internal static class PassReads
             return Turn.Next;
         }
 
-        if (pass.IsSupervised || pass.MayBeCold || !session.Reader.WaitsForRounds)
+        if (pass.IsSupervised || pass.MayBeCold || !session.Reader.WaitsForRounds(mayRide: command.ReplyWork is null || command.HasKeys))
         {
             return EnqueueRead(ref pass, command, args);
         }

@@ -27,7 +27,8 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
 
     /// <summary>A read that needs a barrier waits for <see cref="WhenRoundEndsAsync"/>. False: it rides in a batch, which costs a single loop
     /// less: that loop applies the batch itself, and touches each session only once more.</summary>
-    public bool WaitsForRounds => services.Options.Loops > 1 && connection.Socket is not null && !MixesWrites;
+    /// <param name="mayRide">False: it would need a thread of its own instead.</param>
+    public bool WaitsForRounds(bool mayRide) => connection.Socket is not null && (!mayRide || (services.Options.Loops > 1 && !MixesWrites));
 
     /// <summary>The client has said READONLY.</summary>
     public bool IsReadOnly { private get; set; }

@@ -21,7 +21,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public IndexState State => _state ??= IndexCatalog.StateOf(_items)!.Value;
 
-    public ReadAhead Ahead => field ??= new ReadAhead(view, this);
+    public QueryWarmer Ahead => field ??= new QueryWarmer(view, this);
 
     public long Records => _items.Count - 1;
 

@@ -44,7 +44,7 @@ internal readonly record struct TermPattern(byte[] Prefix, TermTest? Test = null
     /// <summary>All words with the same English stem.</summary>
     public static TermPattern Forms(byte[] word)
     {
-        if (word is not [_, .., >= (byte)'a' and <= (byte)'z'] || word.Length > StemmedBytesMax || !System.Text.Unicode.Utf8.IsValid(word))
+        if (word is not [_, .., >= (byte)'a'] || word.Length > StemmedBytesMax || !System.Text.Unicode.Utf8.IsValid(word))
         {
             return Exact(word);
         }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Json;
@@ -19,6 +20,7 @@ internal sealed class JsonBuffer(WorkMeter meter, int expectedBytes = 0, int byt
 
     public ReadOnlyMemory<byte> Memory => _bytes.AsMemory(0, Length);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length <= _bytes.Length - Length || TryGrow((long)Length + bytes.Length))

@@ -12,7 +12,8 @@ internal static class JsonGetCommands
 
     public static CommandSpec[] Table { get; } =
     [
-        JsonRows.Read("JSON.GET", -2, "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]", "Returns the values at paths, as JSON.", Get, work: JsonCost.OfPaths),
+        JsonRows.Read("JSON.GET", -2, "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]", "Returns the values at paths, as JSON.", Get,
+            work: static (args, view) => args.Count <= 3 && JsonPath.NamesRoot(JsonRows.PathOf(args)) ? 0 : JsonCost.OfPaths(args, view)),
         JsonRows.Read("JSON.MGET", -3, "key [key ...] path", "Returns the values at a path in several documents.", GetMany, new KeySpec(1, -2, 1), JsonCost.OfKeys),
     ];
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.IO.Hashing;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Unicode;
@@ -260,6 +261,7 @@ internal ref struct JsonParser(ReadOnlySpan<byte> source, JsonBuffer target, Wor
         return _at > start;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool TrySkip(char character)
     {
         var isNext = Next == character;
@@ -267,6 +269,7 @@ internal ref struct JsonParser(ReadOnlySpan<byte> source, JsonBuffer target, Wor
         return isNext;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private bool TryCopy(ReadOnlySpan<byte> token)
     {
         if (!_source[_at..].StartsWith(token))
@@ -279,6 +282,7 @@ internal ref struct JsonParser(ReadOnlySpan<byte> source, JsonBuffer target, Wor
         return true;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void SkipBlanks() => _at = Next > ' ' ? _at : _source.Length - _source[_at..].TrimStart(Blanks).Length;
 
     private bool Fail(string expected)

@@ -5,7 +5,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Search.Queries;
 
 /// <summary>Gives a query its documents back, each after its cold pages were read together with those of the next ones. It changes no result.</summary>
-internal sealed class ReadAhead(KeyspaceView view, IndexView index)
+internal sealed class QueryWarmer(KeyspaceView view, IndexView index)
 {
     private readonly List<byte> _name = [];
 
