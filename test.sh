@@ -140,6 +140,7 @@ build_all() {
 fetch_all() {
     # Without the libraries their tests fail in continuous integration, and are skipped elsewhere.
     ! is_wanted KvNode.Clients.Tests || quietly tests/clients.sh || true
+    ! is_wanted KvNode.Clients.Tests || need_python_applications
     ! is_wanted KvNode.Cluster.Tests || need_container_tools
     ! has_stage release || tests/packages.sh prepare "$debian" >/dev/null 2>&1 || true
 }
@@ -192,6 +193,7 @@ fetching=$!
 with_compiler build_all || finish
 wait "$fetching"
 # They are installed by now. This sets their variables.
+! is_wanted KvNode.Clients.Tests || need_python_applications
 ! is_wanted KvNode.Cluster.Tests || need_container_tools
 
 ! is_wanted KvNode.Simulation || in_idle_time run_project KvNode.Simulation &

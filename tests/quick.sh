@@ -67,6 +67,7 @@ if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis|Data
 fi
 [ "$name" != KvNode.Cluster.Tests ] || need_container_tools
 [ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh
+[ "$name" != KvNode.Clients.Tests ] || need_python_applications
 
 filters=()
 for class in "${@:2}"; do

@@ -13,7 +13,7 @@ need_peers() {
     command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
 }
 
-# need_oracle variable package version [program]: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
+# need_oracle variable package version [program [pins...]]: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
 need_oracle() {
     local folder=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/$2-$3
     [ -z "${!1:-}" ] || return 0
@@ -24,7 +24,7 @@ need_oracle() {
             [ ! -f "$folder.installed" ] || exit 0
             say "$2 $3 is missing: installing it in $folder"
             rm -rf "$folder"
-            quietly micromamba create -y -p "$folder" --override-channels -c conda-forge "$2=$3" && touch "$folder.installed"
+            quietly micromamba create -y -p "$folder" --override-channels -c conda-forge "$2=$3" "${@:5}" && touch "$folder.installed"
         ) 9>"$folder.lock" || return
     fi
     export "$1=$folder/bin/${4:-$2}"
@@ -36,6 +36,13 @@ need_container_tools() {
     need_oracle COMPOSE docker-compose 5.5 || true
     need_oracle ETCD etcd 3.4 || true
     need_oracle KUBE_APISERVER kubernetes-server 1.34 kube-apiserver || true
+}
+
+# Debian lacks these libraries, so each gets a Python of its own. Without them their tests fail in continuous integration, and are skipped elsewhere.
+need_python_applications() {
+    need_oracle REDISVL_PYTHON redisvl 0.16.0 python || true
+    # This version fails with the newest Python and Pydantic.
+    need_oracle REDIS_OM_PYTHON redis-om 0.3.5 python 'python<3.14' 'pydantic<2.10' || true
 }
 
 # A test compares our native constants with the C headers of LMDB, and of the processor that this machine does not have.

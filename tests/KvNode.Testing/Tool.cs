@@ -31,7 +31,7 @@ public static class Tool
         return path;
     }
 
-    /// <summary>A server from conda-forge, which a variable names. Without it the test is skipped, or fails if CI=true.</summary>
+    /// <summary>A program from conda-forge, which a variable names. Without it the test is skipped, or fails if CI=true.</summary>
     public static string OfVariable(string variable, string name)
     {
         if (Environment.GetEnvironmentVariable(variable) is { Length: > 0 } program)
@@ -39,7 +39,7 @@ public static class Tool
             return Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
         }
 
-        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its server";
+        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its program";
         if (Environment.GetEnvironmentVariable("CI") != "true")
         {
             TestSkip.Because(reason);
