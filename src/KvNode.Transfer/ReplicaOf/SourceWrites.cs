@@ -11,7 +11,7 @@ namespace KvNode.Transfer.ReplicaOf;
 
 /// <summary>Brings the writes of a source into the log.</summary>
 /// <param name="skipped">Null: what cannot be stored ends the connection.</param>
-internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeatureHost host) : IStreamTarget, IDisposable
+internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedSearch search, IFeatureHost host) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _refusal = new();
     private readonly RespWriter _rewritten = new() { BytesMax = int.MaxValue };
@@ -26,7 +26,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, IFeature
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
-        if (SlotMigration.IsNote(args))
+        if (SlotMigration.IsNote(args) || search.TrySkip(args))
         {
             return;
         }

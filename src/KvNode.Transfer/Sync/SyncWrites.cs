@@ -13,6 +13,7 @@ namespace KvNode.Transfer.Sync;
 internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint, long goal) : IStreamTarget, IDisposable
 {
     private readonly RespWriter _rewritten = new();
+    private readonly SkippedSearch _search = new(progress.Say);
     private SyncCheckpoint _checkpoint = checkpoint;
 
     /// <summary>Null: the source cannot be asked for single keys.</summary>
@@ -49,6 +50,11 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
+        if (_search.TrySkip(args))
+        {
+            return;
+        }
+
         progress.Commands++;
         _ = AddRepairs(offset, database);
         if (Repairs is not null && MayHaveExpired(args, offset))

@@ -48,7 +48,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
 
     public void Dispose() => _reader.Dispose();
 
-    /// <param name="spec">Null: KvNode has no such command.</param>
+    /// <param name="spec">Null: KvNode has no such command, or it is one of search.</param>
     /// <param name="args">Valid until the next call.</param>
     /// <exception cref="InvalidDataException">The bytes are wrong.</exception>
     /// <exception cref="EndOfStreamException">A file ends within a command or a transaction.</exception>
@@ -67,7 +67,7 @@ internal sealed class AofCommands(IReadOnlyList<FilePart> parts, long start) : I
                 continue;
             }
 
-            spec = CommandTable.Default.TryFindForClients(args, out var found) ? found : null;
+            spec = !SkippedSearch.Covers(args) && CommandTable.Default.TryFindForClients(args, out var found) ? found : null;
             if (spec?.ArityFits(args.Count) == false)
             {
                 throw Damage($"{NameOf(args)} has a wrong number of arguments");
