@@ -30,6 +30,23 @@ public sealed class ParseSnapshotTests : IDisposable
     }
 
     [Fact]
+    public void IndexesAndThenAliasesStandBeforeTheKeysAndTheirRecordsTakeNoMemory()
+    {
+        const string Create = "FT.CREATE idx SKIPINITIALSCAN SCHEMA t TAG";
+        var file = OwnOf(
+            new Record(Wire.Bytes("doc"), Wire.Bytes("1")) { Database = 1 }, OfSystem("aother", "idx"), OfSystem("didx", Encode(Create)),
+            OfSystem("xidx", "") with { Kind = HashType.Tag, Fields = [.. Enumerable.Range(0, 200_000).Select(static number => (Wire.Bytes($"{number:d40}"), Array.Empty<byte>()))] });
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var result = Run(file);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
+        Assert.Equal((0, Encode(Create) + Encode("FT.ALIASADD other idx") + Encode("SELECT 1") + Commands("doc=1"), ""), result);
+
+        static Record OfSystem(string key, string value) => new(Wire.Bytes(key), Wire.Bytes(value)) { Database = KeyspaceView.SystemDatabase };
+
+        static string Encode(string command) => Wire.Text(Wire.Encode([.. command.Split(' ').Select(Wire.Bytes)]).Raw);
+    }
+
+    [Fact]
     public void ASnapshotWithoutRecordsGivesNoOutput()
     {
         foreach (var file in new[] { Own(), LegacySnapshotFile.GzipOf([]) })

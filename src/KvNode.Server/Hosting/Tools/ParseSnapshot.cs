@@ -1,8 +1,10 @@
 using System.Buffers.Binary;
 using KvNode.Archive.Format;
 using KvNode.Commands;
+using KvNode.Commands.Search;
 using KvNode.Commands.Table;
 using KvNode.Commands.Types;
+using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;
@@ -17,7 +19,7 @@ namespace KvNode.Server.Hosting;
 /// <para>Nothing is written before the whole input has been read once and verified, checksums and end included: so a
 /// damaged file gives no output at all, not the part before the damage. For that the input is read twice; one that
 /// cannot be read again (a pipe) is copied, still compressed, to an unnamed file in the temporary directory (TMPDIR)
-/// first. Memory is constant. Should the second reading fail (the file changed meanwhile), the output is cut inside a
+/// first. Only the definitions of search indexes stay in memory. Should the second reading fail (the file changed meanwhile), the output is cut inside a
 /// command, which redis-cli reports as an error.</para>
 /// <para>A bitraft file whose keys all begin with <c>k</c> cannot be told from a kvnode file. Such a file is taken as
 /// kvnode's, with a note on the error stream that names the way to say otherwise.</para>
@@ -100,9 +102,10 @@ internal static class ParseSnapshot
         input.Position = start;
         bool stripPrefix;
         SlotTable? table;
+        List<byte[]> indexes = [];
         using (var records = Open(kind, input))
         {
-            stripPrefix = Survey(records, kind, dialect, error, out table);
+            stripPrefix = Survey(records, kind, dialect, error, indexes, out table);
         }
 
         if (table is not null)
@@ -116,6 +119,8 @@ internal static class ParseSnapshot
         input.Position = start;
         using (var records = Open(kind, input))
         {
+            // An index stands before the keys: database 0 is still selected, and it needs no backfill, which SKIPINITIALSCAN would leave out.
+            indexes.ForEach(command => output.Write(command));
             Emit(records, stripPrefix, slots, output);
         }
 
@@ -146,9 +151,10 @@ internal static class ParseSnapshot
         kind == Kind.Own ? new SnapshotReader(input, DataTypes.Layouts) : new LegacySnapshotReader(input);
 
     /// <summary>Reads to the end, so that everything is verified, and decides how keys are stored.</summary>
+    /// <param name="indexes">Gets the commands that make the search indexes.</param>
     /// <param name="table">Null: the snapshot is of no shard.</param>
     /// <returns>True when the leading <c>k</c> must be taken off the keys.</returns>
-    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, out SlotTable? table)
+    private static bool Survey(ISnapshotRecords records, Kind kind, SnapshotDialect dialect, TextWriter error, List<byte[]> indexes, out SlotTable? table)
     {
         table = null;
         var previous = new byte[StoreLimits.KeyBytesMax + 1];
@@ -167,6 +173,7 @@ internal static class ParseSnapshot
             previousLength = key.Length;
             count++;
             table = TableAt(records) ?? table;
+            NoteIndex(records, indexes);
         }
 
         var strip = kind == Kind.Gzip && (dialect == SnapshotDialect.KvNode
@@ -192,18 +199,36 @@ internal static class ParseSnapshot
         return strip;
     }
 
-    private static SlotTable ReadTable(ISnapshotRecords records)
+    /// <summary>The file has the aliases first, and a server needs them last.</summary>
+    private static void NoteIndex(ISnapshotRecords records, List<byte[]> commands)
+    {
+        if (records is { Database: KeyspaceView.SystemDatabase, Key: [IndexCatalog.DefinitionLetter, ..] })
+        {
+            commands.Insert(0, ReadValue(records));
+        }
+        else if (records is { Database: KeyspaceView.SystemDatabase, Key: [IndexCatalog.AliasLetter, .. var alias] })
+        {
+            commands.Add(CommandArgs.Encode("FT.ALIASADD"u8.ToArray(), alias.ToArray(), ReadValue(records)));
+        }
+    }
+
+    private static byte[] ReadValue(ISnapshotRecords records)
     {
         using var record = new MemoryStream();
-        var piece = new byte[CopyBytes];
+        var piece = new byte[Math.Min(CopyBytes, records.ValueLength)];
         for (int count; (count = records.ReadValue(piece)) > 0;)
         {
             record.Write(piece, 0, count);
         }
 
+        return record.ToArray();
+    }
+
+    private static SlotTable ReadTable(ISnapshotRecords records)
+    {
         try
         {
-            return SlotTable.Parse(record.ToArray());
+            return SlotTable.Parse(ReadValue(records));
         }
         catch (InvalidDataException e)
         {
