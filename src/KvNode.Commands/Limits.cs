@@ -281,7 +281,7 @@ internal static class CommandLimits
     /// <summary>RANDOMKEY draws so often before it takes all keys for hidden.</summary>
     public const int HiddenDrawsMax = 256;
 
-    /// <summary>The stored text of a JSON document. This and the next five are a part of the log's meaning, so no flag of a node changes them.</summary>
+    /// <summary>The stored text of a JSON document. This and the next seven are a part of the log's meaning, so no flag of a node changes them.</summary>
     public const int JsonBytesMax = 64 * MiB;
 
     /// <summary>Arrays and objects within each other. Code recurses so deep.</summary>
@@ -296,6 +296,12 @@ internal static class CommandLimits
 
     /// <summary>The matches after any step of a path.</summary>
     public const int JsonMatchesMax = 4_000_000;
+
+    /// <summary>The meter's units for one path in a small document. Nested filters end here, long before the budget does.</summary>
+    public const long JsonPathWorkMax = 50_000_000;
+
+    /// <summary>Each byte of the document allows so many more: 400 passes.</summary>
+    public const long JsonPathWorkPerByte = 1000;
 
     /// <summary>A script ends after so many steps: a setting of the cluster.</summary>
     public static Bounds ScriptSteps { get; } = new(1_000, 100_000_000, 1_000_000_000);

@@ -7,7 +7,7 @@ namespace KvNode.Commands.Table;
 internal static class CommandHelp
 {
     /// <summary>The row of the subcommand. It stands behind the others.</summary>
-    public static LocalCommand Row(string container, string group, string since, int level = ClusterLevel.First) =>
+    public static LocalCommand Row(string container, CommandGroup group, string since, int level = ClusterLevel.First) =>
         new($"{container}|HELP", 2, CommandFlags.Loading | CommandFlags.Stale, group, "Prints this help.", (ref cx) => Write(cx.Reply, container))
         {
             Since = since,

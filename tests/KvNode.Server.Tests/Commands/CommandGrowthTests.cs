@@ -64,7 +64,7 @@ public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) :
         "JSON.SET json $..a 2; JSON.MSET json $[0] 1 new $ 1; JSON.MERGE json $[*][3] {\"b\":1}; JSON.DEL json $..a; JSON.FORGET json $[::-2]; JSON.CLEAR json $[*]",
         "JSON.GET json; JSON.GET json SPACE _ $..*; JSON.MGET json $[?@[0]>0]; JSON.TYPE json $..*; JSON.STRLEN json $..*; JSON.OBJKEYS json $..*; JSON.OBJLEN json $..*",
         "JSON.ARRLEN json; JSON.ARRINDEX json $ 1; JSON.NUMINCRBY json $..a 1; JSON.NUMMULTBY json $..a 0.5; JSON.TOGGLE json $..*; JSON.STRAPPEND json $..* \"a\"",
-        "JSON.ARRAPPEND json $[*] 1; JSON.ARRINSERT json $ -1 1; JSON.ARRPOP json $[*]; JSON.ARRTRIM json $ 1 -2",
+        "JSON.ARRAPPEND json $[*] 1; JSON.ARRINSERT json $ -1 1; JSON.ARRPOP json $[*]; JSON.ARRTRIM json $ 1 -2; JSON.DEBUG MEMORY json $..*",
         "GET string; GETSET string v; GETDEL string; GETRANGE string 0 -1; LCS string string3; BITCOUNT string; BITOP XOR new string string3; DELIF b string",
         "DIGEST string; SET string v IFDNE 0123456789abcdef; BITOP ONE new string string3; BITOP DIFF new string3 string; ZUNION 2 zset set AGGREGATE COUNT",
         "HGETALL hash; HKEYS hash; HVALS hash; HRANDFIELD hash {mid}; HSCAN hash 0 COUNT {n}; SMEMBERS set; SPOP set {mid}; SRANDMEMBER set -{n}",

@@ -19,10 +19,14 @@ public sealed class JsonCommandTests
     [InlineData("SET j $ {`a`:1,`b`:2,`\\u0061`:3}; GET j", "+OK $13 {`a`:3,`b`:2}")]
     [InlineData("SET j $ [1e2,-0,0.10,1E30,18446744073709551615]; GET j", "+OK $43 [100.0,-0.0,0.1,1e+30,18446744073709551615]")]
     [InlineData("SET j $ `\\/\\u000A\\u001F\\ud83d\\ude00`; GET j", "+OK $15 `/\\n\\u001f😀`")]
-    [InlineData("MSET k n 5; MSET k n 6 k $.no.parent 1; GET k n", "+OK $-1 $1 5")]
+    [InlineData("MSET k n 5; MSET k n 6 k $.no.parent 1; GET k n", "+OK $-1 $1 6")]
+    [InlineData("MERGE k n null; GET k n; GET none $[; SET k $.a+b% 1", "+OK $4 null $-1 +OK")]
+    [InlineData("GET k $[?(@[*]==2)]; GET k $.a[?$..n>@]; GET k $.a[?@!=$..n]", "$9 [[1,2,3]] $5 [1,2] $5 [2,3]")]
+    [InlineData("DEBUG MEMORY k; DEBUG memory k $..a; DEBUG MEMORY none; DEBUG MEMORY none $", ":60 *2 :7 :2 :0 *0")]
+    [InlineData("CLEAR k; DEL k $.*; GET k; DEL k", ":1 :0 $2 {} :1")]
     [InlineData("MSET j $ {} k n 5 j a 1; MGET j k $['a','n']", "+OK *2 $3 [1] $11 [[1,2,3],5]")]
     [InlineData("MERGE k o {`a`:null,`n`:{`x`:null},`b`:[null]}; GET k o", "+OK $19 {`n`:{},`b`:[null]}")]
-    [InlineData("DEL k $.a[2,0,2]; GET k a; FORGET k $..*; GET k; DEL k; DEL k", ":2 $3 [2] :5 $2 {} :1 :0")]
+    [InlineData("DEL k $.a[2,0,2]; GET k a; FORGET k $..*; GET k; DEL k", ":2 $3 [2] :5 $-1 :0")]
     [InlineData("CLEAR k $..*; CLEAR k $.*; GET k $['a','n','o']", ":3 :0 $9 [[],0,{}]")]
     [InlineData("NUMINCRBY k $['n','s'] 2; NUMMULTBY k ..n 2; GET k $..n", "$8 [3,null] $3 5.0 $7 [6,5.0]")]
     [InlineData("TOGGLE k $['t','n']; TOGGLE k t", "*2 :0 $-1 $4 true")]
@@ -60,6 +64,8 @@ public sealed class JsonCommandTests
     [InlineData("MSET k n 7 text $ 1", "WRONGTYPE Operation against a key holding the wrong kind of value")]
     [InlineData("MSET k n 7 k", "ERR wrong number of arguments for 'json.mset' command")]
     [InlineData("GET k x", "ERR Path '$.x' does not exist")]
+    [InlineData("DEBUG MEMORY k x", "ERR Path '$.x' does not exist")]
+    [InlineData("DEL k $[?@.*==@.*]", "ERR invalid JSON path: expected a single value on one side of the comparison at offset 11")]
     [InlineData("GET k FORMAT EXPAND $", "ERR KvNode's JSON lacks the option FORMAT")]
     [InlineData("MGET k $.a[", "ERR invalid JSON path: expected a selector at offset 4")]
     [InlineData("DEL k $[?length(@)>1]", "ERR KvNode's JSON paths lack the function length()")]
@@ -83,8 +89,8 @@ public sealed class JsonCommandTests
     public void ClientsFindTheModuleAndItsCategory()
     {
         using var runner = new CommandRunner();
-        Assert.Equal("""[["name","ReJSON","ver",21000,"path","","args",[]]]""", Wire.ToJson(runner.Run("MODULE LIST")).ToJsonString());
-        Assert.StartsWith("*22\r\n$8\r\njson.set\r\n", runner.Run("ACL CAT json"), StringComparison.Ordinal);
+        Assert.Equal("""["name","ReJSON","ver",21000,"path","","args",[]]""", Wire.ToJson(runner.Run("MODULE LIST"))[0]!.ToJsonString());
+        Assert.StartsWith("*25\r\n$8\r\njson.set\r\n", runner.Run("ACL CAT json"), StringComparison.Ordinal);
         Assert.Equal(runner.Run("ACL CAT json"), runner.Run("COMMAND LIST FILTERBY MODULE ReJSON"));
     }
 

@@ -1,6 +1,8 @@
 using KvNode.Commands;
+using KvNode.Commands.Types.Json;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
+using KvNode.Storage;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -35,7 +37,7 @@ public sealed class JsonLimitTests
 
     [Theory]
     [InlineData("JSON.GET", "$..*..*..*..*..*..*")]
-    [InlineData("JSON.TYPE", "$..[?$..[?$..[?$..[?$..x]]]]")]
+    [InlineData("JSON.TYPE", "$..[?@..[?@..[?@..[?@..x]]]]")]
     [InlineData("JSON.DEL", "$..*..*..*..*..*..*")]
     public void AnEndlessPathEndsAtTheBudget(string command, string path)
     {
@@ -45,6 +47,17 @@ public sealed class JsonLimitTests
         Assert.Matches("^-ERR [^\r]*work-budget[^\r]*\r\n$", client.Ask(command, "k", path));
         Assert.Contains("work-budget", client.Ask("EVAL", "return redis.call(unpack(ARGV))", "0", command, "k", path), StringComparison.Ordinal);
         Assert.Contains(Nested(100, "1"), client.Ask("JSON.GET", "k"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("$..[?@..[?@..[?@..[?@..x]]]]", "ERR the JSON path is too complex: it passes the document too often")]
+    [InlineData("$..*..*..*..*..*..*", "ERR the JSON path is too complex: it passes the document too often")]
+    [InlineData("$..[?$..[?$..[?$..[?$..x]]]]", null)]
+    public void NestedFiltersEndLongBeforeTheBudget(string path, string? error)
+    {
+        var meter = new WorkMeter();
+        meter.Start(workMax: CommandLimits.JsonPathWorkMax * 11 / 10);
+        Assert.Equal(error, JsonPathWalk.Find(new JsonText(Wire.Bytes(Nested(100, "1")), meter), Wire.Bytes(path), out _));
     }
 
     [Fact]
@@ -71,6 +84,10 @@ public sealed class JsonLimitTests
         RdbPayload.Close(payload);
         Assert.Equal(reply, runner.Run(Wire.Bytes("RESTORE"), Wire.Bytes("k"), Wire.Bytes("0"), payload.Written.ToArray()));
         Assert.Equal(reply == Ok ? $"${payload.Length}\r\n{Wire.Text(payload.Written)}\r\n" : "$-1\r\n", runner.Run("DUMP k"));
+
+        var piece = runner.Run([.. "SLOTSRESTORE-ASYNC object moved 0".Split(' ').Select(Wire.Bytes), payload.Written.ToArray()]);
+        Assert.Equal(level < ClusterLevel.Third, piece.Contains("invalid payload type", StringComparison.Ordinal));
+        Assert.Equal(runner.Run("DUMP k"), runner.Run("DUMP moved"));
     }
 
     /// <summary>A restricted user pays steps for each key and pattern. To an older node this user is not restricted.</summary>

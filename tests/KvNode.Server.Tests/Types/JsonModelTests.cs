@@ -57,6 +57,8 @@ public sealed class JsonModelTests
             var (words, change) = NextChange(random);
             Assert.NotEqual('-', Run(words[0], [path, .. words[1..]])[0]);
             matches.Distinct().ToList().ForEach(change);
+            var isEmptied = words[0] == "JSON.DEL" && matches.Length > 0 && !Children(model).Any();
+            Assert.Equal(isEmptied ? "+OK\r\n" : "$-1\r\n", Run("JSON.SET", "$", model is JsonArray ? "[]" : "{}", "NX"));
             Expect(model, Run("JSON.GET", "."));
 
             void Expect(JsonNode expected, string reply) =>

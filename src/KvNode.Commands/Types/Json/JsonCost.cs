@@ -47,7 +47,7 @@ internal static class JsonCost
         return cost;
     }
 
-    /// <summary>Each union may double the matches, and a <c>$</c> in a filter passes the document once for each value.</summary>
+    /// <summary>Each union may double the matches, and a <c>$</c> in a filter may compare the document once for each value.</summary>
     private static long Of(KeyspaceView view, ReadOnlySpan<byte> key, ReadOnlySpan<byte> path)
     {
         var (_, bytes) = view.SampleItems(key, 1);

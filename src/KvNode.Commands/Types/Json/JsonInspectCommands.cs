@@ -18,6 +18,17 @@ internal static class JsonInspectCommands
         Row("JSON.OBJLEN", "Returns the sizes of the objects at a path.", JsonKind.Object, WriteCount),
         Row("JSON.ARRLEN", "Returns the lengths of the arrays at a path.", JsonKind.Array, WriteCount),
         JsonRows.Read("JSON.ARRINDEX", -4, "key path value [start [stop]]", "Returns the first index of a value in the arrays at a path, or -1.", Index),
+        new ContainerCommand("JSON.DEBUG", JsonRows.Group, "Shows how a JSON document is stored.")
+        {
+            Level = ClusterLevel.Third,
+            Acl = AclCategories.Json,
+            Subcommands =
+            [
+                JsonRows.Read("JSON.DEBUG|MEMORY", -3, "key [path]", "Returns the stored bytes of the values at a path.", Memory, KeySpec.At(2),
+                    static (args, view) => JsonCost.OfOnePath(args.From(1), view)),
+                CommandHelp.Row("JSON.DEBUG", JsonRows.Group, "1.0.0", ClusterLevel.Third),
+            ],
+        },
     ];
 
     private static ReadCommand Row(string name, string summary, JsonKind kind, Fact fact) => JsonRows.Read(name, -2, "key [path]", summary,
@@ -25,6 +36,28 @@ internal static class JsonInspectCommands
 
     private static string? Type(ref ReadContext cx, WorkMeter meter) => cx.Args.Count > 3 ? JsonRows.SyntaxError
         : Inspect(ref cx, meter, kind: null, static (value, reply) => reply.Bulk(Encoding.ASCII.GetBytes(value.TypeName)), needsKey: false);
+
+    private static string? Memory(ref ReadContext cx, WorkMeter meter)
+    {
+        var value = cx.Json(cx.Args[2]);
+        if (value.IsWrongType || cx.Args.Count > 4)
+        {
+            return value.IsWrongType ? null : JsonRows.SyntaxError;
+        }
+
+        var path = JsonRows.PathOf(cx.Args.From(1));
+        var (reply, matches) = (cx.Reply, new List<JsonRange>());
+        var error = value.Exists ? JsonPathWalk.Find(value.Read(meter), path, out matches) : null;
+        if (JsonPath.IsLegacy(path))
+        {
+            reply.Integer(matches is [var first, ..] ? first.End - first.Start : 0);
+            return error ?? (value.Exists && matches is [] ? JsonPath.Missing(path) : null);
+        }
+
+        reply.ArrayHeader(matches.Count);
+        matches.ForEach(match => reply.Integer(match.End - match.Start));
+        return error;
+    }
 
     private static string? Index(ref ReadContext cx, WorkMeter meter)
     {

@@ -59,5 +59,5 @@ internal abstract record PathFilter
     public sealed record Comparison(PathOperand Left, PathOperand Right, bool IfLess, bool IfEqual) : PathFilter;
 }
 
-/// <summary>One side of a comparison: either a singular path or a literal.</summary>
+/// <summary>One side of a comparison: either a path or a literal.</summary>
 internal sealed record PathOperand(JsonPath? Path, byte[]? Literal);

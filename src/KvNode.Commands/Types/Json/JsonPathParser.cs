@@ -79,7 +79,7 @@ internal ref struct JsonPathParser(ReadOnlySpan<byte> text, WorkMeter meter)
         }
 
         var start = _at;
-        while (char.IsAsciiLetterOrDigit(Next) || Next is '_' or '-' or '$' or ':' or '#' or '/' or '@' or > '\x7f')
+        while (char.IsAsciiLetterOrDigit(Next) || Next is '_' or '-' or '$' or ':' or '#' or '/' or '@' or '%' or '+' or '^' or '~' or '`' or > '\x7f')
         {
             _at++;
         }
@@ -191,9 +191,9 @@ internal ref struct JsonPathParser(ReadOnlySpan<byte> text, WorkMeter meter)
             return left.Path is { } path ? new PathFilter.Exists(path) : Fail<PathFilter>("a comparison");
         }
 
-        if (ReadOperand() is not { } right || left.Path?.IsSingular == false || right.Path?.IsSingular == false)
+        if (ReadOperand() is not { } right || (left.Path?.IsSingular == false && right.Path?.IsSingular == false))
         {
-            return Fail<PathFilter>("a comparison of single values");
+            return Fail<PathFilter>("a single value on one side of the comparison");
         }
 
         var comparison = new PathFilter.Comparison(sign == '>' ? right : left, sign == '>' ? left : right, IfLess: sign is '<' or '>', ifEqual);

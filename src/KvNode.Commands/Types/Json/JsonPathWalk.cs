@@ -8,14 +8,21 @@ internal ref struct JsonPathWalk(JsonText document)
     private const long MatchBytes = 36;
 
     private readonly JsonText _document = document;
+    private readonly long _workMax = document.Meter.Work + CommandLimits.JsonPathWorkMax + (document.Bytes.Length * CommandLimits.JsonPathWorkPerByte);
     private bool _hasTooMany;
+
+    // A filter's path that begins with $ has the same matches for each value.
+    private Dictionary<JsonPath, List<JsonRange>>? _fromRoot;
+
+    private readonly bool HasFailed => _hasTooMany || _document.Meter.Work > _workMax;
 
     /// <returns>The error, or null.</returns>
     public static string? Find(JsonText document, JsonPath path, out List<JsonRange> matches)
     {
         var walk = new JsonPathWalk(document);
         matches = walk.Find(path, document.Root);
-        return walk._hasTooMany ? $"ERR the JSON path has more than {CommandLimits.JsonMatchesMax} matches" : null;
+        return walk._hasTooMany ? $"ERR the JSON path has more than {CommandLimits.JsonMatchesMax} matches"
+            : walk.HasFailed ? "ERR the JSON path is too complex: it passes the document too often" : null;
     }
 
     /// <summary>The same for a path as a client has sent it.</summary>
@@ -33,11 +40,12 @@ internal ref struct JsonPathWalk(JsonText document)
         {
             var (segment, parents) = (path.Segments[i], matches);
             matches = [];
-            foreach (var parent in parents)
+            for (var next = 0; next < parents.Count && !HasFailed; next++)
             {
+                var parent = parents[next];
                 _document.Pass(segment.Descends ? parent.End - parent.Start : 0);
                 var at = _document.At(parent).Kind is JsonKind.Array or JsonKind.Object ? parent.Start : -1;
-                for (; at >= 0 && !_hasTooMany; at = segment.Descends ? _document.NextContainer(at + 1, parent.End) : -1)
+                for (; at >= 0 && !HasFailed; at = segment.Descends ? _document.NextContainer(at + 1, parent.End) : -1)
                 {
                     foreach (var selector in segment.Selectors)
                     {
@@ -56,7 +64,7 @@ internal ref struct JsonPathWalk(JsonText document)
     {
         _document.Meter.Compute(SelectorSteps);
         var isArray = _document.Bytes[start] == '[';
-        switch (selector)
+        switch (HasFailed ? null : selector)
         {
             case PathSelector.Name name when !isArray:
                 Add(matches, MemberAt(start, name.Text));
@@ -70,7 +78,7 @@ internal ref struct JsonPathWalk(JsonText document)
             case PathSelector.Each each:
                 foreach (var child in _document.ChildrenAt(start))
                 {
-                    Add(matches, each.Filter is null || Holds(each.Filter, child) ? child : null);
+                    Add(matches, each.Filter is null || (!HasFailed && Holds(each.Filter, child)) ? child : null);
                 }
 
                 break;
@@ -126,24 +134,44 @@ internal ref struct JsonPathWalk(JsonText document)
             case PathFilter.Not negation:
                 return !Holds(negation.Term, current);
             case PathFilter.Exists exists:
-                return !FirstOf(exists.Path, current).Bytes.IsEmpty;
+                return MatchesOf(exists.Path, current).Count > 0;
             default:
-                var comparison = (PathFilter.Comparison)filter;
-                var left = ValueOf(comparison.Left, current);
-                var right = ValueOf(comparison.Right, current);
-                return left.Bytes.IsEmpty || right.Bytes.IsEmpty ? comparison.IfEqual && left.Bytes.Length == right.Bytes.Length
-                    : (comparison.IfLess && JsonComparison.IsLess(left, right)) || (comparison.IfEqual && JsonComparison.AreEqual(left, right, isStrict: false));
+                return Compare((PathFilter.Comparison)filter, current);
         }
     }
 
-    private JsonText ValueOf(PathOperand operand, JsonRange current) => operand.Path is { } path ? FirstOf(path, current) : new JsonText(operand.Literal, _document.Meter);
-
-    /// <returns>An empty text: there is no match.</returns>
-    private JsonText FirstOf(JsonPath path, JsonRange current)
+    /// <summary>As in RedisJSON, one side may have several values, and any of them may pass.</summary>
+    private bool Compare(PathFilter.Comparison comparison, JsonRange current)
     {
+        var lefts = comparison.Left.Path is { } leftPath ? MatchesOf(leftPath, current) : null;
+        var rights = comparison.Right.Path is { } rightPath ? MatchesOf(rightPath, current) : null;
+        for (var i = 0; i < (lefts?.Count ?? 1) * (rights?.Count ?? 1) && !HasFailed; i++)
+        {
+            _document.Meter.Compute(i == 0 ? 0 : SelectorSteps);
+            var left = ValueOf(comparison.Left, lefts, i);
+            var right = ValueOf(comparison.Right, rights, i);
+            if ((comparison.IfLess && JsonComparison.IsLess(left, right)) || (comparison.IfEqual && JsonComparison.AreEqual(left, right, isStrict: false)))
+            {
+                return true;
+            }
+        }
+
+        return comparison.IfEqual && lefts is [] && rights is [];
+    }
+
+    private readonly JsonText ValueOf(PathOperand operand, List<JsonRange>? matches, int index) =>
+        matches is null ? new JsonText(operand.Literal, _document.Meter) : _document.At(matches[index % matches.Count]);
+
+    private List<JsonRange> MatchesOf(JsonPath path, JsonRange current)
+    {
+        if (!path.IsRelative)
+        {
+            return (_fromRoot ??= []).GetValueOrDefault(path) ?? (_fromRoot[path] = Find(path, current));
+        }
+
         var matches = Find(path, current);
         _document.Meter.Release(matches.Count * MatchBytes);
-        return _document.At(matches.Count == 0 ? default : matches[0]);
+        return matches;
     }
 
     private void Add(List<JsonRange> matches, JsonRange? match)

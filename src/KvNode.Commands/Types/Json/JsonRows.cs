@@ -22,7 +22,7 @@ internal static class JsonRows
 
     private const string Complexity = "O(N) where N is the number of bytes of the document, for each step of the path.";
 
-    private static readonly CommandGroup Group = new("json", AclCategories.Json, KeyEventKinds.Module, GroupValues.Collections);
+    public static readonly CommandGroup Group = new("json", AclCategories.Json, KeyEventKinds.Module, GroupValues.Collections);
 
     /// <param name="removes">It only takes data away, so it runs in a full store too.</param>
     public static WriteCommand Write(

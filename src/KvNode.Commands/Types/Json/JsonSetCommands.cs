@@ -65,7 +65,7 @@ internal static class JsonSetCommands
         return null;
     }
 
-    /// <summary>Makes all documents before it stores one, so that an error or an absent parent changes nothing.</summary>
+    /// <summary>Makes all documents before it stores one, so that an error changes nothing. As in RedisJSON, an absent parent skips only its own value.</summary>
     private static string? SetMany(ref WriteContext cx)
     {
         if (cx.Args.Count % TripleWords != 1)
@@ -75,6 +75,7 @@ internal static class JsonSetCommands
         }
 
         var drafts = new OrderedDictionary<string, (int KeyAt, ReadOnlyMemory<byte> Text)>(StringComparer.Ordinal);
+        var areAllSet = true;
         for (var i = 1; i < cx.Args.Count; i += TripleWords)
         {
             var value = cx.Json(cx.Args[i]);
@@ -92,8 +93,8 @@ internal static class JsonSetCommands
 
             if (changed.IsEmpty)
             {
-                cx.Reply.Null();
-                return null;
+                areAllSet = false;
+                continue;
             }
 
             cx.Db.Meter.Release(draft.Text.Length);
@@ -105,7 +106,7 @@ internal static class JsonSetCommands
             cx.Db.Json(cx.Args[keyAt]).Store(text.Span);
         }
 
-        cx.Reply.Ok();
+        Answer(cx.Reply, areAllSet);
         return null;
     }
 
@@ -264,7 +265,11 @@ internal static class JsonSetCommands
 
         // The document only shrinks, so it stays within the limits.
         _ = edits.Apply(document.Bytes, out var changed);
-        if (!changed.IsEmpty)
+        if (!clears && changed.Span is [(byte)'[' or (byte)'{', _])
+        {
+            _ = cx.Db.Remove(cx.Args[1]);
+        }
+        else if (!changed.IsEmpty)
         {
             value.Store(changed.Span);
         }
