@@ -10,7 +10,7 @@ public sealed class JsonTransferTests : IDisposable
     [
         "JSON.MSET a $ [1,true,[]] b $ {}", "JSON.NUMINCRBY a $[0] 0.1; JSON.NUMMULTBY a $[0] 3; JSON.TOGGLE a $[1]", "JSON.MERGE b $.x 1; EXPIRE b 9000",
         "JSON.SET b $ [1]; JSON.ARRAPPEND b $ 2 3; JSON.DEL b $[0]", "SET c text", "JSON.SET new $ 1; EXPIRE new 9000; RENAME new c", "COPY b c REPLACE; PERSIST b",
-        "JSON.CLEAR a; JSON.DEL a; SET a text", "SELECT 1; JSON.SET d $ 2; MOVE d 0; SELECT 0",
+        "JSON.CLEAR a; JSON.DEL a; SET a text", "SELECT 1; JSON.SET d $ 2; MOVE d 0; SELECT 0", .. WriteRowCases.OfJson,
     ];
 
     private readonly TempDirectory _directory = new("json");

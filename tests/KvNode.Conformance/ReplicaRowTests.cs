@@ -44,10 +44,11 @@ public sealed class ReplicaRowTests : IDisposable
     [Fact]
     public void EachWriteRowHasACase()
     {
-        var names = WriteRowCases.All.Select(static line => line.Split("; ")[^1].ToLowerInvariant().Split(' ')).SelectMany(static words => (string[])[words[0], string.Join('|', words.Take(2))]);
+        var names = WriteRowCases.All.Concat(WriteRowCases.OfJson)
+            .Select(static line => line.Split("; ")[^1].ToLowerInvariant().Split(' ')).SelectMany(static words => (string[])[words[0], string.Join('|', words.Take(2))]);
 
-        // These servers lack the module. JsonTransferTests has a replica for documents.
-        names = names.Concat(_client.Call("ACL", "CAT", "json").Texts());
+        // Search indexes do not reach replicas.
+        names = names.Concat(_client.Call("ACL", "CAT", "search").Texts());
         Assert.Empty(_client.Call("COMMAND", "LIST", "FILTERBY", "ACLCAT", "write").Texts().Concat(["eval", "evalsha", "fcall"]).Except(names, StringComparer.Ordinal));
     }
 

@@ -54,5 +54,14 @@ public static class WriteRowCases
         SLOTSMGRTSLOT-ASYNC <other> 60000 200 9999 <slot> 9 | SLOTSMGRTTAGSLOT-ASYNC <other> 60000 200 9999 <slot> 9
         """;
 
+    private const string DocumentLines = """
+        SET j $[0] 2 | MSET j $[0] 2 t $ 1 | MERGE j $[3] {"k":1} | DEL j $[0] | FORGET j $.* | CLEAR j | NUMINCRBY j $[0] 1 | NUMMULTBY j $[0] 0.5 | TOGGLE j $[1]
+        STRAPPEND j $[2] "b" | ARRAPPEND j $ 1 | ARRINSERT j $ 0 1 | ARRPOP j | ARRTRIM j $ 1 2
+        """;
+
+    /// <summary>The cases of JSON. They are not among <see cref="All"/>, because no packaged Redis has the module.</summary>
+    public static string[] OfJson { get; } =
+        [.. DocumentLines.Split(['|', '\n'], StringSplitOptions.TrimEntries).Select(static line => $"JSON.SET j $ [1,true,\"a\",null]; JSON.{line}")];
+
     public static string[] All { get; } = Lines.Split(['|', '\n'], StringSplitOptions.TrimEntries);
 }

@@ -12,7 +12,7 @@ internal sealed class FeedCopy(Func<IEnumerable<ClusterNode>> nodes, string feed
     private const string Content = """
         local function content(key)
             local type = redis.call('TYPE', key).ok
-            if type ~= 'stream' then return redis.call(type == 'string' and 'GET' or 'DUMP', key) end
+            if type ~= 'stream' then return redis.call(type == 'string' and 'GET' or type == 'ReJSON-RL' and 'JSON.GET' or 'DUMP', key) end
             return (cjson.encode(redis.call('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0)):gsub('"seen%-time",[^,]*', ''))
         end
         """;

@@ -28,7 +28,8 @@ internal sealed partial class FeedLoad : IDisposable
     }
 
     /// <summary>The cases that neither reset a feed nor make another one, whose stream no feed reports.</summary>
-    public static IEnumerable<string> Cases => WriteRowCases.All.Where(static line => !IsFlush(line) && !line.Contains("FEED", StringComparison.Ordinal));
+    public static IEnumerable<string> Cases =>
+        WriteRowCases.All.Concat(WriteRowCases.OfJson).Where(static line => !IsFlush(line) && !line.Contains("FEED", StringComparison.Ordinal));
 
     /// <summary>These also need no second server or database, and stop no move of slots.</summary>
     public static IEnumerable<string> PlainCases => Cases.Where(static line => !NotPlain().IsMatch(line));

@@ -252,7 +252,10 @@ internal sealed class FakeNode : INodeControl
 
     public ValueTask<bool> ReadBarrierAsync() => new(true);
 
-    public Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null) => throw new NotSupportedException();
+    public string? ProposalReply { get; init; }
+
+    public Task<byte[]> ProposeAsync(ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null) =>
+        Task.FromResult(Wire.Bytes(ProposalReply ?? throw new NotSupportedException()));
 
     public Task<byte[]> ProposeAsync(List<(int Database, byte[] Raw)> writes) => throw new NotSupportedException();
 
