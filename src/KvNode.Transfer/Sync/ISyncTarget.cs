@@ -18,6 +18,9 @@ internal interface ISyncTarget : IDisposable
     /// <summary>Has the streams of Redis 8.8, or does not say it.</summary>
     bool HasNewestStreams { get; }
 
+    /// <summary>Is one server and no KvNode, so it may have the modules of the source.</summary>
+    bool IsRedis => false;
+
     /// <summary>The servers that take the writes. Known after <see cref="Open"/>.</summary>
     IEnumerable<ServerAddress> Masters { get; }
 

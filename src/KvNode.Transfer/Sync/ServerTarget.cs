@@ -31,6 +31,8 @@ internal sealed class ServerTarget(TargetAddresses addresses, string key, SyncRe
 
     public bool HasNewestStreams { get; init; }
 
+    public bool IsRedis { get; init; }
+
     public int Count => _gathering.Count;
 
     public int Bytes => _gathering.Bytes;

@@ -78,9 +78,10 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var key = SyncKeys.OwnPrefix + options.Name;
         using var connection = progress.WhileBusy(() => addresses.Connect(out _));
         var (hasFieldTimes, hasNewestStreams) = (!connection.Lacks("HPEXPIREAT"), !connection.Lacks("XNACK"));
-        return ClusterNodes.IsMember(connection.Ask("INFO")) == true
+        var info = connection.Ask("INFO");
+        return ClusterNodes.IsMember(info) == true
             ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
-            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams };
+            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams, IsRedis = info.Field("kvnode_version") is null };
     }
 
     public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)

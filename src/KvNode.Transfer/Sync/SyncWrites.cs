@@ -50,7 +50,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
 
     public void Add(CommandSpec? spec, CommandArgs args, int database, long offset)
     {
-        if (_search.TrySkip(args))
+        if (!(target.IsRedis && rules.ArePlain) && _search.TrySkip(args))
         {
             return;
         }
@@ -68,7 +68,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
             args = CommandReader.Parse(_rewritten.Written);
         }
 
-        if (spec is null && rules.ArePlain && !target.IsCluster)
+        if ((spec is null || SkippedSearch.Covers(args)) && rules.ArePlain && !target.IsCluster)
         {
             // It may be a command of a module. Nobody has to know its keys here.
             target.Begin(database, 0, offset).Raw(args.Raw);

@@ -23,6 +23,8 @@ internal sealed class DryTarget(ISyncTarget real) : ISyncTarget
 
     public bool HasNewestStreams => real.HasNewestStreams;
 
+    public bool IsRedis => real.IsRedis;
+
     public IEnumerable<ServerAddress> Masters => [];
 
     public int Count => 0;
