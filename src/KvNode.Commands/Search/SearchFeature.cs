@@ -44,6 +44,7 @@ internal sealed class SearchFeature : IFeature
         _indexers = SystemDatabase.ReadAll(view, [IndexCatalog.DefinitionLetter])
             .Select(stored => Loaded(stored.Key[1..].ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
             .ToDictionary(static indexer => indexer.Schema.Name, StringComparer.Ordinal);
+        _state.HasIndexes = _indexers.Count > 0;
         Followers.Set(view, _indexers.Values.ToArray());
     }
 

@@ -78,6 +78,9 @@ internal sealed class ClusterState
     /// <summary>False: no key is one of the <see cref="FeedKeys"/>. The apply thread's.</summary>
     public bool HasFeeds { get; set; }
 
+    /// <inheritdoc cref="LiveSize.HasIndexes"/>
+    public bool HasIndexes { get; set; }
+
     /// <summary>Of this node alone. Null without <c>--meet</c>, and once the cluster serves keys.</summary>
     public INewShard? NewShard { get; set; }
 

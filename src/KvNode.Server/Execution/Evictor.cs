@@ -28,8 +28,9 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
     private bool IsWanted => stats.Settings is { MaxMemoryBytes: > 0 } settings && store.Size.IsExact && store.Size.BytesUnder(settings.MaxMemoryBytes) > settings.MaxMemoryBytes
         && EvictableBytes(store.Size, settings) > 0 && engine.Status.Role == RaftRole.Leader && Environment.TickCount64 >= Volatile.Read(ref _restsUntilMs);
 
-    /// <summary>The bytes of the keys that the policy may evict.</summary>
-    public static long EvictableBytes(LiveSize size, ClusterSettings settings) => !settings.Evicts ? 0 : settings.EvictsAnyKey ? size.KeyBytes : size.ExpiringBytes;
+    /// <summary>The bytes of the keys that the policy may evict, with their part of the indexes.</summary>
+    public static long EvictableBytes(LiveSize size, ClusterSettings settings) =>
+        !settings.Evicts ? 0 : (long)(size.KeyWeight * (settings.EvictsAnyKey ? size.KeyBytes : size.ExpiringBytes));
 
     /// <summary>Begins to evict if that is due. Returns at once; any thread.</summary>
     public void Wake()
@@ -70,7 +71,7 @@ internal sealed class Evictor(Store store, IConsensusEngine engine, Proposer pro
             return true;
         }
 
-        excess += Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax);
+        excess = (long)Math.Ceiling((excess + Math.Min(settings.MaxMemoryBytes / AheadShare, AheadBytesMax)) / store.Size.KeyWeight);
         var keys = ChoiceOf(settings).Choose((int)Math.Min((excess / _keyBytes) + 1, KeysAtOnce));
         return keys.Count > 0 && await Propose(keys, excess);
     }

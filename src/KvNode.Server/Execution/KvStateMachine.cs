@@ -280,9 +280,9 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         store.Size.CountsWrites = settings.MaxMemoryBytes > 0;
 
         // The loops read this cache line for each write.
-        if (store.IsWatcherReading != executor.State.HasFeeds)
+        if (store.IsWatcherReading != executor.State.HasFeeds || store.Size.HasIndexes != executor.State.HasIndexes)
         {
-            store.IsWatcherReading = executor.State.HasFeeds;
+            (store.IsWatcherReading, store.Size.HasIndexes) = (executor.State.HasFeeds, executor.State.HasIndexes);
         }
     }
 

@@ -35,9 +35,9 @@ public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFi
         using var valkey = fixture.Server(Oracle.Valkey9).Connect();
         theirs = [.. theirs, .. redis8.Call("COMMAND", "LIST").Texts(), .. valkey.Call("COMMAND", "LIST").Texts()];
 
-        // These builds of Redis lack the module.
+        // These builds of Redis lack the modules.
         theirs = [.. theirs, .. node.Call("COMMAND", "LIST", "FILTERBY", "MODULE", "ReJSON").Texts(), .. node.Call("COMMAND", "LIST", "FILTERBY", "MODULE", "search").Texts()];
-        Assert.Equal([.. redis.Call("ACL", "CAT").Texts(), "json"], node.Call("ACL", "CAT").Texts());
+        Assert.Equal([.. redis.Call("ACL", "CAT").Texts(), "json", "search"], node.Call("ACL", "CAT").Texts());
         Assert.Equal(Own.Split(' '), ours.Except(theirs).Where(static name => !name.StartsWith(OfCodis, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
     }
 }

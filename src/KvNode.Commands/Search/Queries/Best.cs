@@ -4,6 +4,8 @@ namespace KvNode.Commands.Search.Queries;
 /// <param name="bytesOf">The memory of an element.</param>
 internal sealed class Best<T>(long most, Comparison<T> order, QueryBudget budget, Func<T, long> bytesOf)
 {
+    private const int HeapSteps = 4;
+
     private readonly PriorityQueue<bool, T> _worstFirst = new(Comparer<T>.Create((left, right) => order(right, left)));
 
     public bool IsFull => _worstFirst.Count >= most;
@@ -12,20 +14,18 @@ internal sealed class Best<T>(long most, Comparison<T> order, QueryBudget budget
 
     public void Offer(T element)
     {
-        if (IsFull)
+        if (!IsFull)
         {
-            if (most == 0 || order(element, Worst) >= 0)
-            {
-                return;
-            }
-
-            budget.Hold(-bytesOf(Worst));
-            _ = _worstFirst.Dequeue();
+            budget.Spend(HeapSteps);
+            budget.Hold(bytesOf(element));
+            _worstFirst.Enqueue(element: false, element);
         }
-
-        budget.Spend(4);
-        budget.Hold(bytesOf(element));
-        _worstFirst.Enqueue(element: false, element);
+        else if (most > 0 && order(element, Worst) < 0)
+        {
+            budget.Spend(HeapSteps);
+            budget.Hold(bytesOf(element) - bytesOf(Worst));
+            _ = _worstFirst.DequeueEnqueue(element: false, element);
+        }
     }
 
     public List<T> Sorted()

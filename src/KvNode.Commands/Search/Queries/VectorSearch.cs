@@ -16,7 +16,7 @@ internal sealed class VectorSearch(Field field, float[] target) : Clause
     private const double Deviations = 2.2;
 
     // The first pass keeps so many of the best bounds, and more for many results.
-    private const int ShortlistMin = 4096;
+    private const int ShortlistMin = 2048;
     private const int ShortlistPerResult = 32;
     private const int NeighborBytes = 96;
 
@@ -75,6 +75,17 @@ internal sealed class VectorSearch(Field field, float[] target) : Clause
         var spread = Deviations * Math.Sqrt(((double)different * (bits - different) / bits) + (Square / 4));
         return (float)Math.Cos(Math.PI * (different + (Square / 2) - spread) / (bits + Square));
     })];
+
+    private static int CountDifferent(ReadOnlySpan<ulong> left, ReadOnlySpan<ulong> right)
+    {
+        var count = 0;
+        for (var i = 0; i < left.Length; i++)
+        {
+            count += BitOperations.PopCount(left[i] ^ right[i]);
+        }
+
+        return count;
+    }
 
     private double LimitOf(Best<Neighbor> list) => list.IsFull ? list.Worst.Distance : Radius;
 
@@ -138,7 +149,7 @@ internal sealed class VectorSearch(Field field, float[] target) : Clause
             for (var (mask, at) = (MemoryMarshal.Read<uint>(block), sizeof(uint)); mask != 0; mask &= mask - 1, at += own.Length)
             {
                 var code = block.Slice(at, own.Length);
-                var cosine = cosines[TensorPrimitives.HammingBitDistance(ownSigns, MemoryMarshal.Cast<byte, ulong>(code[sizeof(float)..]))];
+                var cosine = cosines[CountDifferent(ownSigns, MemoryMarshal.Cast<byte, ulong>(code[sizeof(float)..]))];
                 var (bound, number) = (BoundOf(cosine, ownLength, MemoryMarshal.Read<float>(code)), first + BitOperations.TrailingZeroCount(mask));
                 if (!(bound > limit) && candidates.Contains(number))
                 {

@@ -43,6 +43,12 @@ public sealed class LiveSize
     /// <summary>The part of <see cref="KeyBytes"/> that expires.</summary>
     public long ExpiringBytes => Volatile.Read(ref _expiringBytes);
 
+    /// <summary>Most of the system database consists of records that go with their keys. They may be several times as large as these.</summary>
+    public bool HasIndexes { get; set; }
+
+    /// <summary>The removal of a key frees about so many times its own bytes.</summary>
+    public double KeyWeight => HasIndexes ? Math.Max(1, (double)Bytes / Math.Max(1, KeyBytes)) : 1;
+
     /// <summary>About so many of the <see cref="Bytes"/> are keys that are being imported, and that no client can see. The importer sets it.</summary>
     public long ImportedBytes
     {
