@@ -38,6 +38,9 @@ internal sealed class Followers : IFeature, IKeyIndex
     /// <summary>Some follower may have something to do at the end of this step.</summary>
     public bool HasPending { get; set; }
 
+    /// <summary>The present command only removes what has expired.</summary>
+    public bool IsOnlyExpiry { get; private set; }
+
     public void Attach(ClusterState state) => _state = state;
 
     public void Start(IFeatureHost host, TimeProvider time) => _alarm.Start(host, time);
@@ -68,7 +71,9 @@ internal sealed class Followers : IFeature, IKeyIndex
         return fits;
     }
 
-    public void BeginCommand(WriteView view) => (_view, _isEviction, _isFlush) = (view, false, false);
+    public void BeginCommand(WriteView view) => (_view, _isEviction, _isFlush, IsOnlyExpiry) = (view, false, false, false);
+
+    public void NoteOnlyExpiry() => IsOnlyExpiry = IsOn;
 
     public void NoteEviction() => _isEviction = IsOn;
 

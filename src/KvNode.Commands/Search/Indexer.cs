@@ -120,9 +120,14 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         }
         finally
         {
-            _keys.Clear();
-            _sweepFrom = null;
+            ForgetCommand();
         }
+    }
+
+    public void ForgetCommand()
+    {
+        _keys.Clear();
+        _sweepFrom = null;
     }
 
     public void EndStep(WriteView view, bool isEviction)
@@ -175,7 +180,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         document.Read(view, schema, key);
         var timeMs = document.Exists && view.TryGetInfo(key, out var info) ? info.AbsentAtMs : 0;
         using var writer = new IndexWriter(view, _items);
-        if (!writer.Exists || !(document.Exists || writer.Knows(key)))
+        if (!writer.Exists || !(document.Exists || writer.Knows(key)) || (search.Followers.IsOnlyExpiry && writer.State.IsDropping))
         {
             return default;
         }

@@ -48,6 +48,14 @@ internal sealed class SearchFeature : IFeature
         Followers.Set(view, _indexers.Values.ToArray());
     }
 
+    public void Undo(WriteView view)
+    {
+        foreach (var indexer in _indexers.Values)
+        {
+            indexer.ForgetCommand();
+        }
+    }
+
     public void Poll(IFeatureHost host) => Cursors.DropIdle();
 
     public void WriteMetrics(MetricsText text, IFeatureHost host) => IndexReport.WriteMetrics(text, host);
