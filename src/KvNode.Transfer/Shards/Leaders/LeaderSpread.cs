@@ -29,6 +29,13 @@ internal static class LeaderSpread
         List<LeaderMove> plan = [];
         while (moves.Count > 0 && moves.MaxBy(Gap) is var best && Gap(best) >= 2)
         {
+            // Moves end in any order, so each must still help as the last one.
+            if (plan.Exists(move => Gap(move) < (move.From == best.From ? 1 : 0) + (move.To == best.To ? 1 : 0)))
+            {
+                _ = moves.RemoveAll(move => move.From == best.From && move.To == best.To);
+                continue;
+            }
+
             plan.Add(best);
             leaders[best.From]--;
             leaders[best.To] = leaders.GetValueOrDefault(best.To) + 1;
