@@ -26,7 +26,7 @@ internal sealed class PortNode : IAsyncDisposable
     private readonly Executor _executor;
 
     /// <param name="heldBytesMax">See <see cref="ClientList.HeldBytesMax"/>.</param>
-    public PortNode(CommandTable table, long heldBytesMax = 0)
+    public PortNode(CommandTable table, long heldBytesMax = 0, int level = 1)
     {
         _table = table;
         Clients = new ClientList(_stats, TimeSpan.Zero) { HeldBytesMax = heldBytesMax };
@@ -41,7 +41,7 @@ internal sealed class PortNode : IAsyncDisposable
         _executor = new Executor(table, _stats);
         _machine = new KvStateMachine(_store, _executor);
         _engine = new RaftEngine(
-            new RaftOptions { LogDirectory = data, DataDirectory = data, Address = "127.0.0.1:1", SegmentBytes = 1 << 20 },
+            new RaftOptions { LogDirectory = data, DataDirectory = data, Address = "127.0.0.1:1", SegmentBytes = 1 << 20, Level = level },
             new NoSnapshots(),
             TransportSecurity.None,
             static _ => { },

@@ -16,6 +16,9 @@ public sealed partial class DataTypeTests
     // The store knows the tag of a collection whose members expire, because such a key goes with its last member.
     private const string OfItemTimes = "src/KvNode.Storage/Keyspace/ItemTimes.cs";
 
+    // Search is defined on hashes and JSON. Its index is a hash of its own, whose postings it writes without a lookup.
+    private const string OfSearch = "src/KvNode.Commands/Search/Records/";
+
     // These serve all types alike, and know the meaning of no item.
     private static readonly string[] ItemCarriers =
     [
@@ -29,7 +32,7 @@ public sealed partial class DataTypeTests
         [.. DataTypes.All.Where(static type => type.Layout.Tag != ValueKind.String).Select(static type => type.GetType().Name[..^"Type".Length])];
 
     private static IEnumerable<string> Outside =>
-        SourceTree.Under(["src"], ".cs").Where(static file => !file.StartsWith(Types, StringComparison.Ordinal));
+        SourceTree.Under(["src"], ".cs").Where(static file => !file.StartsWith(Types, StringComparison.Ordinal) && !file.StartsWith(OfSearch, StringComparison.Ordinal));
 
     [Fact]
     public void StorageKnowsOnlyTheTagOfStrings() => Assert.Equal([ValueKind.String], Enum.GetValues<ValueKind>());

@@ -1,5 +1,4 @@
 using KvNode.Commands.Following;
-using KvNode.Commands.Search.Records;
 using KvNode.Commands.Settings;
 using KvNode.Storage;
 
@@ -20,22 +19,13 @@ internal static class IndexCatalog
 
     public static byte[] KeyOf(byte letter, string name) => $"{(char)letter}{name}".ToBytes();
 
-    public static List<string> Names(KeyspaceView view) => SystemDatabase.ReadAll(view, [DefinitionLetter]).ConvertAll(static stored => stored.Key[1..].ToText());
+    public static List<string> Names(KeyspaceView view) => SystemDatabase.ReadAll(view, [DefinitionLetter]).ConvertAll(static stored => stored.Key.AsSpan(1).ToText());
 
     /// <summary>Empty: there is no index of this name.</summary>
     public static ReadOnlySpan<byte> DefinitionOf(KeyspaceView view, string name) => TryGet(view, DefinitionLetter, name, out var definition) ? definition : default;
 
     /// <summary>Null: there is no such alias.</summary>
     public static string? TargetOf(KeyspaceView view, string alias) => TryGet(view, AliasLetter, alias, out var name) ? name.ToText() : null;
-
-    public static ItemsOfKey ItemsOf(KeyspaceView view, string name)
-    {
-        using var system = new SystemDatabase(view);
-        return view.ItemsOf(KeyOf(ItemsLetter, name));
-    }
-
-    /// <summary>Null: there is no such index.</summary>
-    public static IndexState? StateOf(in ItemsOfKey items) => items.TryGetMember(Items.State, out var stored) ? IndexState.Read(stored) : null;
 
     /// <summary>The TTLs of an index's documents, and the position of its backfill.</summary>
     public static FollowerRecords TimesOf(string name) => new(KeyOf(DefinitionLetter, name));

@@ -1,3 +1,4 @@
+using KvNode.Commands.Search.Records;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
@@ -63,9 +64,7 @@ internal static class IndexCommands
             name = schema.Name;
         }
 
-        return grows && cx.Node.IsFull ? throw new SearchException(RespError.OutOfMemory.ToText())
-            : cx.Node.Level < ClusterLevel.Third ? throw new SearchException($"ERR search needs cluster level {ClusterLevel.Third}, and the cluster has {cx.Node.Level}: upgrade all its nodes")
-            : [IndexChange.LoggedName.ToBytes(), change.Prefixes, .. words];
+        return grows && cx.Node.IsFull ? throw new SearchException(RespError.OutOfMemory.ToText()) : [IndexChange.LoggedName.ToBytes(), change.Prefixes, .. words];
     }
 
     /// <summary>Waits while an index is being built or dropped.</summary>
@@ -80,7 +79,7 @@ internal static class IndexCommands
         {
             using var view = cx.Node.OpenView();
             return !IndexCatalog.DefinitionOf(view, name).IsEmpty
-                && (IndexCatalog.TimesOf(name).NextOfWalk(view) is not null || IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, name)) is { IsDropping: true });
+                && (IndexCatalog.TimesOf(name).NextOfWalk(view) is not null || new IndexItems(view, name).State is { IsDropping: true });
         }
     }
 }

@@ -44,7 +44,7 @@ internal static class IndexReport
     public static void WriteMetrics(MetricsText text, IFeatureHost host)
     {
         using var view = host.OpenView();
-        var indexes = IndexCatalog.Names(view).ConvertAll(name => (Name: name, State: IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, name))!.Value));
+        var indexes = IndexCatalog.Names(view).ConvertAll(name => (Name: name, State: new IndexItems(view, name).State!.Value));
         if (indexes.Count > 0)
         {
             Gauge("kvnode_search_documents", "Documents in a search index.", static state => state.Documents);

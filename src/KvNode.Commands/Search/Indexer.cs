@@ -82,7 +82,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
     public void Clearing(WriteView view, bool isFlush)
     {
         IsPending = search.Followers.HasPending = _hasLostKeys = true;
-        if (isFlush || IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, schema.Name)) is not { IsDropping: false })
+        if (isFlush || new IndexItems(view, schema.Name).State is not { IsDropping: false })
         {
             IndexCatalog.Remove(view, schema.Name);
             return;
@@ -147,7 +147,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
     }
 
     public bool NeedsStep(KeyspaceView view, long nowMs) => _times.NextOfWalk(view) is not null
-        || _times.FindDue(view, Math.Max(nowMs, view.ClockMs), most: 1).Count > 0 || IndexCatalog.ItemsOf(view, schema.Name).TryGetMember(Items.Sweep, out _);
+        || _times.FindDue(view, Math.Max(nowMs, view.ClockMs), most: 1).Count > 0 || new IndexItems(view, schema.Name).NextOfSweep is not null;
 
     public void Step(scoped in WriteContext cx)
     {
@@ -162,7 +162,7 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
         {
             Backfill(view, next);
         }
-        else if (IndexCatalog.ItemsOf(view, schema.Name) is var items && items.TryGetMember(Items.Sweep, out var from))
+        else if (new IndexItems(view, schema.Name) is { NextOfSweep: { } from } items)
         {
             Sweep(cx, items, from);
         }
@@ -236,17 +236,17 @@ internal sealed class Indexer(SearchFeature search, Schema schema) : IFollower
     {
         using var paused = view.Meter.Pause();
         using var writer = new IndexWriter(view, _items);
-        if (writer.Exists && !(IndexCatalog.ItemsOf(view, schema.Name).TryGetMember(Items.Sweep, out var next) && next.SequenceCompareTo(from) < 0))
+        if (writer.Exists && !(new IndexItems(view, schema.Name).NextOfSweep is { } next && next.SequenceCompareTo(from) < 0))
         {
             writer.SetSweep(from);
         }
     }
 
     /// <summary>Goes on through the index's keys. It removes the records of those that are gone, or the keys of an index that is being dropped.</summary>
-    private void Sweep(scoped in WriteContext cx, in ItemsOfKey items, ReadOnlySpan<byte> from)
+    private void Sweep(scoped in WriteContext cx, in IndexItems items, ReadOnlySpan<byte> from)
     {
-        var (view, isDropping, next) = (cx.Db, IndexCatalog.StateOf(items)!.Value.IsDropping, (byte[]?)null);
-        using var known = items.Members(new KeyRange { Start = (byte[])[Items.ByKey, .. from], End = [Items.ByKey + 1], HasEnd = true });
+        var (view, isDropping, next) = (cx.Db, items.State!.Value.IsDropping, (byte[]?)null);
+        using var known = items.Scan([Items.ByKey, .. from], [Items.ByKey + 1]);
 
         // The keys of a cluster that has begun to follow a Redis are its primary's.
         for (var passed = 0; next is null && !(isDropping && cx.State.IsReadOnly) && known.MoveNext(); passed++)

@@ -100,7 +100,7 @@ internal static class QueryCommands
             }
         }
 
-        cx.Reply.Bulks([.. tags.Select(Terms.Show)], isSet: true);
+        cx.Reply.Bulks([.. tags.Select(Tokenizer.Show)], isSet: true);
     }
 
     private static void UseCursor(ref LocalContext cx)

@@ -42,7 +42,7 @@ internal sealed class SearchFeature : IFeature
     public void Load(KeyspaceView view)
     {
         _indexers = SystemDatabase.ReadAll(view, [IndexCatalog.DefinitionLetter])
-            .Select(stored => Loaded(stored.Key[1..].ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
+            .Select(stored => Loaded(stored.Key.AsSpan(1).ToText(), stored.Value) ?? new Indexer(this, Parse(stored.Value)))
             .ToDictionary(static indexer => indexer.Schema.Name, StringComparer.Ordinal);
         _state.HasIndexes = _indexers.Count > 0;
         Followers.Set(view, _indexers.Values.ToArray());
@@ -70,7 +70,7 @@ internal sealed class SearchFeature : IFeature
             definition = IndexCatalog.DefinitionOf(view, name = target);
         }
 
-        return definition.IsEmpty || IndexCatalog.StateOf(IndexCatalog.ItemsOf(view, name))!.Value.IsDropping ? null : Loaded(name, definition)?.Schema ?? Parse(definition);
+        return definition.IsEmpty || new IndexItems(view, name).State!.Value.IsDropping ? null : Loaded(name, definition)?.Schema ?? Parse(definition);
     }
 
     /// <summary>A query shows keys that it does not name. So one selector of the user must have the command, and all keys of each prefix.</summary>

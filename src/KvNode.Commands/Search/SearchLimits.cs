@@ -1,6 +1,6 @@
 namespace KvNode.Commands.Search;
 
-/// <summary>The bounds of search. Those up to <see cref="RemovedKeysMax"/> are a part of the log's meaning.</summary>
+/// <summary>The bounds of search. The ones up to <see cref="RemovedKeysMax"/> are a part of the log's meaning.</summary>
 internal static class SearchLimits
 {
     private const int MiB = 1 << 20;

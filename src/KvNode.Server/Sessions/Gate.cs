@@ -267,7 +267,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec.Level <= 1 || spec.Level <= Level || spec is not WriteCommand || RefuseLevel(spec, "", spec.Level, reply))
+        (spec.Level <= 1 || spec.Level <= Level || !(spec is WriteCommand || spec.Acl.HasFlag(AclCategories.Write)) || RefuseLevel(spec, "", spec.Level, reply))
         && (spec.HasSecondLevelOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
             || RefuseLevel(spec, "this option of ", ClusterLevel.Second, reply))
         && ((!ShortNames.MayRefuse(args) && spec.LengthAfter is null) || FitsLevel(spec, args, reply));

@@ -17,7 +17,7 @@ public sealed class SearchCommandTests : IDisposable
 
     public SearchCommandTests()
     {
-        SetLevel(ClusterLevel.Third);
+        _node.Level = ClusterLevel.Third;
         _client = _node.Connect();
         Expect("""
             FT.CREATE i PREFIX 2 p: q: SCHEMA t TAG n NUMERIC w TEXT -> OK
@@ -149,10 +149,11 @@ public sealed class SearchCommandTests : IDisposable
     {
         var (idle, kept, openedMs) = (OpenCursor("MAXIDLE 1"), OpenCursor(), Environment.TickCount64);
         SlotNode.WaitUntil(() => Environment.TickCount64 > openedMs + 1);
-        _node.Services.Executor.State.Feature<SearchFeature>().Cursors.DropIdle();
+        var cursors = _node.Services.Executor.State.Feature<SearchFeature>().Cursors;
+        cursors.DropIdle();
         Expect($"FT.CURSOR DEL i {idle} ; FT.CURSOR DEL i {kept} -> -Cursor does not exist OK");
-        string[] ids = [.. Enumerable.Range(0, SearchLimits.CursorsMax + 1).Select(_ => OpenCursor())];
-        _ = Assert.Single(ids, id => Ask($"FT.CURSOR DEL i {id}") != "OK");
+        long[] ids = [.. Enumerable.Range(0, SearchLimits.CursorsMax + 1).Select(_ => OpenCursor())];
+        _ = Assert.Single(ids, id => !cursors.TryDelete("default", id));
     }
 
     [Theory]
@@ -202,13 +203,11 @@ public sealed class SearchCommandTests : IDisposable
     {
         Assert.All(["FT.SEARCH i *", "FT.AGGREGATE i *", "FT.INFO i", "FT._LIST", "FT.CURSOR DEL i 1", "FT.DROPINDEX i"], line =>
             Assert.StartsWith("-ERR This Redis command is not allowed from script", Ask($"EVAL redis.call(unpack(ARGV)) 0 {line}"), StringComparison.Ordinal));
-        SetLevel(ClusterLevel.Second);
+        _node.Level = ClusterLevel.Second;
         Assert.Matches(@"^-ERR .*level 3.* \[i\]$", Ask("FT.CREATE j SCHEMA t TAG ; FT._LIST"));
     }
 
-    private void SetLevel(int level) => ((FakeNode)_node.Services.Node).Status = FakeNode.OfLeader with { Level = level };
-
-    private string OpenCursor(string options = "") => Show(Call($"FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 1 {options}")[0]![1]);
+    private long OpenCursor(string options = "") => (long)Call($"FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 1 {options}")[0]![1]!;
 
     private JsonNode Call(string pipeline)
     {

@@ -1,4 +1,3 @@
-using KvNode.Commands.Search;
 using KvNode.Commands.Settings;
 using KvNode.Storage;
 using Xunit;

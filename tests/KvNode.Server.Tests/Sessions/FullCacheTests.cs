@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
@@ -19,7 +20,7 @@ public sealed class FullCacheTests : IAsyncLifetime
 
     private static readonly string Value = new('x', 300);
 
-    private readonly PortNode _node = new(CommandTable.Default);
+    private readonly PortNode _node = new(CommandTable.Default, level: ClusterLevel.OfThisProgram);
     private Listener? _listener;
     private SessionServices? _services;
     private RespClient? _client;
@@ -56,6 +57,19 @@ public sealed class FullCacheTests : IAsyncLifetime
         AwaitLimit(4 * Megabyte);
         Assert.Equal(4250, Count(0, 4250));
         Assert.InRange(Count(4250, 10_000), 5100, 5200);
+    }
+
+    [Fact]
+    public void AnIndexThatIsLargerThanTheLimitShrinksWithItsKeys()
+    {
+        var text = string.Join(' ', Enumerable.Range(0, 100));
+        Limit(1024 * Megabyte, "allkeys-lru");
+        Assert.Equal("+OK", Client.Text("FT.CREATE", "texts", "SCHEMA", "text", "TEXT"));
+        _ = Run(Enumerable.Range(0, 1000).Select(i => new[] { "HSET", KeyOf(i), "text", text }));
+        Limit(Megabyte, "allkeys-lru");
+        Assert.All(Run(Enumerable.Range(1000, 20).Select(i => new[] { "HSET", KeyOf(i), "text", text })), static reply => Assert.Equal(":1", reply));
+        AwaitLimit(Megabyte);
+        Assert.InRange(Count(0, 1020), 100, 200);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Buffers;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Types.SortedSets.Geo;
@@ -12,6 +13,7 @@ internal sealed class FieldParser(Query query, Scanner text)
     private static readonly string[] Hints = ["EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE"];
 
     private static readonly string[] Comparisons = ["==", "!=", ">=", "<=", ">", "<"];
+    private static readonly SearchValues<byte> ValueEnds = SearchValues.Create(" \t\r\n,;|()]}"u8);
 
     public static SearchException NoEmptyValues() => new("Use `INDEXEMPTY` in field creation in order to index and query for empty strings");
 
@@ -129,7 +131,7 @@ internal sealed class FieldParser(Query query, Scanner text)
 
         text.At++;
         var pattern = text.Quoted();
-        return TermPattern.Wildcard(Terms.Of(pattern is [(byte)'$', .. var name] ? query.Parameter(name.ToText()) : pattern, unescapes: false, keepsCase));
+        return TermPattern.Wildcard(Tokenizer.Of(pattern is [(byte)'$', .. var name] ? query.Parameter(name.ToText()) : pattern, unescapes: false, keepsCase));
     }
 
     private static double NumberOf(ReadOnlySpan<byte> digits) =>
@@ -162,7 +164,7 @@ internal sealed class FieldParser(Query query, Scanner text)
     private byte[] ReadValue()
     {
         _ = text.Take(",");
-        return text.Take("$") ? query.Parameter(text.Name()) : text.Next(text.Rest.IndexOfAny(" \t\r\n,;|()]}"u8) is >= 0 and var end ? end : text.Rest.Length).ToArray();
+        return text.Take("$") ? query.Parameter(text.Name()) : text.Next(text.Rest.IndexOfAny(ValueEnds) is >= 0 and var end ? end : text.Rest.Length).ToArray();
     }
 
     private byte[] ReadBound()
@@ -203,7 +205,7 @@ internal sealed class FieldParser(Query query, Scanner text)
         var written = text.TakeHere("$") ? query.Parameter(text.Name())
             : Scanner.Unescape(text.Here is '"' or '\'' ? text.Quoted() : text.Until("|}*"u8) is [_, ..] plain ? plain : throw text.Error());
         var hasTail = text.TakeHere("*");
-        var tag = Terms.Of(hasTail ? written : hasHead ? written.AsSpan().TrimEnd((byte)' ') : Terms.Trim(written), unescapes: false, field.KeepsCase);
+        var tag = Tokenizer.Of(hasTail ? written : hasHead ? written.AsSpan().TrimEnd((byte)' ') : Tokenizer.Trim(written), unescapes: false, field.KeepsCase);
         return hasHead || hasTail ? TermPattern.Affix(tag, hasHead, hasTail) : tag.Length > 0 || field.IndexesEmpty ? TermPattern.Exact(tag) : throw NoEmptyValues();
     }
 }

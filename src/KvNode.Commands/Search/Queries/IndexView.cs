@@ -10,7 +10,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 {
     private const int BytesPerStep = 64;
 
-    private readonly ItemsOfKey _items = IndexCatalog.ItemsOf(view, schema.Name);
+    private readonly IndexItems _items = new(view, schema.Name);
     private readonly List<byte> _name = [];
     private WorkMeter? _paths;
     private IndexState? _state;
@@ -19,13 +19,13 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public QueryBudget Budget => budget;
 
-    public IndexState State => _state ??= IndexCatalog.StateOf(_items)!.Value;
+    public IndexState State => _state ??= _items.State!.Value;
 
     public QueryWarmer Ahead => field ??= new QueryWarmer(view, this);
 
     public long Records => _items.Count - 1;
 
-    /// <summary>Those that the backfill has completed.</summary>
+    /// <summary>The ones that the backfill has completed.</summary>
     public Field[] Fields => field ??= schema.Fields[..State.ReadyFields];
 
     /// <summary>Null: the schema has none of this name.</summary>
@@ -42,13 +42,13 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     public ItemCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool isDescending = false)
     {
         budget.Spend(2 * SearchLimits.LookupSteps);
-        return _items.Members(new KeyRange { Start = start, End = end, HasEnd = true, Descending = isDescending });
+        return _items.Scan(start, end, isDescending);
     }
 
     /// <summary>Empty: there is no such record.</summary>
     public ReadOnlySpan<byte> Get(ReadOnlySpan<byte> name)
     {
-        var value = _items.TryGetMember(name, out var found) ? found : default;
+        var value = _items.Get(name);
         budget.Spend(SearchLimits.LookupSteps + (value.Length / BytesPerStep));
         return value;
     }
@@ -89,7 +89,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         }
 
         var due = times.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax);
-        return due.Count == CommandLimits.FollowStepKeysMax || due.Sum(static key => key.Length) >= CommandLimits.FollowStepBytesMax || _items.TryGetMember(Items.Sweep, out _)
+        return due.Count == CommandLimits.FollowStepKeysMax || due.Sum(static key => key.Length) >= CommandLimits.FollowStepBytesMax || _items.NextOfSweep is not null
             ? null : [.. due.Select(key => new Packed(Get(_name.OfKey(key))).Number()).Where(static number => number != 0)];
     }
 
@@ -168,7 +168,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         }
 
         value = value.IsNull ? Read(Open(key), field, flattens: true) : value;
-        return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Terms.Of(value.Text, unescapes: false)) : value;
+        return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Tokenizer.Of(value.Text, unescapes: false)) : value;
     }
 
     private Value ValueOf(ReadOnlySpan<byte> text, bool isNumber)

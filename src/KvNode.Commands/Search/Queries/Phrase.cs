@@ -44,10 +44,10 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
     private void Add(IndexView index, ReadOnlySpan<byte> value)
     {
         _text.Add(0);
-        while (Terms.TryTakeWord(ref value, out var word))
+        while (Tokenizer.TryTakeWord(ref value, out var word))
         {
             var at = _text.Count;
-            Terms.Normalize(word, _text, unescapes: true);
+            Tokenizer.Normalize(word, _text, unescapes: true);
             _text.Add(0);
             _text.RemoveRange(at, index.Schema.IsStopWord(_text.AsSpan()[at..^1]) ? _text.Count - at : 0);
         }

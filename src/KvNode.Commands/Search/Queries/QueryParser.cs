@@ -37,7 +37,7 @@ internal sealed class QueryParser(Query query, Scanner text)
     private Clause? ReadAny(Func<Clause?> read, bool isOfField = false)
     {
         List<Clause?> parts = [read()];
-        while (Peek() == '|' && !(isOfField && Terms.Trim(text.Rest[1..]).StartsWith("@"u8)) && text.Take("|"))
+        while (Peek() == '|' && !(isOfField && Tokenizer.Trim(text.Rest[1..]).StartsWith("@"u8)) && text.Take("|"))
         {
             parts.Add(read());
         }
@@ -78,7 +78,7 @@ internal sealed class QueryParser(Query query, Scanner text)
             '@' => ReadField(),
             '"' or '\'' => ReadPhrase(fields),
             '%' => ReadFuzzy(fields),
-            '*' when text.Rest is not [_, (byte)'$', ..] && Terms.LengthOfWord(text.Rest[1..]) == 0 && text.Take("*") => new Everything(),
+            '*' when text.Rest is not [_, (byte)'$', ..] && Tokenizer.LengthOfWord(text.Rest[1..]) == 0 && text.Take("*") => new Everything(),
             _ when text.Take("ismissing(") => Closed(_fields.ReadMissing(), ")"),
             _ => _fields.TryReadWildcard(keepsCase: false) is { } wildcard ? PostingRange.OfWord(fields, wildcard) : ReadWords(fields),
         };
@@ -117,7 +117,7 @@ internal sealed class QueryParser(Query query, Scanner text)
         }
 
         List<Clause?> words = [FormsOf(fields, word)];
-        while (query.Dialect == 1 && Peek() >= 0 && Terms.LengthOfWord(text.Rest) is > 0 and var length && text.Rest[length..] is not [(byte)'*', ..])
+        while (query.Dialect == 1 && Peek() >= 0 && Tokenizer.LengthOfWord(text.Rest) is > 0 and var length && text.Rest[length..] is not [(byte)'*', ..])
         {
             words.Add(text.Nested(() => FormsOf(fields, ReadWord())));
         }
@@ -125,7 +125,7 @@ internal sealed class QueryParser(Query query, Scanner text)
         return Join(words, isUnion: false);
     }
 
-    private byte[] ReadWord() => text.TakeHere("$") ? Terms.Of(query.Parameter(text.Name()), unescapes: false) : Terms.Of(text.Word(), unescapes: true);
+    private byte[] ReadWord() => text.TakeHere("$") ? Tokenizer.Of(query.Parameter(text.Name()), unescapes: false) : Tokenizer.Of(text.Word(), unescapes: true);
 
     private PostingRange? FormsOf(Field[] fields, byte[] word) => query.Index.Schema.IsStopWord(word) ? null
         : PostingRange.OfWord(fields, query.IsVerbatim || !Array.Exists(fields, static field => field.IsStemmed) ? TermPattern.Exact(word) : TermPattern.Forms(word));
@@ -150,9 +150,9 @@ internal sealed class QueryParser(Query query, Scanner text)
         }
 
         var words = new List<byte[]>();
-        while (Terms.TryTakeWord(ref rest, out var word))
+        while (Tokenizer.TryTakeWord(ref rest, out var word))
         {
-            if (Terms.Of(word, unescapes: true) is var term && !query.Index.Schema.IsStopWord(term))
+            if (Tokenizer.Of(word, unescapes: true) is var term && !query.Index.Schema.IsStopWord(term))
             {
                 words.Add(text.Nested(() => term));
             }

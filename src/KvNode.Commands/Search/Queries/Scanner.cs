@@ -36,7 +36,7 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     public bool TakeHere(string token)
     {
         var isThere = Rest.Length >= token.Length && Ascii.EqualsIgnoreCase(Rest[..token.Length], token)
-            && !(Terms.IsLetter(token[^1]) && Rest.Length > token.Length && Terms.IsLetter(Rest[token.Length]));
+            && !(Tokenizer.IsLetter(token[^1]) && Rest.Length > token.Length && Tokenizer.IsLetter(Rest[token.Length]));
         At += isThere ? token.Length : 0;
         return isThere;
     }
@@ -44,7 +44,7 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     public void Expect(string token) => _ = Take(token) ? 0 : throw Error();
 
     /// <summary>Takes a word, with its backslashes.</summary>
-    public ReadOnlySpan<byte> Word() => Next(Terms.LengthOfWord(Rest));
+    public ReadOnlySpan<byte> Word() => Next(Tokenizer.LengthOfWord(Rest));
 
     public string Name() => Unescape(Word()).ToText();
 
@@ -83,7 +83,7 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     public SearchException Error(string what = "Syntax error")
     {
         var near = At < text.Length ? Rest.TrimStart((byte)'@') : text.AsSpan(text.AsSpan().TrimEnd((byte)' ').LastIndexOf((byte)' ') + 1);
-        return new SearchException($"{what} at offset {At} near {SearchException.Show(near[..(Terms.LengthOfWord(near) is > 0 and var length ? length : near.Length)].ToText())}");
+        return new SearchException($"{what} at offset {At} near {SearchException.Show(near[..(Tokenizer.LengthOfWord(near) is > 0 and var length ? length : near.Length)].ToText())}");
     }
 
     public static byte[] Unescape(ReadOnlySpan<byte> escaped)

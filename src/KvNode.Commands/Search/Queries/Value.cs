@@ -3,10 +3,12 @@ using KvNode.Protocol.Resp;
 namespace KvNode.Commands.Search.Queries;
 
 /// <summary>A value of a result: nothing, a number, a text or a list. The value of a numeric field keeps its text too.</summary>
-internal readonly record struct Value(byte[]? Text = null, double? Number = null, Value[]? List = null) : IComparable<Value>
+internal readonly record struct Value(byte[]? Text = null, double? Number = null, Value[]? List = null)
 {
     private const int OverheadBytes = 64;
     private const int Digits = 12;
+
+    private static readonly Comparer<Value> Ascending = Comparer<Value>.Create(static (left, right) => left.CompareTo(right));
 
     public bool IsNull => Text is null && Number is null && List is null;
 
@@ -27,7 +29,7 @@ internal readonly record struct Value(byte[]? Text = null, double? Number = null
 
     public int CompareTo(Value other) => Rank != other.Rank ? Rank - other.Rank
         : Number is { } number ? number.CompareTo(other.Number!.Value)
-        : List is null ? Text.SequenceCompareTo(other.Text) : List.SequenceCompareTo(other.List);
+        : List is null ? Text.SequenceCompareTo(other.Text) : List.SequenceCompareTo(other.List, Ascending);
 
     public bool Equals(Value other) => CompareTo(other) == 0;
 

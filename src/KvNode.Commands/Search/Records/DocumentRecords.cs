@@ -183,8 +183,8 @@ internal sealed class DocumentRecords
         {
             length = field.Separator is { } separator && text[start..].IndexOf(separator) is >= 0 and var found ? found : text.Length - start;
             var at = BeginPosting(Items.Tag, field);
-            var tag = Terms.Trim(text.Slice(start, length));
-            Terms.Normalize(tag, _names, unescapes: false, field.KeepsCase);
+            var tag = Tokenizer.Trim(text.Slice(start, length));
+            Tokenizer.Normalize(tag, _names, unescapes: false, field.KeepsCase);
             EndPosting(field, at, isWanted: !tag.IsEmpty || field.IndexesEmpty);
         }
     }
@@ -192,11 +192,11 @@ internal sealed class DocumentRecords
     private void AddWords(Field field, ReadOnlySpan<byte> text)
     {
         var before = _occurrences.Count;
-        for (var isEmpty = text.IsEmpty && field.IndexesEmpty; Terms.TryTakeWord(ref text, out var word) || isEmpty; isEmpty = false)
+        for (var isEmpty = text.IsEmpty && field.IndexesEmpty; Tokenizer.TryTakeWord(ref text, out var word) || isEmpty; isEmpty = false)
         {
             var at = _names.Count;
             _names.Add(Items.Word);
-            Terms.Normalize(word, _names, unescapes: true);
+            Tokenizer.Normalize(word, _names, unescapes: true);
             EndPosting(field, at, isWanted: !_schema.IsStopWord(_names.AsSpan()[(at + 1)..]));
         }
 

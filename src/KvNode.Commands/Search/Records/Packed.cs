@@ -32,7 +32,7 @@ internal ref struct Packed(ReadOnlySpan<byte> bytes)
 }
 
 /// <summary>Writes what <see cref="Packed"/> reads.</summary>
-internal static class Packing
+internal static class PackedWriting
 {
     public static Span<byte> AsSpan(this List<byte> record) => CollectionsMarshal.AsSpan(record);
 

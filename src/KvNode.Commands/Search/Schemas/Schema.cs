@@ -101,7 +101,7 @@ internal sealed class Schema
                 Score = args.Number() is <= 1 and var score ? score : throw args.Bad("Expected a number from 0 to 1");
                 break;
             case "STOPWORDS":
-                StopWords = Array.ConvertAll(args.Counted().Rest(), static word => Terms.Of(word, unescapes: false));
+                StopWords = Array.ConvertAll(args.Counted().Rest(), static word => Tokenizer.Of(word, unescapes: false));
                 break;
             case "LANGUAGE":
                 ReadLanguage(args);

@@ -4,9 +4,9 @@ using System.Text;
 namespace KvNode.Commands.Search.Schemas;
 
 /// <summary>Splits text into words, and gives words and tags the form that an index has. PERSISTED.</summary>
-internal static class Terms
+internal static class Tokenizer
 {
-    // Later versions of Unicode add letters above it. TermsTests freezes the table below it.
+    // Later versions of Unicode add letters above it. TokenizerTests freezes the table below it.
     private const int FoldedEnd = 0x2000;
 
     public static bool IsLetter(int octet) => octet > sbyte.MaxValue || octet == '_' || char.IsAsciiLetterOrDigit((char)octet);

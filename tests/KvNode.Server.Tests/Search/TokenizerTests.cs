@@ -6,14 +6,14 @@ using Xunit;
 
 namespace KvNode.Server.Tests;
 
-public sealed class TermsTests
+public sealed class TokenizerTests
 {
     /// <summary>If a newer .NET fails here, <see cref="Terms"/> must keep the old table: stored records have it.</summary>
     [Fact]
     public void TheLowerCaseTableIsFrozen()
     {
         var all = Encoding.UTF8.GetBytes(string.Concat(Enumerable.Range(0, 0x20000).Where(Rune.IsValid).Select(char.ConvertFromUtf32)));
-        Assert.Equal("83BE22F29F52B34E6727AEE593FD7F5C", Convert.ToHexString(SHA256.HashData(Terms.Of(all, unescapes: false)), 0, 16));
+        Assert.Equal("83BE22F29F52B34E6727AEE593FD7F5C", Convert.ToHexString(SHA256.HashData(Tokenizer.Of(all, unescapes: false)), 0, 16));
     }
 
     [Theory]
@@ -24,13 +24,13 @@ public sealed class TermsTests
     public void TextSplitsIntoWords(string text, string expected)
     {
         var words = new List<byte[]>();
-        for (ReadOnlySpan<byte> rest = Encoding.UTF8.GetBytes(text); Terms.TryTakeWord(ref rest, out var word);)
+        for (ReadOnlySpan<byte> rest = Encoding.UTF8.GetBytes(text); Tokenizer.TryTakeWord(ref rest, out var word);)
         {
-            words.Add(Terms.Of(word, unescapes: true));
+            words.Add(Tokenizer.Of(word, unescapes: true));
             Assert.DoesNotContain((byte)0, words[^1]);
         }
 
-        Assert.Equal(expected, string.Join('|', words.Select(static word => Encoding.UTF8.GetString(Terms.Show(word)))));
+        Assert.Equal(expected, string.Join('|', words.Select(static word => Encoding.UTF8.GetString(Tokenizer.Show(word)))));
     }
 
     /// <summary>The words have each ending and each exception of the stemmer's rules. A document's word below four letters is its own stem.</summary>
