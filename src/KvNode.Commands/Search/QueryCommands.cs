@@ -57,7 +57,8 @@ internal static class QueryCommands
             // Clients compare both texts. Only FT.INFO has a single argument.
             var schema = search.Find(cx.Db, name) ?? throw new SearchException(cx.Args.Count == 2 ? "Unknown index name" : $"{SearchException.Show(name)}: no such index");
             search.CheckRights(UserOf(cx.Reply), cx.Args, schema, writes: false);
-            run(ref cx, new IndexView(cx.Db, schema, new QueryBudget(cx.Db, cx.State.OwnMemory)), new SearchArgs(cx.Args.CopyFrom(0), 2));
+            using var budget = new QueryBudget(cx.Db, cx.State.OwnMemory, search.LargeTurn);
+            run(ref cx, new IndexView(cx.Db, schema, budget), new SearchArgs(cx.Args.CopyFrom(0), 2));
         }
         catch (SearchException e)
         {

@@ -34,6 +34,9 @@ internal sealed class SearchFeature : IFeature
 
     public Cursors Cursors { get; } = new();
 
+    /// <summary>For each <see cref="Queries.QueryBudget"/>.</summary>
+    public Lock LargeTurn { get; } = new();
+
     public Indexer this[string name] => _indexers[name];
 
     public void Attach(ClusterState state) => _state = state;

@@ -35,6 +35,7 @@ public sealed class SearchCommandTests : IDisposable
     public void OptionsAndDialectsShapeTheReply() => Expect("""
         FT.SEARCH i shoe RETURN 4 n AS m none -> [2 p:1 [m 1] p:2 [m 3]]
         FT.SEARCH i shoe VERBATIM RETURN 0 ; FT.SEARCH i * FILTER n (1 3 NOCONTENT ; FT.SEARCH i the -> [1 p:2] [1 p:2] [0]
+        FT.SEARCH i `@n:[-$n ($n]` NOCONTENT PARAMS 2 n 3 DIALECT 2 -> [1 p:1]
         FT.SEARCH i * SORTBY w DESC WITHSORTKEYS NOCONTENT -> [3 p:1 $red shoes p:2 $blue shoe p:3 nil]
         FT.SEARCH i `-red shoe` NOCONTENT ; FT.SEARCH i `-red shoe` NOCONTENT DIALECT 2 -> [2 p:2 p:3] [1 p:2]
         FT.SEARCH i `@n>1 red | @t:{a}` NOCONTENT ; FT.SEARCH i `@n>1 red | @t:{a}` NOCONTENT DIALECT 2 -> [1 p:2] [2 p:1 p:2]
@@ -60,6 +61,9 @@ public sealed class SearchCommandTests : IDisposable
         FT.CREATE i SCHEMA t TAG ; FT.SEARCH x * -> -Index already exists -x: no such index
         FT.INFO x ; FT.DROPINDEX x -> -Unknown index name -Unknown Index name
         FT.SEARCH i `red @x:y` -> -Unknown field at offset 4 near x
+        FT.SEARCH i @w:* -> -Syntax error at offset 4 near @w:*
+        FT.SEARCH i * SORTBY n SORTBY t -> -Bad arguments for SORTBY: It is given twice; FT.AGGREGATE sorts by several fields
+        MULTI ; FT.DROPINDEX i DD ; DISCARD -> OK -ERR an index cannot be dropped with its documents inside a transaction OK
         FT.SEARCH i red) -> -Syntax error at offset 3 near )
         FT.ALTER i SCHEMA ADD t TEXT -> -Duplicate field in schema - t
         FT.ALTER i SCHEMA ADD NOSTEM x TAG -> -No fields provided
@@ -183,7 +187,7 @@ public sealed class SearchCommandTests : IDisposable
         Expect($"""
             FT.CREATE own PREFIX 1 own SCHEMA t TAG ; FT.ALIASUPDATE a own ; FT.ALIASDEL a -> OK {changed} {changed}
             FT.CREATE j PREFIX 2 p: q: SCHEMA t TAG ; FT.ALTER i SCHEMA ADD x TAG -> {changed} {changed}
-            MULTI ; FT.DROPINDEX i DD ; EXEC ; DBSIZE -> OK QUEUED [{changed}] {(writes ? 1 : 4)}
+            MULTI ; FT.ALIASADD queued i ; EXEC ; FT.DROPINDEX i DD ; DBSIZE -> OK QUEUED [{changed}] {changed} {(writes ? 1 : 4)}
             """);
     }
 

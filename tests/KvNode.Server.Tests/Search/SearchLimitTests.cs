@@ -1,4 +1,7 @@
+using KvNode.Commands.Search;
+using KvNode.Commands.Search.Queries;
 using KvNode.Commands.Settings;
+using KvNode.Commands.Table;
 using KvNode.Storage;
 using Xunit;
 using static KvNode.Commands.Search.SearchLimits;
@@ -14,6 +17,31 @@ public sealed class SearchLimitTests : IDisposable
     public SearchLimitTests() => _node.Run("FT.CREATE i PREFIX 2 p: q: SCHEMA t TAG SORTABLE w TEXT n NUMERIC");
 
     public void Dispose() => _node.Dispose();
+
+    [Fact]
+    public void OneQueryAtATimeTakesMuchMemory()
+    {
+        const int SmallBytes = 1 << 20;
+        var turn = new Lock();
+        using var view = _node.Log.Store.OpenView();
+        using (var first = new QueryBudget(view, new MemoryBound(16), turn))
+        {
+            first.Hold(SmallBytes + 1);
+            Assert.Null(HoldBeside(SmallBytes, timeoutMs: 1));
+            Assert.Equal("Timeout limit was reached", Assert.IsType<SearchException>(HoldBeside(SmallBytes + 1, timeoutMs: 1)).Message);
+        }
+
+        Assert.Null(HoldBeside(SmallBytes + 1, SearchLimits.TimeoutMilliseconds));
+
+        Exception? HoldBeside(int bytes, int timeoutMs)
+        {
+            Exception? refusal = null;
+            var other = new Thread(() => refusal = Record.Exception(() => new QueryBudget(view, new MemoryBound(16), turn) { TimeoutMs = timeoutMs }.Hold(bytes)));
+            other.Start();
+            other.Join();
+            return refusal;
+        }
+    }
 
     [Fact]
     public void ADefinitionHasBounds()
@@ -52,8 +80,8 @@ public sealed class SearchLimitTests : IDisposable
         RequireBound(ResultsMax, static count => $"FT.SEARCH i * SORTBY n LIMIT {count} {count}");
         RequireBound(1024, static count => $"FT.SEARCH i %{Text(count)}%");
         RequireBound(1024, static count => $"FT.SEARCH i w'{Text(count, '?')}' DIALECT 2");
-        RequireBound(DepthMax, static count => $"FT.SEARCH i `{Many(count - 1, static i => i % 2 == 0 ? "(x|" : "(x ")}x{Text(count - 1, ')')}` DIALECT 2");
-        RequireBound(DepthMax, static count => $"FT.AGGREGATE i * APPLY {Many(count - 1, static _ => "abs(1+", "")}@n{Text(count - 1, ')')} AS a");
+        RequireBound(DepthMax, static count => $"FT.SEARCH i `{Many(count, static i => i % 2 == 0 ? "(x|" : "(x ")}x{Text(count, ')')}` DIALECT 2");
+        RequireBound(DepthMax, static count => $"FT.AGGREGATE i * APPLY {Many(count, static _ => "abs(1+", "")}@n{Text(count, ')')} AS a");
         RequireBound(DepthMax, static count => $"FT.AGGREGATE i * {Many(count, static _ => "APPLY @n+1 AS n")}");
     }
 

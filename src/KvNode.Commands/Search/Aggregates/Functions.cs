@@ -91,13 +91,14 @@ internal static class Functions
 
     private static Value Split(ReadOnlySpan<byte> text, byte[] separators, byte[] stripped, QueryBudget budget)
     {
-        var parts = new List<Value>();
+        var (parts, bytes) = (new List<Value>(), 0L);
         stripped = [.. stripped.Distinct()];
         foreach (var range in text.SplitAny([.. separators.Distinct()]))
         {
             if (text[range].Trim(stripped) is [_, ..] part)
             {
-                budget.Add(parts, new Value(part.ToArray()));
+                parts.Add(new Value(part.ToArray()));
+                budget.Fit(bytes += 2 * parts[^1].Bytes);
             }
         }
 

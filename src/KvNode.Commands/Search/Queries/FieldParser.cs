@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Globalization;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Types.SortedSets.Geo;
@@ -164,7 +165,9 @@ internal sealed class FieldParser(Query query, Scanner text)
     private byte[] ReadValue()
     {
         _ = text.Take(",");
-        return text.Take("$") ? query.Parameter(text.Name()) : text.Next(text.Rest.IndexOfAny(ValueEnds) is >= 0 and var end ? end : text.Rest.Length).ToArray();
+        return text.Take("$") || text.Take("+$") ? query.Parameter(text.Name())
+            : text.Take("-$") ? (-NumberOf(query.Parameter(text.Name()))).ToString("R", CultureInfo.InvariantCulture).ToBytes()
+            : text.Next(text.Rest.IndexOfAny(ValueEnds) is >= 0 and var end ? end : text.Rest.Length).ToArray();
     }
 
     private byte[] ReadBound()

@@ -9,6 +9,7 @@ internal sealed class Query(IndexView index, byte[] text)
     private Clause _filter = null!;
     private Matches _matches = null!;
     private double[]? _scores;
+    private int _scoreAt;
     private string? _lackingScorer;
 
     public IndexView Index => index;
@@ -89,7 +90,7 @@ internal sealed class Query(IndexView index, byte[] text)
     }
 
     public double ScoreOf(long number) =>
-        IsRanked ? (_scores ??= Ranking.Score(index, _filter, _matches.Listed!))[_matches.Listed!.BinarySearch(number)] : index.Schema.Score;
+        IsRanked ? (_scores ??= Ranking.Score(index, _filter, _matches.Listed!))[_scoreAt = Ranking.Find(_matches.Listed!, number, _scoreAt)] : index.Schema.Score;
 
     /// <summary>Finds the distance of a result; null: the query has none of this name.</summary>
     public Func<long, Value>? DistanceNamed(string name) => Vectors.Find(vector => vector.Alias == name) is { } named

@@ -5,10 +5,13 @@ namespace KvNode.Commands.Search.Queries;
 
 /// <summary>Bounds the time and the memory of one query. No estimate can tell its work, so it begins on its socket loop, and begins anew on another
 /// thread when it turns out long.</summary>
-internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
+/// <param name="largeTurn">The node's queries share it. One at a time takes more than a small part of the memory, and the others wait for it.</param>
+internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory, Lock largeTurn) : IDisposable
 {
     private const int MeterStepsPerStep = 8;
     private const long QueryBytesMax = 1L << 30;
+    private const int SmallShare = 16;
+    private const int TurnWaitMilliseconds = 50;
 
     private readonly long _beganMs = Environment.TickCount64;
     private long _checkedSteps;
@@ -42,6 +45,13 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
         {
             throw new SearchException($"ERR the query needs more than {BytesMax} bytes of memory; narrow it, or ask for fewer results");
         }
+
+        // A transaction may run on the apply thread, which waits for nobody.
+        while (_heldBytes + bytes > BytesMax / SmallShare && !largeTurn.IsHeldByCurrentThread && !view.Meter.IsOn)
+        {
+            Check();
+            _ = largeTurn.TryEnter(TurnWaitMilliseconds);
+        }
     }
 
     /// <summary>Adds to a list that may grow with the data. A list that doubles has each element three times.</summary>
@@ -49,6 +59,14 @@ internal sealed class QueryBudget(KeyspaceView view, MemoryBound memory)
     {
         Fit(list.Count == list.Capacity ? 3L * list.Count * System.Runtime.CompilerServices.Unsafe.SizeOf<T>() : 0);
         list.Add(element);
+    }
+
+    public void Dispose()
+    {
+        if (largeTurn.IsHeldByCurrentThread)
+        {
+            largeTurn.Exit();
+        }
     }
 
     private void Check()

@@ -78,7 +78,7 @@ internal sealed class QueryParser(Query query, Scanner text)
             '@' => ReadField(),
             '"' or '\'' => ReadPhrase(fields),
             '%' => ReadFuzzy(fields),
-            '*' when text.Rest is not [_, (byte)'$', ..] && Tokenizer.LengthOfWord(text.Rest[1..]) == 0 && text.Take("*") => new Everything(),
+            '*' when text.Rest is not [_, (byte)'$', ..] && Tokenizer.LengthOfWord(text.Rest[1..]) == 0 && fields == query.TextFields && text.Take("*") => new Everything(),
             _ when text.Take("ismissing(") => Closed(_fields.ReadMissing(), ")"),
             _ => _fields.TryReadWildcard(keepsCase: false) is { } wildcard ? PostingRange.OfWord(fields, wildcard) : ReadWords(fields),
         };

@@ -32,6 +32,10 @@ internal static class Ranking
         }
     }
 
+    /// <summary>A binary search that first tries the position behind the last result.</summary>
+    public static int Find(List<long> numbers, long number, int last) =>
+        last >= 0 && last + 1 < numbers.Count && numbers[last + 1] == number ? last + 1 : numbers.BinarySearch(number);
+
     private static void AddWord(IndexView index, List<Occurrence> all, double weight, List<long> numbers, double[] scores)
     {
         var documents = index.State.Documents;
@@ -39,7 +43,7 @@ internal static class Ranking
         var (meanWords, at) = ((double)index.State.Words / documents, -1);
         foreach (var (number, frequency, words) in all)
         {
-            if ((at = at >= 0 && at + 1 < numbers.Count && numbers[at + 1] == number ? at + 1 : numbers.BinarySearch(number)) >= 0)
+            if ((at = Find(numbers, number, at)) >= 0)
             {
                 scores[at] += weight * rarity * frequency * (Saturation + 1) / (frequency + (Saturation * (1 - LengthWeight + (LengthWeight * words / meanWords))));
             }

@@ -75,7 +75,7 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     {
         budget.Spend(SearchLimits.LookupSteps);
         budget.Hold(OperandBytes);
-        var operand = ++_depth <= SearchLimits.DepthMax ? read() : throw new SearchException($"ERR the query is nested deeper than {SearchLimits.DepthMax} levels");
+        var operand = _depth++ <= SearchLimits.DepthMax ? read() : throw new SearchException($"ERR the query is nested deeper than {SearchLimits.DepthMax} levels");
         _depth--;
         return operand;
     }

@@ -62,6 +62,8 @@ internal sealed class SearchRequest(Query query)
             case "LIMIT":
                 (_offset, _count) = ((int)args.Integer(0, SearchLimits.ResultsMax), (int)args.Integer(0, SearchLimits.ResultsMax));
                 break;
+            case "SORTBY" when _sortBy is not null:
+                throw args.Bad("It is given twice; FT.AGGREGATE sorts by several fields");
             case "SORTBY":
                 (_sortBy, _isDescending) = (args.Next().TrimStart('@'), !args.Take("ASC") && args.Take("DESC"));
                 break;
