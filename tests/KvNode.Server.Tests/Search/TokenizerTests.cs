@@ -8,7 +8,7 @@ namespace KvNode.Server.Tests;
 
 public sealed class TokenizerTests
 {
-    /// <summary>If a newer .NET fails here, <see cref="Terms"/> must keep the old table: stored records have it.</summary>
+    /// <summary>If a newer .NET fails here, <see cref="Tokenizer"/> must keep the old table: stored records have it.</summary>
     [Fact]
     public void TheLowerCaseTableIsFrozen()
     {

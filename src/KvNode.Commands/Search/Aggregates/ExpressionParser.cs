@@ -31,7 +31,7 @@ internal sealed class ExpressionParser(Query query, Scanner text, Func<string, E
 
     /// <summary>A text beside a number counts as one. Null: they have no order.</summary>
     private static int? Compare(Value left, Value right) => left.IsNull != right.IsNull ? null
-        : left.Number is null && right.Number is null ? left.CompareTo(right)
+        : left.Number is null && right.Number is null ? Value.Compare(left, right)
         : left.AsNumber is { } first && right.AsNumber is { } second ? first.CompareTo(second) : null;
 
     private Expression Read(int level)

@@ -8,7 +8,7 @@ internal readonly record struct Value(byte[]? Text = null, double? Number = null
     private const int OverheadBytes = 64;
     private const int Digits = 12;
 
-    private static readonly Comparer<Value> Ascending = Comparer<Value>.Create(static (left, right) => left.CompareTo(right));
+    private static readonly Comparer<Value> Ascending = Comparer<Value>.Create(Compare);
 
     public bool IsNull => Text is null && Number is null && List is null;
 
@@ -25,13 +25,13 @@ internal readonly record struct Value(byte[]? Text = null, double? Number = null
 
     /// <summary>The order of SORTBY, in which an absent value is last in both directions.</summary>
     public static int Order(in Value left, in Value right, bool isDescending) =>
-        left.IsNull || right.IsNull ? left.IsNull.CompareTo(right.IsNull) : isDescending ? right.CompareTo(left) : left.CompareTo(right);
+        left.IsNull || right.IsNull ? left.IsNull.CompareTo(right.IsNull) : isDescending ? Compare(right, left) : Compare(left, right);
 
-    public int CompareTo(Value other) => Rank != other.Rank ? Rank - other.Rank
-        : Number is { } number ? number.CompareTo(other.Number!.Value)
-        : List is null ? Text.SequenceCompareTo(other.Text) : List.SequenceCompareTo(other.List, Ascending);
+    public static int Compare(Value left, Value right) => left.Rank != right.Rank ? left.Rank - right.Rank
+        : left.Number is { } number ? number.CompareTo(right.Number!.Value)
+        : left.List is null ? left.Text.SequenceCompareTo(right.Text) : left.List.SequenceCompareTo(right.List, Ascending);
 
-    public bool Equals(Value other) => CompareTo(other) == 0;
+    public bool Equals(Value other) => Compare(this, other) == 0;
 
     public override int GetHashCode() => Number is { } number ? HashCode.Combine(number)
         : List?.Aggregate(0, HashCode.Combine) ?? Storage.KeyComparer.Instance.GetHashCode(Text.AsSpan());
