@@ -112,7 +112,7 @@ internal sealed class DeferredRunner(
 
     private void StreamIfLong(PendingCommand command)
     {
-        if (command.IsSlow && command.Spec is ReadCommand { ReplyBytes: { } replyBytes } && services.Store.HoldsLongValues)
+        if (command.IsSlow && command.Spec is ReadCommand { ReplyBytes: { } replyBytes })
         {
             using var view = reader.OpenView();
             command.IsStreamed = replyBytes(command.Args, view) > CommandLimits.WholeReplyBytesMax;

@@ -38,7 +38,9 @@ internal static class JsonRows
             Event = events ?? KeyEvent.Plain(name),
         };
 
-    public static ReadCommand Read(string name, int arity, string syntax, string summary, JsonRead run, KeySpec? keys = null, CommandWork? work = null)
+    /// <param name="namesRoot">True: the command asks for whole documents, which can leave in pieces.</param>
+    public static ReadCommand Read(
+        string name, int arity, string syntax, string summary, JsonRead run, KeySpec? keys = null, CommandWork? work = null, Func<CommandArgs, bool>? namesRoot = null)
     {
         ReadCommand? row = null;
         row = new ReadCommand(name, arity, keys ?? KeySpec.At(1), CommandFlags.None, Group, summary, (ref ReadContext cx) => ReadWithinBudget(ref cx, row!, run))
@@ -48,6 +50,8 @@ internal static class JsonRows
             Level = ClusterLevel.Third,
             PlainArgumentsMax = 0,
             Work = work ?? JsonCost.OfOnePath,
+            Long = namesRoot is null ? null : (ref cx) => WholeDocuments.Begin(ref cx, row!, namesRoot(cx.Args)),
+            ReplyBytes = namesRoot is null ? null : (args, view) => namesRoot(args) ? WholeDocuments.BytesOf(row!, args, view) : 0,
         };
         return row;
     }
