@@ -1,4 +1,3 @@
-using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 
 namespace KvNode.Server.Admin;
@@ -30,9 +29,6 @@ internal static class ModuleCommands
 
     /// <summary>The category of a module's commands; none for any other name.</summary>
     public static AclCategories CategoryOf(string name) => Array.Find(Modules, module => module.Name == name).Category;
-
-    public static void WriteInfo(InfoFields to) =>
-        Array.ForEach(Modules, module => to.Add("module", $"name={module.Name},ver={Version},api=1,filters=0,usedby=[],using=[],options=[]"));
 
     private static void List(ref LocalContext cx)
     {
