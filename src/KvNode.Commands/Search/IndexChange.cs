@@ -65,8 +65,13 @@ internal sealed class IndexChange
         try
         {
             var change = new IndexChange(cx.Args.CopyFrom(2), cx.Db, cx.State);
+            if (!cx.Args[1].SequenceEqual(change.Prefixes))
+            {
+                throw new SearchException("TRYAGAIN another client has just replaced the index");
+            }
+
             using var system = new SystemDatabase(cx.Db);
-            (cx.Args[1].SequenceEqual(change.Prefixes) ? change._apply : throw new SearchException("TRYAGAIN another client has just replaced the index"))(ref cx);
+            change._apply(ref cx);
             cx.Reply.Ok();
         }
         catch (SearchException e)

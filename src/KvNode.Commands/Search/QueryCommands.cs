@@ -111,7 +111,12 @@ internal static class QueryCommands
         {
             var reads = args.Option() switch { "READ" => true, "DEL" => false, _ => throw args.Unknown() };
             var (_, id, count) = (args.Next(), args.Integer(0, long.MaxValue), reads && args.Take("COUNT") ? (int?)args.Integer(1, int.MaxValue) : null);
-            if (args.HasMore ? throw args.Bad("Too many arguments") : reads)
+            if (args.HasMore)
+            {
+                throw args.Bad("Too many arguments");
+            }
+
+            if (reads)
             {
                 cursors.Read(cx.Reply, UserOf(cx.Reply), id, count);
             }

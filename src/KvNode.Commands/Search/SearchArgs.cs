@@ -24,6 +24,9 @@ internal sealed class SearchArgs(byte[][] words, int at)
         return isThere;
     }
 
+    /// <summary>Takes ASC or DESC, if one comes next.</summary>
+    public bool TakeDescending() => !Take("ASC") && Take("DESC");
+
     public byte[] Bytes() => HasMore ? words[_at++] : throw Bad("Expected an argument, but none provided");
 
     public string Next() => Bytes().ToText();

@@ -39,7 +39,7 @@ internal sealed class AggregateRequest(Query query)
         }
 
         query.Parse();
-        List<(string Name, Func<long, Value> Read)> given = [.. query.Vectors.Select(static vector => vector.Alias).OfType<string>().Select(name => (name, query.DistanceNamed(name)!))];
+        List<(string Name, Func<long, Value> Read)> given = [.. query.DistanceNames.Select(name => (name, query.DistanceNamed(name)!))];
         given.AddRange(_hasScores ? [(Score, number => query.ScoreOf(number))] : []);
         _properties.UnionWith(given.Select(static property => property.Name));
         var result = new List<Row>();
@@ -160,7 +160,7 @@ internal sealed class AggregateRequest(Query query)
         var keys = arrangement.Keys.Count == 0 ? args.Counted() : throw new SearchException("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step");
         while (keys.HasMore)
         {
-            arrangement.Keys.Add((keys.Next().TrimStart('@'), !keys.Take("ASC") && keys.Take("DESC")));
+            arrangement.Keys.Add((keys.Next().TrimStart('@'), keys.TakeDescending()));
         }
 
         arrangement.Count = args.Take("MAX") && args.Integer(0, int.MaxValue) is > 0 and var most ? most : arrangement.Count;

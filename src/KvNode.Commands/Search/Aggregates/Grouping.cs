@@ -98,7 +98,7 @@ internal sealed class Grouping
         "QUANTILE" when (property(), args.Number()) is var (read, share) =>
             share <= 1 ? Gather<List<Value>>(read, all => Quantile(all, share)) : throw args.Bad("Expected a number from 0 to 1"),
         "RANDOM_SAMPLE" when (property(), (int)args.Integer(0, SamplesMax)) is var (read, count) => Gather<List<Value>>(read, all => new Value(List: [.. all.Shuffle().Take(count)])),
-        "FIRST_VALUE" => First(property(), args.Take("BY") ? property() : static _ => default, isDescending: !args.Take("ASC") && args.Take("DESC")),
+        "FIRST_VALUE" => First(property(), args.Take("BY") ? property() : static _ => default, args.TakeDescending()),
         _ => throw SearchException.Lacks($"the reducer {function}"),
     };
 

@@ -34,6 +34,9 @@ internal sealed class FieldParser(Query query, Scanner text)
             : throw new SearchException($"Invalid GeoFilter {(!center.IsOnMap ? "lat/lon" : meters == 0 ? "unit" : "radius")}");
     }
 
+    /// <summary>The error for a condition that does not suit its field.</summary>
+    public SearchException WrongKind() => text.Error($"Expected a {(text.Here == '{' ? "TAG" : text.Here == '[' ? "NUMERIC" : "TEXT")} field");
+
     public Field ReadName()
     {
         _ = text.Peek();
@@ -71,7 +74,7 @@ internal sealed class FieldParser(Query query, Scanner text)
         text.Expect(":");
         if (!text.Take(field.Kind == FieldKind.Tag ? "{" : "["))
         {
-            throw text.Error($"Expected a {(text.Here == '{' ? "TAG" : text.Here == '[' ? "NUMERIC" : "TEXT")} field");
+            throw WrongKind();
         }
 
         var clause = field.Kind switch

@@ -30,6 +30,8 @@ internal sealed class Query(IndexView index, byte[] text)
     /// <summary>That one, and each VECTOR_RANGE.</summary>
     public List<VectorSearch> Vectors { get; } = [];
 
+    public IEnumerable<string> DistanceNames => Vectors.Select(static vector => vector.Alias).OfType<string>();
+
     public bool IsRanked { get; private set; }
 
     /// <returns>False: it is no option of both commands.</returns>

@@ -103,7 +103,7 @@ internal sealed class QueryParser(Query query, Scanner text)
 
         text.Expect(":");
         return text.Peek() is '{' or '[' || fields.Exists(static field => field.Kind != FieldKind.Text)
-            ? throw text.Error($"Expected a {(text.Here == '{' ? "TAG" : text.Here == '[' ? "NUMERIC" : "TEXT")} field")
+            ? throw _fields.WrongKind()
             : query.Dialect > 1 ? ReadOperand([.. fields.Distinct()]) : ReadAny(() => ReadOperand([.. fields.Distinct()]), isOfField: true);
     }
 

@@ -65,7 +65,7 @@ internal sealed class SearchRequest(Query query)
             case "SORTBY" when _sortBy is not null:
                 throw args.Bad("It is given twice; FT.AGGREGATE sorts by several fields");
             case "SORTBY":
-                (_sortBy, _isDescending) = (args.Next().TrimStart('@'), !args.Take("ASC") && args.Take("DESC"));
+                (_sortBy, _isDescending) = (args.Next().TrimStart('@'), args.TakeDescending());
                 break;
             case "RETURN":
                 _returned ??= [];
@@ -157,7 +157,7 @@ internal sealed class SearchRequest(Query query)
     private List<(string Name, Value Value)> Load(in Document document, long number)
     {
         var (fields, bytes) = (new List<(string Name, Value Value)>(), 0L);
-        foreach (var alias in query.Vectors.Select(static vector => vector.Alias).OfType<string>())
+        foreach (var alias in query.DistanceNames)
         {
             fields.AddRange((_returned?.Where(wanted => wanted.Source == alias).Select(static wanted => wanted.Name) ?? [alias]).Select(name => (name, query.DistanceNamed(alias)!(number))));
         }

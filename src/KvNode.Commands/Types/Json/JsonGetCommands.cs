@@ -13,12 +13,10 @@ internal static class JsonGetCommands
     public static CommandSpec[] Table { get; } =
     [
         JsonRows.Read("JSON.GET", -2, "key [INDENT indent] [NEWLINE newline] [SPACE space] [path [path ...]]", "Returns the values at paths, as JSON.", Get,
-            work: static (args, view) => NamesRoot(args) ? 0 : JsonCost.OfPaths(args, view), namesRoot: NamesRoot),
+            work: static (args, view) => JsonRows.NamesRoot(args) ? 0 : JsonCost.OfPaths(args, view), namesRoot: JsonRows.NamesRoot),
         JsonRows.Read("JSON.MGET", -3, "key [key ...] path", "Returns the values at a path in several documents.", GetMany, new KeySpec(1, -2, 1), JsonCost.OfKeys,
             static args => JsonPath.NamesRoot(args[^1])),
     ];
-
-    private static bool NamesRoot(CommandArgs args) => args.Count <= 3 && JsonPath.NamesRoot(JsonRows.PathOf(args));
 
     private static string? Get(ref ReadContext cx, WorkMeter meter)
     {

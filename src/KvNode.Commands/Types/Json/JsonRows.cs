@@ -59,6 +59,9 @@ internal static class JsonRows
     /// <summary>The path behind the key; by default the legacy root.</summary>
     public static ReadOnlySpan<byte> PathOf(CommandArgs args) => args.Count > 2 ? args[2] : "."u8;
 
+    /// <summary>Nothing but the root stands behind the key.</summary>
+    public static bool NamesRoot(CommandArgs args) => args.Count <= 3 && JsonPath.NamesRoot(PathOf(args));
+
     /// <summary>Reads an optional argument. Without it the number stays.</summary>
     public static bool TryReadInteger(CommandArgs args, int at, ref long number) => at >= args.Count || CommandNumbers.TryParse(args[at], out number);
 
@@ -69,7 +72,7 @@ internal static class JsonRows
     private static void ReadWithinBudget(ref ReadContext cx, ReadCommand row, JsonRead run)
     {
         var (meter, budget, replyAt) = (cx.Db.Meter, default(WorkBudget), cx.Reply.Length);
-        if (!meter.IsOn && (cx.Args.Count > 3 || !JsonPath.NamesRoot(PathOf(cx.Args))))
+        if (!meter.IsOn && !NamesRoot(cx.Args))
         {
             (meter, budget) = (new WorkMeter(), WorkBudget.In(cx.Db, cx.State.OwnMemory));
             meter.Start(budget.WorkMax, budget.BytesMax);
