@@ -104,7 +104,7 @@ public sealed partial class ReadmeTests
     public void TableOfTheReadmeHasEveryPage()
     {
         var listed = Markdown.Rows(Markdown.Sections(SourceTree.Read(Readme))["pages"].Single())
-            .Select(static row => Link().Match(row[0]).Groups["target"].Value);
+            .SelectMany(static row => Link().Matches(row[1])).Select(static link => link.Groups["target"].Value);
         var besideTheReadme = SourceTree.Under([], ".md").Where(static file => !file.Contains('/', StringComparison.Ordinal) && file != Readme);
         Assert.NotEmpty(Pages);
         Assert.Equal(Pages.Concat(besideTheReadme).Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));

@@ -18,7 +18,7 @@ internal sealed record ClusterSettings
     public static ClusterSettings Default { get; } = new();
 
     private static ClusterSetting LatencyTracking { get; } = ClusterSetting.YesOrNo(
-        "latency-tracking", "Whether nodes note the times of commands for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
+        "latency-tracking", "Whether nodes record command latencies for `INFO latencystats`, `LATENCY HISTOGRAM` and the metrics.",
         static settings => settings.TracksLatency ? "yes" : "no", static (settings, value) => settings with { TracksLatency = value == "yes" });
 
     private static ClusterSetting OutputLimitsRow { get; } = new(
@@ -57,7 +57,7 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "maxmemory-policy",
             ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"],
-            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or chance.",
+            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or random.",
             static settings => settings.EvictionPolicy,
             static (settings, value) => settings with { EvictionPolicy = value }),
         ClusterSetting.Number(
@@ -85,7 +85,7 @@ internal sealed record ClusterSettings
             "commandlog-large-reply-max-len", 0, long.MaxValue, "Large replies that `COMMANDLOG` remembers on each node.",
             static settings => settings.LargeRepliesLength, static (settings, value) => settings with { LargeRepliesLength = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Number(
-            "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` notes it; 0 is never.",
+            "latency-monitor-threshold", 0, long.MaxValue, "Milliseconds that an event takes before `LATENCY` records it; 0 is never.",
             static settings => settings.LatencyMilliseconds, static (settings, value) => settings with { LatencyMilliseconds = value }),
         LatencyTracking,
         new ClusterSetting(
@@ -100,13 +100,13 @@ internal sealed record ClusterSettings
             "tracking-table-max-keys", 0, long.MaxValue, "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
             static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Memory(
-            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. The default is less with little memory. A replica that lacks more gets a new copy.",
+            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. The default is less with little memory. A replica that lacks more gets a full sync.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
             static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.YesOrNo(
-            "spread-leaders", "Whether this shard's leader hands over to a member on a host with fewer leaders.",
+            "spread-leaders", "Whether this shard's leadership moves to a member on a host with fewer leaders.",
             static settings => settings.SpreadsLeaders ? "yes" : "no", static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = ClusterLevel.Third },
         ClusterSetting.OfFlag(
             "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
@@ -116,7 +116,7 @@ internal sealed record ClusterSettings
             static settings => settings.KeepAliveSeconds, static (settings, value) => settings with { KeepAliveSeconds = value }),
         OutputLimitsRow,
         new ClusterSetting(
-            "notify-keyspace-events", "Classes of events that subscribers hear of, in Redis's letters; empty for none.",
+            "notify-keyspace-events", "Classes of keyspace notifications, in Redis's letters; empty for none.",
             static settings => KeyEventText.Write(settings.KeyEvents),
             static (settings, text) => KeyEventText.Parse(text) is { } kinds
                 ? (settings with { KeyEvents = kinds }, "") : (null, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")),
@@ -141,13 +141,13 @@ internal sealed record ClusterSettings
             IsHidden = true,
         },
         ClusterSetting.Line(
-            "masteruser", "User by whose name the cluster follows another Redis; empty for `default`.",
+            "masteruser", "User for replication from another Redis; empty for `default`.",
             static settings => settings.ForeignUser, static (settings, value) => settings with { ForeignUser = value }),
         ClusterSetting.Line(
             "masterauth", "Password for that Redis, and for servers to which keys move; empty for none.",
             static settings => settings.ForeignPassword, static (settings, value) => settings with { ForeignPassword = value }),
         ClusterSetting.YesOrNo(
-            "tls-replication", "Whether the cluster follows another Redis over TLS.",
+            "tls-replication", "Whether the cluster replicates from a Redis over TLS.",
             static settings => settings.FollowsByTls ? "yes" : "no", static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = ClusterLevel.Second },
         new ClusterSetting(
             "replicaof-tls", "Files for that link, which each node needs: `cacert=FILE&cert=FILE&key=FILE&sni=NAME`, or some of them. By default those of the node's `--tls` flags.",
@@ -158,14 +158,14 @@ internal sealed record ClusterSettings
             "replicaof-skip-unknown", "Whether the cluster leaves out what it cannot store when it follows another Redis, and counts it in `master_skipped`; or does not follow.",
             static settings => settings.SkipsUnknown ? "yes" : "no", static (settings, value) => settings with { SkipsUnknown = value == "yes" }),
         new ClusterSetting(
-            "sync-pairs", "Copies between other servers that the leader keeps up to date: the arguments of `kvnode sync` for each, with `;` between them.",
+            "sync-pairs", "Sync jobs between other servers that the leader runs: the arguments of `kvnode sync` for each, with `;` between them.",
             static settings => settings.SyncPairs,
             static (settings, text) => SyncPair.TryParseAll(text, out _) is { } problem ? (null, problem) : (settings with { SyncPairs = text }, ""))
         {
             Check = SyncPair.ProblemOfAddresses,
         },
         new ClusterSetting(
-            "sync-orders", "Orders that `--sync-http` got for these copies, such as a pause. It writes them itself.",
+            "sync-orders", "Orders that `--sync-http` got for these jobs, such as a pause. It writes them itself.",
             static settings => settings.SyncOrders.Text,
             static (settings, text) => SyncOrders.Parse(text) is { } orders ? (settings with { SyncOrders = orders }, "") : (null, "argument couldn't be parsed")),
     ];

@@ -110,25 +110,25 @@ internal sealed class CommandLine
             "File with one flag and its value a line, or a `redis.conf`. A flag on the command line and its variable win over the file.", ValueParsers.Text,
             static (options, value) => options with { ConfigFile = string.IsNullOrEmpty(value) ? "" : Path.GetFullPath(value) });
         _address = Add<ListenAddress[]>("--addr", "HOST:PORT", $"127.0.0.1:{ListenAddress.DefaultPort}",
-            "Address to listen on; `:4920` is every address. It may be given more than once: other nodes then know the first.",
+            "Address to listen on; `:4920` is all interfaces. It may be given more than once: other nodes then know the first.",
             ListenAddress.TryParseAll, repeats: true);
         _ = Add<string>("--unix-socket", "PATH", "",
             "Unix socket to listen on too, for this machine's users in the node's group.", ValueParsers.Text,
             static (options, value) => options with { UnixSocket = value ?? "" });
         (_http, _httpSettings) = AddHttp();
         _data = Add<string>("--data", "DIR", "data",
-            "Directory of the store and its backups; made if missing.", ValueParsers.Path);
+            "Directory of the store and its backups; created if missing.", ValueParsers.Path);
         _logDirectory = Add<string>("--log-dir", "DIR", "",
-            "Directory of the log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
+            "Directory of the Raft log, whose `snapshots` also leads to the backups; without it, that of `--data`.", ValueParsers.Text);
         AddJoin();
         _advertise = Add<string>("--advertise", "HOST:PORT", "",
             "The address at which other nodes reach this one; without it, `--addr`, or for all addresses this machine's entry in `--join`.", ValueParsers.OptionalAddress);
         AddPromises();
         AddAnnounced();
         _maxValue = AddSize("--max-value", CommandLimits.ValueBytes, "Longest value, at most 512mb.", static (options, value) => options with { MaxValueBytes = value });
-        _ = AddNumber("--max-clients", Limits.Clients, "Connections at one time; more are told so and closed.",
+        _ = AddNumber("--max-clients", Limits.Clients, "Maximum connections; further ones get an error.",
             static (options, value) => options with { MaxClients = value });
-        _ = Add<int>("--threads", "N|auto", "auto", "Threads that serve clients; `auto` is half of the processors that the process may use, from 1 to 8.",
+        _ = Add<int>("--threads", "N|auto", "auto", "I/O threads for clients; `auto` is half of the CPUs that the process may use, from 1 to 8.",
             ValueParsers.NumberOrAuto(Limits.Threads), static (options, value) => options with { Threads = value });
         _ = AddNumber("--timeout", CommandLimits.IdleSeconds,
             "Seconds after which an idle client is closed; 0 is never.", static (options, value) => options with { IdleSeconds = value });
@@ -147,9 +147,9 @@ internal sealed class CommandLine
         AddSwitch("--protected-mode", "true", "While the user `default` has no password, only clients on the same machine are served.",
             static (options, value) => options with { Security = options.Security with { IsProtected = value } });
         _ = AddChoice("--log-level", [("debug", LogLevel.Debug), ("info", LogLevel.Information), ("warning", LogLevel.Warning), ("error", LogLevel.Error)], "info",
-            "Least important log line that is written.", static (options, value) => options with { LogLevel = value });
+            "Lowest log level that is written.", static (options, value) => options with { LogLevel = value });
         _ = AddChoice("--log-format", [("text", LogFormat.Text), ("json", LogFormat.Json)], "text",
-            "Form of the log lines on standard error.", static (options, value) => options with { LogFormat = value });
+            "Format of the log lines on standard error.", static (options, value) => options with { LogFormat = value });
         _parseSnapshot = Add<string>("--parse-snapshot", "FILE", "",
             "Write a snapshot's `state.bin` (`-`: standard input) as commands to standard output.", ValueParsers.Text);
         _snapshotFormat = AddChoice("--snapshot-format", [("auto", SnapshotDialect.Auto), ("kvnode", SnapshotDialect.KvNode), ("bitraft", SnapshotDialect.Bitraft)], "auto",
@@ -251,27 +251,27 @@ internal sealed class CommandLine
     private void AddPromises()
     {
         _ = AddChoice("--follower", [("forward", FollowerReply.Forward), ("try", FollowerReply.Try), ("moved", FollowerReply.Moved)], "forward",
-            "Writes and fresh reads while another node leads: brought to it, or refused with `-TRY` or `-MOVED`.",
+            "A follower forwards writes and linearizable reads to the leader, or rejects them with `-TRY` or `-MOVED`.",
             static (options, value) => options with { Follower = value });
         AddSwitch("--cluster-mode", "false",
-            "For clients of Redis Cluster: `CLUSTER` answers, and there is database 0 only. `--follower` decides what other nodes than the leader do.",
+            "For clients of Redis Cluster: `CLUSTER` answers, and there is database 0 only. `--follower` decides what followers do.",
             static (options, value) => options with { IsClusterMode = value });
         _ = AddNumber("--leader-wait", Limits.LeaderWaitMilliseconds,
             "Milliseconds that a command waits for a leader to be elected.", static (options, value) => options with { LeaderWaitMs = value });
         AddSwitch("--hang-up", "false",
-            "A node that sends a client to another node ends the connection without an error such as `-CLUSTERDOWN`. Celery needs this.",
+            "A node that sends a client to another node closes the connection without an error such as `-CLUSTERDOWN`. Celery needs this.",
             static (options, value) => options with { HangsUp = value });
         _ = AddNumber("--election-timeout", Limits.ElectionMilliseconds,
-            "Milliseconds without a word of the leader after which another is elected; twice as long at most.",
+            "Milliseconds without a heartbeat before an election starts; twice as long at most.",
             static (options, value) => options with { ElectionMs = value });
         _ = AddSize("--log-keep", Limits.LogKeepBytes,
-            "Log kept for members that are behind; beyond it they get a snapshot. For those that are being served it may grow to twice this, or by the size of the state.",
+            "Raft log kept for lagging members; beyond it they get a snapshot. For those that are being served it may grow to twice this, or by the size of the state.",
             static (options, value) => options with { LogKeepBytes = value });
         _ = AddChoice("--consistency", [("low", ReadLevel.Local), ("medium", ReadLevel.LeaderLease), ("high", ReadLevel.Linearizable)], "high",
-            "How fresh a read is: this node's state, the leader's by its lease, everything acknowledged anywhere.",
+            "Reads are local and possibly stale, rely on the leader's lease, or are linearizable by a quorum.",
             static (options, value) => options with { Consistency = value });
         _ = AddChoice("--durability", [("low", Durability.Low), ("medium", Durability.Medium), ("high", Durability.High)], "high",
-            "When the log is synced: left to the system, every second, before every `+OK`.",
+            "When the Raft log is fsynced: left to the OS, every second, before every `+OK`.",
             static (options, value) => options with { Durability = value });
     }
 
@@ -282,7 +282,7 @@ internal sealed class CommandLine
             "The address that Sentinel, `ROLE`, `CLUSTER` and redirects tell clients for this node; without it, `--advertise`.", ValueParsers.Announced,
             static (options, value) => options with { Announce = value ?? "" });
         _ = Add<ListenAddress?>("--sentinel-addr", "HOST:PORT", "",
-            "Address for clients of Redis Sentinel. It needs no login, shows no data and changes nothing.", ListenAddress.TryParseOptional,
+            "Address for clients of Redis Sentinel. It needs no password, shows no data and changes nothing.", ListenAddress.TryParseOptional,
             static (options, value) => options with { Sentinel = options.Sentinel with { Listen = value } });
         _ = Add<string>("--sentinel-advertise", "HOST:PORT", "",
             "The address at which clients reach `--sentinel-addr`, if a port mapping changes it.", ValueParsers.OptionalAddress,
@@ -299,7 +299,7 @@ internal sealed class CommandLine
         var settings = Add<HttpSettings?>("--http-config", "FILE", "",
             "Settings of the HTTP port: a `webdis.json`. Its address counts if `--http` is not set.", HttpSettingsFile.TryRead);
         _ = Add<ListenAddress?>("--sync-http", "HOST:PORT", "",
-            "Address for redis-GunYu's HTTP interface, which steers the copies of `sync-pairs` and of `REPLICAOF`.", ListenAddress.TryParseOptional,
+            "Address for redis-GunYu's HTTP interface, which controls the jobs of `sync-pairs` and of `REPLICAOF`.", ListenAddress.TryParseOptional,
             static (options, value) => options with { SyncHttp = value });
         return (address, settings);
     }
@@ -321,13 +321,13 @@ internal sealed class CommandLine
         Row("--tls-cert", "FILE", "This node's certificate, PEM; then the port serves TLS, to clients too.",
             static (security, value) => security with { CertificateFile = value });
         Row("--tls-key", "FILE", "Private key of the certificate, PEM.", static (security, value) => security with { KeyFile = value });
-        Row("--tls-ca", "FILE", "Certificates of the authorities that sign those of all nodes, PEM. Clients may show none.",
+        Row("--tls-ca", "FILE", "CA certificates that sign those of all nodes, PEM. Client certificates are optional.",
             static (security, value) => security with { AuthorityFile = value });
         Row("--requirepass", "PASSWORD", "Password of the user `default`, if a cluster of one node has none. `CONFIG SET requirepass` changes it later.",
             static (security, value) => security with { Password = value });
         Row("--acl-file", "FILE", "First users of the cluster, one a line: `user NAME RULE`. `ACL LOAD` reads the file again, and `ACL SAVE` writes it.",
             static (security, value) => security with { UserFile = value });
-        AddSwitch("--tls-require-client-cert", "false", "Clients must show a certificate that an authority of `--tls-ca` has signed, on all ports.",
+        AddSwitch("--tls-require-client-cert", "false", "Clients must present a certificate signed by `--tls-ca` (mTLS), on all ports.",
             static (options, value) => options with { Security = options.Security with { MustClientsShowCertificate = value } });
 
         void Row(string flag, string value, string meaning, Func<SecurityOptions, string, SecurityOptions> take) =>
@@ -342,7 +342,7 @@ internal sealed class CommandLine
             static (options, value) => options with { Archive = options.Archive with { Location = value ?? "" } });
         _ = AddNumber("--backup-every", Limits.BackupSeconds, "Seconds from one full backup in `--backup-to` to the next.",
             static (options, value) => options with { Archive = options.Archive with { EverySeconds = value } });
-        _ = AddNumber("--backup-keep-days", Limits.BackupKeepDays, "Days for which `--backup-to` keeps each moment; 0 is for ever.",
+        _ = AddNumber("--backup-keep-days", Limits.BackupKeepDays, "Days of point-in-time recovery in `--backup-to`; 0 is forever.",
             static (options, value) => options with { Archive = options.Archive with { KeepDays = value } });
         return Add<string>(BackupKeyFile.Flag, "FILE", "",
             "File with a key of 64 hex digits that encrypts `--backup-to`. Keys on further lines only decrypt; SIGHUP reads it again.", ValueParsers.NotEmpty,
@@ -353,10 +353,10 @@ internal sealed class CommandLine
     {
         _ = AddNumber("--snapshots-keep", Limits.SnapshotsKeep, "Snapshots kept; older ones are removed.",
             static (options, value) => options with { SnapshotsKeep = value });
-        _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one file of the log.",
+        _ = AddSize("--wal-segment-size", Limits.WalSegmentBytes, "Size of one segment of the Raft log.",
             static (options, value) => options with { WalSegmentBytes = value });
         _ = Add<EntryId>("--skip-entry", "INDEX@TERM", "",
-            "Entry of the log that is left out. For a cluster whose nodes all end with a defect there, and say so; all need it.", ValueParsers.Entry,
+            "Log entry to skip, when a bug crashes every node at that entry. All nodes need the flag.", ValueParsers.Entry,
             static (options, value) => options with { SkippedEntry = value });
     }
 
@@ -365,7 +365,7 @@ internal sealed class CommandLine
     private void AddJoin()
     {
         _ = Add<string[]>("--join", "HOST:PORT,...", "",
-            "The same list on all nodes, which form one cluster. Or any one member, or `wait` to be added by one. Without it, an empty directory begins a new cluster.",
+            "The same list on all nodes, which form one cluster. Or any one member, or `wait` to be added by one. Without it, an empty directory bootstraps a new cluster.",
             ValueParsers.JoinTargets, static (options, value) => options with { Join = value is [var one] ? one : null, JoinList = value is [_, _, ..] ? value : [] });
         AddSwitch("--rejoin", "false", "A node that starts as a removed member deletes its data, and joins as a new member.",
             static (options, value) => options with { Rejoins = value });
