@@ -6,7 +6,7 @@ members: 3
 shards: 1
 # The hook gives each shard without slots an equal share.
 rebalance: true
-# The hook moves the slots of the shards that a smaller "shards" ends. Without this, it refuses to end a shard that has slots.
+# The hook migrates the slots of the shards that a smaller "shards" removes. Without this, it refuses to remove a shard that has slots.
 drain: false
 
 image:
@@ -22,7 +22,7 @@ volume:
   size: 10Gi
   # Empty: the default class.
   storageClass: ""
-  # Retain or Delete: the volumes of pods that a smaller "members" or "helm uninstall" ends. whenDeleted counts only for the first shard.
+  # Retain or Delete: the volumes of pods that a smaller "members" or "helm uninstall" removes. whenDeleted applies only to the first shard.
   whenScaled: Retain
   whenDeleted: Retain
 
@@ -35,25 +35,25 @@ resources:
 auth:
   # A Secret with the keys "password" and "cluster-secret". Without one, the chart makes it, and keeps it after "helm uninstall".
   existingSecret: ""
-  # Empty: random. The password counts only for a new cluster; later, CONFIG SET requirepass changes it.
+  # Empty: random. The password applies only to a new cluster; later, CONFIG SET requirepass changes it.
   password: ""
   clusterSecret: ""
 
 tls:
-  # Encrypts all ports. Without one of the next two, the chart makes an authority and a certificate for ten years.
+  # Encrypts all ports. Without one of the next two, the chart generates a CA and a certificate for ten years.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt. The certificate must name *.NAME.NAMESPACE.svc.cluster.local, for servers and for clients.
   existingSecret: ""
   # An issuer of cert-manager that fills in ca.crt, such as { kind: ClusterIssuer, name: internal }.
   issuerRef: {}
-  # Further names by which clients call the cluster.
+  # Extra subject alternative names.
   extraNames: []
 
 backup:
   # s3://bucket/prefix, or a directory of extraVolumeMounts that all pods share.
   to: ""
   region: ""
-  # Another server than Amazon's.
+  # An S3-compatible server.
   endpoint: ""
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For a role, use serviceAccount.annotations.
   credentialsSecret: ""
@@ -78,7 +78,7 @@ prometheus:
   # A Secret whose key "token" is USER:PASSWORD of a user who may run INFO. Empty: the default user.
   tokenSecret: ""
 
-# Flags of the node and settings of the cluster, such as { maxmemory: 20gb, backup-keep-days: 30 }.
+# Node flags and cluster settings, such as { maxmemory: 20gb, backup-keep-days: 30 }.
 settings: {}
 
 # "preferred" or "required". With "required", a pod waits until a machine or a zone with fewer members has room.
@@ -107,9 +107,9 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# A pod that is told to stop serves so much longer, until no Service sends new connections to it.
+# A terminating pod keeps serving for this long, until no Service sends new connections to it.
 stopDelaySeconds: 3
-# The hook that removes members and shards gives up after this time, and the upgrade fails.
+# The hook that removes members and shards times out after this, and the upgrade fails.
 hookSeconds: 120
 clusterDomain: cluster.local
 fullnameOverride: ""
