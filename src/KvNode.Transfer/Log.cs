@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using Microsoft.Extensions.Logging;
 
 namespace KvNode.Transfer;

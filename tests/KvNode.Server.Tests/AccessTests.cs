@@ -342,7 +342,7 @@ public sealed class AccessTests
         [.. row.Name.Split('|').Concat(Enumerable.Repeat(argument, Math.Abs(row.Arity))).Take(Math.Abs(row.Arity))];
 
     /// <summary>Others concern the connection, or the whole node.</summary>
-    private static bool IsOfKeys(CommandSpec row) => row.Keys.First > 0 || row.KeyCountAt > 0 || row.KeyWordFrom > 0;
+    private static bool IsOfKeys(CommandSpec row) => row.Keys.First > 0 || row.KeyRules.CountAt > 0 || row.KeyRules.StreamsWordFrom > 0;
 
     private static string Secrets(LoneNode.LoneClient admin) => admin.Ask(
         Raw("MGET", "secret"), Raw("HGETALL", "secret:h"), Raw("LRANGE", "secret:l", "0", "-1"), Raw("SMEMBERS", "secret:s"),

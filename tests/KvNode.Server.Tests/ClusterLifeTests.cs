@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -443,7 +444,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         }
 
         using var text = new StringWriter();
-        var bound = KvNode.Commands.Table.NewCluster.RevisionBound(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        var bound = KvNode.Commands.Table.Features.NewCluster.RevisionBound(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         Assert.Equal(ExitCodes.Ok, RecoverTool.Run(c.Directory, c.Directory, c.Address, text));
         Assert.Contains("WARNING", text.ToString(), StringComparison.Ordinal);
         Assert.Contains($"was in cluster {cluster:x16}", text.ToString(), StringComparison.Ordinal);

@@ -4,6 +4,8 @@ using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Users;
 using KvNode.Protocol;
 using KvNode.Protocol.Client;

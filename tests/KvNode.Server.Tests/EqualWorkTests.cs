@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text;
 using KvNode.Commands.PubSub.Tracking;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using Xunit;
 

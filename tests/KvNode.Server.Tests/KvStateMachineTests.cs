@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;

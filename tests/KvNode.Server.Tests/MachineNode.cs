@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Server.Execution;

@@ -6,6 +6,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Raft.Transport;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;

@@ -186,7 +186,7 @@ public sealed class RandomLogTests : IDisposable
             }
 
             var row = _fuzz.Rows[random.Next(Rows)];
-            while (row.Flags.HasFlag(CommandFlags.AnyKey) && row.KeyCountAt == 0 && random.Next(20) > 0)
+            while (row.Flags.HasFlag(CommandFlags.AnyKey) && row.KeyRules.CountAt == 0 && random.Next(20) > 0)
             {
                 // Else there would hardly ever be a key.
                 row = _fuzz.Rows[random.Next(Rows)];

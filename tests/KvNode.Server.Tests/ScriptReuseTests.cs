@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Testing;

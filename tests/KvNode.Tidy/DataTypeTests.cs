@@ -23,9 +23,9 @@ public sealed partial class DataTypeTests
     private static readonly string[] ItemCarriers =
     [
         "src/KvNode.Storage/",
-        "src/KvNode.Commands/Table/DataType.cs",
-        "src/KvNode.Commands/Table/ICommandSink.cs",
-        "src/KvNode.Commands/Table/IItemSource.cs",
+        "src/KvNode.Commands/Table/Values/DataType.cs",
+        "src/KvNode.Commands/Table/Values/ICommandSink.cs",
+        "src/KvNode.Commands/Table/Values/IItemSource.cs",
     ];
 
     private static readonly string[] Collections =

@@ -1,6 +1,7 @@
 using KvNode.Commands.Following;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Streams;
 using KvNode.Storage;
 

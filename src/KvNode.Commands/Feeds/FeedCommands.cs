@@ -1,6 +1,9 @@
 using System.Text;
 using KvNode.Commands.Following;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -28,8 +31,8 @@ internal static class FeedCommands
                     Complexity = "O(N) with N being the number of entries that an ended feed has left, or that are trimmed.",
                     Level = ClusterLevel.Third,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-                    NeedsAllKeys = static _ => true,
-                    AppliesSlowly = true,
+                    Reach = new() { NeedsAllKeys = static _ => true },
+                    Cost = new() { AppliesSlowly = true },
                     Event = KeyEvent.Plain("feed-create"),
                 },
                 new WriteCommand("FEED|DROP", 3, KeySpec.At(2), CommandFlags.NoScript, "stream", "Ends a feed, and leaves an ordinary stream.", Drop)
@@ -37,8 +40,8 @@ internal static class FeedCommands
                     Syntax = "key",
                     Level = ClusterLevel.Third,
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-                    NeedsAllKeys = static _ => true,
-                    LeavesItems = true,
+                    Reach = new() { NeedsAllKeys = static _ => true },
+                    Cost = new() { LeavesItems = true },
                     Event = KeyEvent.Plain("feed-drop"),
                 },
                 new ReadCommand("FEED|LIST", -3, KeySpec.At(2), CommandFlags.NoScript, "stream",
@@ -47,10 +50,13 @@ internal static class FeedCommands
                     Syntax = "key [AFTER name] [COUNT count]",
                     Complexity = "O(N) with N being the number of keys returned.",
                     Level = ClusterLevel.Third,
-                    LeavesItems = true,
+                    Cost = new()
+                    {
+                        LeavesItems = true,
 
-                    // Even a short page may pass any number of expired or hidden keys.
-                    Work = static (args, db) => db.IsFeed(args[2]) ? CommandLimits.PromptCostMax + 1 : 0,
+                        // Even a short page may pass any number of expired or hidden keys.
+                        Work = static (args, db) => db.IsFeed(args[2]) ? CommandLimits.PromptCostMax + 1 : 0,
+                    },
                 },
                 CommandHelp.Row("FEED", "stream", Since, ClusterLevel.Third),
             ],

@@ -1,6 +1,6 @@
 using System.Buffers;
 using KvNode.Commands.Following;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

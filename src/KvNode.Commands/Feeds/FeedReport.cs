@@ -1,7 +1,7 @@
 using System.Globalization;
 using KvNode.Commands.Following;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Commands.Feeds;
 

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Following;

@@ -1,5 +1,6 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Following;

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Common;
 
@@ -17,7 +18,7 @@ internal static class CursorCommands
             Since = "2.8.0",
             Tips = ["nondeterministic_output", "request_policy:special"],
             CursorAt = 1,
-            ReachesUnnamedKeys = true,
+            Reach = new() { HasUnnamedKeys = true },
         },
         .. DataTypes.All.Select(static type => type.ScanCommand).OfType<CommandSpec>(),
     ];

@@ -1,6 +1,9 @@
 using System.IO.Hashing;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
@@ -39,9 +42,8 @@ internal static class DumpCommands
             Level = level,
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            CopiesValue = true,
-            Work = static (args, _) => EstimateWork(args[3]),
-            Level1Work = static (args, _) => args[3] is [> RdbTypes.StreamWithActiveTimes, ..] ? 0 : EstimateWork(args[3]),
+            Cost = new() { CopiesValue = true, Work = static (args, _) => EstimateWork(args[3]) },
+            Level1 = new() { Work = static (args, _) => args[3] is [> RdbTypes.StreamWithActiveTimes, ..] ? 0 : EstimateWork(args[3]) },
             Event = KeyEvent.Anew("restore"),
         };
 

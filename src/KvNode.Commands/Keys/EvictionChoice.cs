@@ -1,7 +1,8 @@
 using System.IO.Hashing;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Keys;

@@ -1,5 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
@@ -20,8 +22,7 @@ internal static class ExpiryCommands
             Syntax = "key",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            CopiesValue = true,
-            Parts = StringParts.None,
+            Cost = new() { CopiesValue = true, Parts = StringParts.None },
             Event = KeyEvent.Plain("persist"),
         },
         TimeLeft("TTL", "1.0.0", "Returns the seconds until a key expires.", Round),
@@ -39,8 +40,7 @@ internal static class ExpiryCommands
             Syntax = $"key {amount} [NX | XX | GT | LT]",
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            CopiesValue = true,
-            Parts = StringParts.None,
+            Cost = new() { CopiesValue = true, Parts = StringParts.None },
             Check = ConditionFits,
             Event = KeyEvent.Plain("expire"),
         };

@@ -1,5 +1,8 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -29,7 +32,7 @@ internal static class KeyCommands
         new ReadCommand("RANDOMKEY", 1, KeySpec.None, CommandFlags.NoScript, "generic", "Returns a key, drawn at random.", Random)
         {
             HiddenFlags = CommandFlags.NoScript,
-            ReachesUnnamedKeys = true,
+            Reach = new() { HasUnnamedKeys = true },
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
@@ -57,7 +60,7 @@ internal static class KeyCommands
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Tips = ["request_policy:multi_shard", "response_policy:agg_sum"],
             Event = KeyEvent.Deleted,
-            IsNeverRefused = true,
+            Cost = new() { IsNeverRefused = true },
         };
 
     private static ReadCommand ExistsRow(string name, string since, string summary) =>
@@ -74,11 +77,11 @@ internal static class KeyCommands
         new(name, -1, KeySpec.None, CommandFlags.AnyKey, "server", summary, run)
         {
             Syntax = "[ASYNC | SYNC]",
-            IsNeverRefused = true,
+            Cost = new() { IsNeverRefused = true },
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = FlushOptionsFit,
-            ReachesUnnamedKeys = true,
+            Reach = new() { HasUnnamedKeys = true },
             Event = KeyEvent.None,
         };
 

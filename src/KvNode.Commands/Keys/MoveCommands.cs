@@ -2,6 +2,8 @@ using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -21,9 +23,9 @@ internal static class MoveCommands
             Complexity = "O(N) where N is the number of items of a collection.",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            FurtherAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            CopiesValue = true,
-            LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8),
+            KeyRules = new() { FurtherAccess = KeyAccess.Overwrite | KeyAccess.Update },
+            Cost = new() { CopiesValue = true },
+            Reach = new() { LeavesDatabase = static args => args.HasWord(from: 3, "DB"u8) },
             Event = KeyEvent.Anew("copy_to"),
         },
         new WriteCommand("MOVE", 3, KeySpec.At(1), CommandFlags.Fast, "generic",
@@ -31,10 +33,8 @@ internal static class MoveCommands
         {
             Syntax = "key db",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
-            CopiesValue = true,
-            Parts = StringParts.None,
-            LeavesItems = true,
-            LeavesDatabase = static _ => true,
+            Cost = new() { CopiesValue = true, Parts = StringParts.None, LeavesItems = true },
+            Reach = new() { LeavesDatabase = static _ => true },
             Event = NotifyMove,
         },
         new WriteCommand("SWAPDB", 3, KeySpec.None, CommandFlags.Fast | CommandFlags.AnyKey, "server",
@@ -43,7 +43,7 @@ internal static class MoveCommands
             Syntax = "index1 index2",
             Since = "4.0.0",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
-            LeavesDatabase = static _ => true,
+            Reach = new() { LeavesDatabase = static _ => true },
             Event = KeyEvent.None,
         },
     ];
@@ -53,10 +53,8 @@ internal static class MoveCommands
         {
             Syntax = "key newkey",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            FurtherAccess = KeyAccess.Overwrite | access,
-            CopiesValue = true,
-            Parts = StringParts.None,
-            LeavesItems = true,
+            KeyRules = new() { FurtherAccess = KeyAccess.Overwrite | access },
+            Cost = new() { CopiesValue = true, Parts = StringParts.None, LeavesItems = true },
             Event = NotifyRename,
         };
 

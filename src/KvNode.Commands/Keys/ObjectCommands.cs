@@ -1,6 +1,8 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Level1;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Resp;
@@ -48,8 +50,7 @@ internal static class ObjectCommands
             Syntax = "key [SAMPLES count]",
             Complexity = "O(N) where N is the number of samples.",
             KeyAccess = KeyAccess.ReadOnly,
-            PlainArgumentsMax = 0,
-            Work = WorkOfItems,
+            Cost = new() { PlainArgumentsMax = 0, Work = WorkOfItems },
         };
 
     private static ReadCommand About(string name, string summary, ReadHandler run) =>
@@ -58,8 +59,7 @@ internal static class ObjectCommands
             Syntax = "key",
             Since = name == "FREQ" ? "4.0.0" : "2.2.3",
             KeyAccess = KeyAccess.ReadOnly,
-            PlainArgumentsMax = 0,
-            Work = WorkOfItems,
+            Cost = new() { PlainArgumentsMax = 0, Work = WorkOfItems },
             Tips = ["nondeterministic_output"],
         };
 

@@ -1,5 +1,7 @@
 using KvNode.Commands.Keys.Level1;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -18,8 +20,7 @@ internal static class ScanCommands
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Tips = ["request_policy:all_shards"],
             Check = KeysOptionsFit,
-            ReachesUnnamedKeys = true,
-            NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8),
+            Reach = new() { HasUnnamedKeys = true, NeedsAllKeys = static args => args.HasWord(from: 2, "WITHVALUES"u8) },
         },
         new WriteCommand("PDEL", 2, KeySpec.None, CommandFlags.Slow | CommandFlags.AnyKey, "generic",
             "Deletes the keys that match a pattern, in one atomic step, and returns their number.", DeletePattern)
@@ -28,8 +29,7 @@ internal static class ScanCommands
             Complexity = "O(N) where N is the number of keys that begin with the pattern's literal beginning.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             Check = static (args, reply) => CommandGlob.Fits(args[1], reply),
-            NeedsAllKeys = static _ => true,
-            ReachesUnnamedKeys = true,
+            Reach = new() { NeedsAllKeys = static _ => true, HasUnnamedKeys = true },
             Event = KeyEvent.Deleted,
         },
     ];

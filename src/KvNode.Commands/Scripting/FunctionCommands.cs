@@ -1,6 +1,9 @@
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 using KvNode.Storage;
@@ -37,8 +40,7 @@ internal static class FunctionCommands
         {
             Syntax = "[REPLACE] function-code",
             Complexity = "O(1) (considering compilation time is redundant)",
-            AppliesSlowly = true,
-            Work = ScriptCosts.Work,
+            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
             Tips = OfShards,
             Check = static (args, reply) => ScriptCommands.IsShort(args[^1], reply),
             Event = KeyEvent.None,
@@ -46,7 +48,7 @@ internal static class FunctionCommands
         new WriteCommand("FUNCTION|DELETE", 3, KeySpec.None, OfChanges, "scripting", "Deletes a library.", Replicated(Delete))
         {
             Syntax = "library-name",
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Tips = OfShards,
             Event = KeyEvent.None,
         },
@@ -54,7 +56,7 @@ internal static class FunctionCommands
         {
             Syntax = "[ASYNC | SYNC]",
             Complexity = "O(N) where N is the number of functions deleted",
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Tips = OfShards,
             Event = KeyEvent.None,
         },
@@ -63,8 +65,7 @@ internal static class FunctionCommands
         {
             Syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
             Complexity = "O(N) where N is the number of functions on the payload",
-            AppliesSlowly = true,
-            Work = ScriptCosts.Work,
+            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
             Tips = OfShards,
             Event = KeyEvent.None,
         },
@@ -77,7 +78,7 @@ internal static class FunctionCommands
         {
             Complexity = "O(N) where N is the number of functions",
             HiddenFlags = CommandFlags.ReadOnly,
-            Work = CostOfAll,
+            Cost = new() { Work = CostOfAll },
         },
         new ReadCommand("FUNCTION|LIST", -2, KeySpec.None, CommandFlags.NoScript, "scripting",
             "Describes the libraries and their functions.", List)
@@ -85,7 +86,7 @@ internal static class FunctionCommands
             Syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]",
             Complexity = "O(N) where N is the number of functions",
             HiddenFlags = CommandFlags.ReadOnly,
-            Work = CostOfAll,
+            Cost = new() { Work = CostOfAll },
             Tips = ["nondeterministic_output_order"],
         },
         new ReadCommand("FUNCTION|STATS", 2, KeySpec.None, CommandFlags.NoScript | CommandFlags.AllowBusy, "scripting",

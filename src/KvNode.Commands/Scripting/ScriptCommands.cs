@@ -1,5 +1,8 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
@@ -39,7 +42,7 @@ internal static class ScriptCommands
     public static byte[] TooLong => RespError.Compose("ERR a script has at most "u8, CommandLimits.ScriptBytesMax, " bytes"u8);
 
     /// <summary>It is EVAL, FCALL or one of their like.</summary>
-    public static bool RunsScript(CommandSpec spec) => spec.KeyCountAt > 0 && spec.Acl.HasFlag(AclCategories.Scripting);
+    public static bool RunsScript(CommandSpec spec) => spec.KeyRules.CountAt > 0 && spec.Acl.HasFlag(AclCategories.Scripting);
 
     /// <summary>The same call as a read, if this node knows that the script only reads, and that all nodes keep its source.</summary>
     /// <returns>The raw command, or null.</returns>
@@ -72,11 +75,9 @@ internal static class ScriptCommands
             Complexity = ComplexityOf(named),
             Since = since,
             HiddenFlags = CommandFlags.Write,
-            AppliesSlowly = true,
-            Work = ScriptCosts.Work,
+            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
             LogForm = RunAsCommands.LogForm,
-            KeyCountAt = KeyCountAt,
-            KeyNotes = NotesOf(named, "RW and UPDATE"),
+            KeyRules = new() { CountAt = KeyCountAt, Notes = NotesOf(named, "RW and UPDATE") },
             Check = check,
             Event = KeyEvent.None,
         };
@@ -89,10 +90,9 @@ internal static class ScriptCommands
             Syntax = SyntaxOf(named),
             Complexity = ComplexityOf(named),
             Since = "7.0.0",
-            Work = static (_, _) => LongRead,
+            Cost = new() { Work = static (_, _) => LongRead },
             LogForm = RunAsCommands.ReadForm,
-            KeyCountAt = KeyCountAt,
-            KeyNotes = NotesOf(named, "RO and ACCESS"),
+            KeyRules = new() { CountAt = KeyCountAt, Notes = NotesOf(named, "RO and ACCESS") },
             Check = check,
         };
 
@@ -111,8 +111,7 @@ internal static class ScriptCommands
             Syntax = "script",
             Complexity = "O(N) with N being the length in bytes of the script body.",
             HiddenFlags = CommandFlags.Write,
-            AppliesSlowly = true,
-            Work = ScriptCosts.Work,
+            Cost = new() { AppliesSlowly = true, Work = ScriptCosts.Work },
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
             Check = static (args, reply) => IsShort(args[2], reply),
             Event = KeyEvent.None,

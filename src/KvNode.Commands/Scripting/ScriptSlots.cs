@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
 
@@ -45,7 +46,7 @@ internal sealed class ScriptSlots
     /// <returns>Empty when the command may run.</returns>
     public ReadOnlySpan<byte> Refusal(CommandSpec spec, CommandArgs args, int database, int level)
     {
-        ReachesUnnamedKeys |= spec.ReachesUnnamedKeys;
+        ReachesUnnamedKeys |= spec.Reach.HasUnnamedKeys;
         if (_table is null && !_hasOneSlot)
         {
             return default;

@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 

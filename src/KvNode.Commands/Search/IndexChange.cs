@@ -1,6 +1,8 @@
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -49,7 +51,7 @@ internal sealed class IndexChange
         {
             Syntax = "prefixes command argument [argument ...]",
             HiddenFlags = CommandFlags.Write,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Level = ClusterLevel.Third,
         },
     ];

@@ -29,8 +29,11 @@ internal static class IndexCommands
             Acl = AclCategories.Search | AclCategories.Write | acl,
 
             // It runs after the transaction's writes, and would delete those that the client has put behind it.
-            MayQueue = (args, _, _, reply) => !(name == "FT.DROP" ? !args.HasWord(from: 2, "KEEPDOCS"u8) : name == "FT.DROPINDEX" && args.HasWord(from: 2, "DD"u8))
-                || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
+            Routing = new()
+            {
+                MayQueue = (args, _, _, reply) => !(name == "FT.DROP" ? !args.HasWord(from: 2, "KEEPDOCS"u8) : name == "FT.DROPINDEX" && args.HasWord(from: 2, "DD"u8))
+                    || reply.Refuse("ERR an index cannot be dropped with its documents inside a transaction"u8),
+            },
         };
 
     private static async ValueTask RunAsync(AsyncContext cx, string verb)

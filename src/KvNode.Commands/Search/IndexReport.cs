@@ -2,7 +2,7 @@ using KvNode.Commands.Search.Queries;
 using KvNode.Commands.Search.Records;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Search;

@@ -5,6 +5,7 @@ using KvNode.Commands.Search.Records;
 using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
@@ -39,9 +40,7 @@ internal static class QueryCommands
             Syntax = syntax,
             Complexity = arity == 2 ? "O(1)" : "O(N) where N is the number of matches.",
             Level = ClusterLevel.Third,
-
-            // It may turn out long, so it never rides among other clients' writes.
-            ReplyWork = static (_, _) => CommandLimits.PromptCostMax + 1,
+            Routing = new() { NeverRidesInBatch = true },
         };
 
     private static string UserOf(RespWriter reply) => ClientInfo.Behind(reply)?.User ?? User.DefaultName;

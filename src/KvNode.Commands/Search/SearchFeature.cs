@@ -5,6 +5,7 @@ using KvNode.Commands.Search.Schemas;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

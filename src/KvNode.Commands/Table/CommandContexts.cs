@@ -1,6 +1,9 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

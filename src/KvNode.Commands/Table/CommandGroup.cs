@@ -1,4 +1,5 @@
 using KvNode.Commands.PubSub.Events;
+using KvNode.Commands.Table.Costs;
 
 namespace KvNode.Commands.Table;
 

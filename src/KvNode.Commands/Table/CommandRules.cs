@@ -1,3 +1,5 @@
+using KvNode.Commands.Table.Help;
+
 namespace KvNode.Commands.Table;
 
 /// <summary>Checks the rules for rows, once, when the table is made.</summary>
@@ -34,14 +36,21 @@ internal static class CommandRules
             Require(row, reads == row.Flags.HasFlag(CommandFlags.ReadOnly), "is a read in flags or in kind only");
         }
 
-        Require(row, row is not WriteCommand || row.LogForm is null || row.AppliesSlowly, "has a form for the log that the gate does not ask for");
+        Require(row, row is not WriteCommand || row.LogForm is null || row.Cost.AppliesSlowly, "has a form for the log that the gate does not ask for");
         Require(row, row is not ContainerCommand || row.Subcommands.Length > 0, "is a container of nothing");
+        Require(row, !HasRuleOfOtherKind(row), "has a rule that its kind ignores");
     }
+
+    private static bool HasRuleOfOtherKind(CommandSpec row) =>
+        (row is not ReadCommand && (row.Cost.ReplyWork is not null || row.Routing.NeverRidesInBatch))
+        || (row is not WriteCommand && row.Cost.IsNeverRefused)
+        || (row is not LocalCommand && (row.Routing.IsAfterWrites || row.Routing.IsIndependent || row.Routing.IsNeverQueued))
+        || (row is not AsyncCommand && row.Routing.MayQueue is not null);
 
     private static void CheckKeys(CommandSpec row)
     {
         var keys = row.Keys;
-        if (keys.First == 0 && (row.KeyCountAt > 0 || row.KeyWordFrom > 0))
+        if (keys.First == 0 && (row.KeyRules.CountAt > 0 || row.KeyRules.StreamsWordFrom > 0))
         {
             return;
         }

@@ -1,5 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands.Stats;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Help;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -154,7 +156,7 @@ internal sealed class CommandTable
     /// <inheritdoc cref="Admit"/>
     public static bool Fits(CommandSpec spec, CommandArgs args, RespWriter reply, int valueBytesMax, int level = ClusterLevel.OfThisProgram) =>
         FitsLimits(spec, args, reply, valueBytesMax)
-        && ((level < ClusterLevel.Second ? spec.Level1Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
+        && ((level < ClusterLevel.Second ? spec.Level1.Check ?? spec.Check : spec.Check) is not { } check || check(args, reply));
 
     private static void RefuseUnknown(CommandArgs args, RespWriter reply)
     {

@@ -17,12 +17,12 @@ internal struct KeyPositions
     {
         var keys = spec.Keys;
         _named = keys with { Last = Math.Min(keys.Last < 0 ? args.Count + keys.Last : keys.Last, args.Count - 1) };
-        if (spec.KeyCountAt > 0 && spec.KeyCountAt < args.Count && CommandNumbers.TryParse(args[spec.KeyCountAt], out var count))
+        if (spec.KeyRules.CountAt > 0 && spec.KeyRules.CountAt < args.Count && CommandNumbers.TryParse(args[spec.KeyRules.CountAt], out var count))
         {
-            var last = Math.Clamp(spec.KeyCountAt + (count * spec.KeyCountStep), 0, args.Count - 1);
-            _counted = new KeySpec(spec.KeyCountAt + 1, (int)last, spec.KeyCountStep);
+            var last = Math.Clamp(spec.KeyRules.CountAt + (count * spec.KeyRules.CountStep), 0, args.Count - 1);
+            _counted = new KeySpec(spec.KeyRules.CountAt + 1, (int)last, spec.KeyRules.CountStep);
         }
-        else if (spec.KeyWordFrom > 0)
+        else if (spec.KeyRules.StreamsWordFrom > 0)
         {
             _counted = FindAnnounced(args);
         }
@@ -50,7 +50,7 @@ internal struct KeyPositions
     /// <returns>0: there is none.</returns>
     public static int NextTarget(CommandSpec spec, CommandArgs args, int after = 0)
     {
-        for (var i = Math.Max(spec.TargetWordFrom, after + 1); spec.TargetWordFrom > 0 && i < args.Count - 1; i++)
+        for (var i = Math.Max(spec.KeyRules.TargetWordFrom, after + 1); spec.KeyRules.TargetWordFrom > 0 && i < args.Count - 1; i++)
         {
             if (Ascii.EqualsIgnoreCase(args[i], "STORE"u8) || Ascii.EqualsIgnoreCase(args[i], "STOREDIST"u8))
             {

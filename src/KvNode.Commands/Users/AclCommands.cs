@@ -3,6 +3,8 @@ using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -50,7 +52,7 @@ internal static class AclCommands
             Complexity = "O(N) where N is the number of rules.",
             HiddenFlags = CommandFlags.Write,
             Check = RulesFit,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPasswords(args), user),
             Event = KeyEvent.None,
             IsSecret = static (_, at) => at > 2,
@@ -60,7 +62,7 @@ internal static class AclCommands
         {
             Syntax = "username [username ...]",
             HiddenFlags = CommandFlags.Write,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, form: null, user),
             Event = KeyEvent.None,
         },

@@ -2,6 +2,8 @@ using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -19,7 +21,7 @@ internal static class AclFileCommands
         {
             Syntax = "caller username rules [username rules ...]",
             HiddenFlags = CommandFlags.Write,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Level = ClusterLevel.Second,
             IsSecret = static (_, at) => at > 1,
         },

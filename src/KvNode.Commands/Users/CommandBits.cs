@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 
 namespace KvNode.Commands.Users;
 

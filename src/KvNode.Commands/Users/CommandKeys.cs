@@ -21,9 +21,9 @@ internal static class CommandKeys
         var places = new List<Place>();
         foreach (var at in new KeyPositions(spec, args))
         {
-            var access = spec.KeyCountAt > 0 && at > spec.KeyCountAt ? spec.CountedAccess
-                : at > spec.Keys.First && spec.FurtherAccess != KeyAccess.None ? spec.FurtherAccess
-                : spec.AccessWith?.Invoke(args, level) ?? spec.KeyAccess;
+            var access = spec.KeyRules.CountAt > 0 && at > spec.KeyRules.CountAt ? spec.CountedAccess
+                : at > spec.Keys.First && spec.KeyRules.FurtherAccess != KeyAccess.None ? spec.KeyRules.FurtherAccess
+                : spec.KeyRules.AccessWith?.Invoke(args, level) ?? spec.KeyAccess;
             if (!access.HasFlag(KeyAccess.NotKey))
             {
                 places.Add(new Place(at, access));

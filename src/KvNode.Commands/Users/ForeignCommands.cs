@@ -1,5 +1,5 @@
 using System.Collections.Frozen;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 
 namespace KvNode.Commands.Users;
 

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -14,7 +15,7 @@ internal static class LoginCommands
         {
             Syntax = "[username] password",
             Complexity = "O(N) where N is the number of passwords of the user.",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
             IsSecret = static (_, at) => at > 0,
         },
     ];

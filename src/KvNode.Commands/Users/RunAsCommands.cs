@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Users;
@@ -19,7 +20,7 @@ internal static class RunAsCommands
         {
             Syntax = "username command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
-            Work = ScriptCosts.Work,
+            Cost = new() { Work = ScriptCosts.Work },
             IsSecret = static (args, at) => at >= CommandAt && CommandTable.Default.TryFindRow(args.From(CommandAt), out var inner)
                 && inner.IsSecret?.Invoke(args.From(CommandAt), at - CommandAt) == true,
         },
@@ -28,7 +29,7 @@ internal static class RunAsCommands
         {
             Syntax = "command [arg [arg ...]]",
             HiddenFlags = CommandFlags.Write,
-            Work = ScriptCosts.Work,
+            Cost = new() { Work = ScriptCosts.Work },
         },
         new ReadCommand("AS_RO", -3, KeySpec.None, CommandFlags.NoScript, "server",
             "Runs a script that only reads with the rights of a user.", Run)
@@ -96,7 +97,7 @@ internal static class RunAsCommands
 
     /// <exception cref="InvalidDataException">Another version of the program has made the entry.</exception>
     private static WriteCommand Find(CommandArgs args) =>
-        CommandTable.Default.TryFindRow(args, out var row) && row is WriteCommand { AppliesSlowly: true } or WriteCommand { Name: "AS" } && row.ArityFits(args.Count)
+        CommandTable.Default.TryFindRow(args, out var row) && row is WriteCommand { Cost.AppliesSlowly: true } or WriteCommand { Name: "AS" } && row.ArityFits(args.Count)
             ? (WriteCommand)row
             : throw new InvalidDataException("a log entry holds a script that this program does not know; it is too old for this log");
 

@@ -106,7 +106,7 @@ internal sealed class Selector(bool isStrict, int level)
             return Denial.Command;
         }
 
-        if (command.InnerCommandAt > 0 && !HasInner(args.From(command.InnerCommandAt), entryLevel))
+        if (command.Reach.InnerCommandAt > 0 && !HasInner(args.From(command.Reach.InnerCommandAt), entryLevel))
         {
             return Denial.Command;
         }
@@ -143,7 +143,7 @@ internal sealed class Selector(bool isStrict, int level)
     /// <remarks>A script in there would run with all rights, because nothing tells it the user. The outer command itself refuses one that
     /// has a further one within.</remarks>
     private bool HasInner(CommandArgs args, int entryLevel) =>
-        !CommandTable.Default.TryFindAtLevel(args, entryLevel, out var inner) || !FirstArity.Fits(inner, args.Count, entryLevel) || inner.InnerCommandAt > 0
+        !CommandTable.Default.TryFindAtLevel(args, entryLevel, out var inner) || !FirstArity.Fits(inner, args.Count, entryLevel) || inner.Reach.InnerCommandAt > 0
         || (inner.Acl.HasFlag(AclCategories.Scripting) ? IsUnrestrictedAt(entryLevel) : Check(inner, args, entryLevel, out _) == Denial.None);
 
     private string Describe(string commands) => string.Join(
@@ -204,7 +204,7 @@ internal sealed class Selector(bool isStrict, int level)
 
     private bool HasKeys(CommandSpec command, CommandArgs args, int entryLevel, ref int at)
     {
-        if (command.NeedsAllKeys?.Invoke(args) == true)
+        if (command.Reach.NeedsAllKeys?.Invoke(args) == true)
         {
             return false;
         }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Users;

@@ -1,5 +1,6 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;

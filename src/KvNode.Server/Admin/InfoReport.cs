@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Admin;

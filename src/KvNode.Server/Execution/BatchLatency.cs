@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 

@@ -63,7 +63,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
 
-    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.Table.CommandCost"/>.</summary>
+    /// <summary>The cost of its writes beyond copying them, see <see cref="Commands.Table.Costs.CommandCost"/>.</summary>
     public long Cost { get; private set; }
 
     /// <summary>Its slots in <see cref="PendingValues"/>.</summary>

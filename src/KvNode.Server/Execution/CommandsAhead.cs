@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -122,10 +123,10 @@ internal sealed class CommandsAhead(CommandTable table)
             rest = rest[consumed..];
 
             // A script's keys follow their count.
-            var first = command is { Keys.First: 0, KeyCountAt: > 0 } ? command.KeyCountAt + 1 : command.Keys.First;
+            var first = command is { Keys.First: 0, KeyRules.CountAt: > 0 } ? command.KeyRules.CountAt + 1 : command.Keys.First;
             if (first > 0 && first < args.Count)
             {
-                view.Expect(args[first], isRead: command.IsBlind is null);
+                view.Expect(args[first], isRead: command.Cost.IsBlind is null);
             }
         }
 

@@ -2,6 +2,10 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -134,7 +138,7 @@ internal sealed partial class Executor
     private byte[]? TryWrite(
         WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level, SharedScriptBudget scriptBudget, WorkBudget budget)
     {
-        if (command is { IsOfNodes: true, Work: null })
+        if (command is { IsOfNodes: true, Cost.Work: null })
         {
             // The transaction is the node's own. It may hold writes that a source has done already, and nobody could send them again.
             view.Meter.Stop();

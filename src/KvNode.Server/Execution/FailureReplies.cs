@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 

@@ -2,7 +2,7 @@ using KvNode.Archive;
 using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;

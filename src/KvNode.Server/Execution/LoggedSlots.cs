@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

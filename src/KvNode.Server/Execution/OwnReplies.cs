@@ -75,7 +75,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
     private readonly TaskCompletionSource<byte[]> _reply = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _open = count;
 
-    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeAsync(ReadOnlySpan{byte}, bool, Action{ReadOnlySpan{byte}})"/>
+    /// <inheritdoc cref="Commands.Table.Features.IFeatureHost.ProposeAsync(ReadOnlySpan{byte}, bool, Action{ReadOnlySpan{byte}})"/>
     public static Task<byte[]> ToAsync(Proposer proposer, ReadOnlySpan<byte> write, bool isLong = false, Action<ReadOnlySpan<byte>>? takePart = null)
     {
         var reply = new OwnReply(count: 1, takePart);
@@ -83,7 +83,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
         return reply._reply.Task;
     }
 
-    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeUrgentAsync"/>
+    /// <inheritdoc cref="Commands.Table.Features.IFeatureHost.ProposeUrgentAsync"/>
     public static Task<byte[]> ToUrgentAsync(Proposer proposer, ReadOnlySpan<byte> write)
     {
         var reply = new OwnReply();
@@ -91,7 +91,7 @@ internal sealed class OwnReply(int count = 1, Action<ReadOnlySpan<byte>>? takePa
         return reply._reply.Task;
     }
 
-    /// <inheritdoc cref="Commands.Table.IFeatureHost.ProposeAsync(List{ValueTuple{int, byte[]}})"/>
+    /// <inheritdoc cref="Commands.Table.Features.IFeatureHost.ProposeAsync(List{ValueTuple{int, byte[]}})"/>
     public static Task<byte[]> ToAsync(Proposer proposer, List<(int Database, byte[] Raw)> writes)
     {
         var reply = new OwnReply(writes.Count);

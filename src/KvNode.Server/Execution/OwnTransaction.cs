@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;

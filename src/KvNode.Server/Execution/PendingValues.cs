@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
@@ -38,7 +39,7 @@ internal sealed class PendingValues(CommandTable table)
 
         using var locked = _lock.EnterScope();
         var size = _slots[AnyKey].SizeSince(version);
-        if (spec.TargetWordFrom > 0)
+        if (spec.KeyRules.TargetWordFrom > 0)
         {
             // The patterns of SORT name further keys.
             foreach (ref var slot in _slots.AsSpan())

@@ -1,5 +1,5 @@
 using KvNode.Commands.PubSub;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Server.Execution;

@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;

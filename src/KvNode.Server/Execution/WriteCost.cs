@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Execution;
@@ -23,14 +24,14 @@ internal readonly record struct WriteCost(long Work, long Size, bool IsLong)
     public static WriteCost Of(CommandSpec spec, long estimate, long untouched) => new(
         estimate,
         CommandCost.SwapsDatabases(spec) ? CommandLimits.CostInFlightMax : estimate + untouched,
-        spec.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow) || CommandCost.CopiesKeys(spec));
+        spec.Cost.AppliesSlowly || spec.Flags.HasFlag(CommandFlags.Slow) || CommandCost.CopiesKeys(spec));
 
     /// <summary>The write may find a value of this size, which its estimate has not seen.</summary>
     public WriteCost Behind(long size, CommandSpec spec) => size == 0 ? this
         : CommandCost.CopiesKeys(spec) ? this with { Work = Math.Max(Work, size), Size = Math.Max(Size, size) }
         : this with
         {
-            Work = spec.Parts is null ? Math.Max(Work, Math.Min(size, UncopiedWorkMax)) : Work,
+            Work = spec.Cost.Parts is null ? Math.Max(Work, Math.Min(size, UncopiedWorkMax)) : Work,
             Size = CommandCost.MovesKeys(spec) ? Math.Max(Size, size) : Size,
         };
 

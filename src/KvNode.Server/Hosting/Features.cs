@@ -4,6 +4,8 @@ using KvNode.Commands.Keys;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Search;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Users;

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table.Features;
 using KvNode.Native;
 using KvNode.Raft.Engine;
 using KvNode.Server.Sessions;

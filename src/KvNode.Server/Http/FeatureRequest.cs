@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;

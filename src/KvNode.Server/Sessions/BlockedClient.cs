@@ -96,7 +96,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         foreach (var at in new KeyPositions(command.Spec, command.Args))
         {
             first = count++ == 0 ? at : first;
-            if (command.Spec.FurtherAccess != KeyAccess.None)
+            if (command.Spec.KeyRules.FurtherAccess != KeyAccess.None)
             {
                 // The target of BLMOVE is only written.
                 break;
@@ -148,7 +148,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
     private bool FindsMuch(PendingCommand command)
     {
         using var view = reader.OpenView();
-        return command.Spec.Work?.Invoke(command.Args, view) > CommandLimits.PromptCostMax;
+        return command.Spec.Cost.Work?.Invoke(command.Args, view) > CommandLimits.PromptCostMax;
     }
 
     /// <summary>Runs a read before it waits. The same view gives its meaning to <c>$</c>.</summary>

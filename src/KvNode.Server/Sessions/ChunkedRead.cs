@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;

@@ -3,6 +3,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -117,7 +118,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public byte[]? LogFormOf(CommandSpec spec, CommandArgs args)
     {
         var form = spec.LogForm?.Invoke(args, Login);
-        var isScript = spec is WriteCommand { AppliesSlowly: true, KeyCountAt: > 0 };
+        var isScript = spec is WriteCommand { Cost.AppliesSlowly: true, KeyRules.CountAt: > 0 };
         return isScript && _services.Node.IsFull ? RunAsCommands.WithoutSpace(form is null ? args : CommandReader.Parse(form)) : form;
     }
 

@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -70,12 +71,12 @@ internal sealed class ColdGate(SessionServices services)
     private Warmth Find(CommandSpec spec, CommandArgs args, KeyspaceView view)
     {
         var isCollection = KeyWarmer.NamesKeys(spec) && KeyWarmer.Warm(spec, args, view);
-        if (view.Cold!.Count > 0 || (spec.Flags.HasFlag(CommandFlags.Fast) && spec.Work is null))
+        if (view.Cold!.Count > 0 || (spec.Flags.HasFlag(CommandFlags.Fast) && spec.Cost.Work is null))
         {
             return Warmth.Warm;
         }
 
-        if (!spec.HasKeys || spec is ReadCommand { CursorAt: > 0 } || spec.NeedsAllKeys?.Invoke(args) == true)
+        if (!spec.HasKeys || spec is ReadCommand { CursorAt: > 0 } || spec.Reach.NeedsAllKeys?.Invoke(args) == true)
         {
             return Warmth.Unknown;
         }

@@ -2,6 +2,9 @@ using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -86,7 +89,7 @@ internal sealed class DeferredRunner(
         {
             WarmIfSlow(command);
             StreamIfLong(command);
-            if (command.Spec is LocalCommand { IsAfterWrites: false, CatchesUp: null } local)
+            if (command.Spec is LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null } local)
             {
                 invoker.RunLocal(local, command.Args, reply);
             }
@@ -167,7 +170,7 @@ internal sealed class DeferredRunner(
     private async ValueTask RunLocalAsync(LocalCommand local, PendingCommand command, RespWriter reply)
     {
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
-        if (local.IsAfterWrites && await services.Engine.ReadBarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
+        if (local.Routing.IsAfterWrites && await services.Engine.ReadBarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
         {
             connection.CutOff("this node catches up, and would send old messages");
             return;

@@ -4,6 +4,8 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -175,7 +177,7 @@ internal ref struct Dispatcher
             return Turn.Full;
         }
 
-        var confirms = !_client.WantsReplies && spec is { IsForSubscribers: true } && spec.Flags.HasFlag(CommandFlags.PubSub);
+        var confirms = !_client.WantsReplies && spec is { Routing.IsForSubscribers: true } && spec.Flags.HasFlag(CommandFlags.PubSub);
         if (confirms)
         {
             if (Reply.Length > 0 || !_pass.Direct)
@@ -200,7 +202,7 @@ internal ref struct Dispatcher
     private Turn DispatchMonitored(CommandSpec spec, CommandArgs args, byte[] words)
     {
         var wasOpen = _client.Queued.IsOpen;
-        var isScript = !wasOpen && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0;
+        var isScript = !wasOpen && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyRules.CountAt > 0;
         var isLate = isScript || (wasOpen && spec is TransactionCommand { Step: TransactionStep.Execute });
         _client.Info.Unshown = isLate ? new UnshownCommand(words, isScript) : null;
         var turn = Dispatch(args);
@@ -234,7 +236,7 @@ internal ref struct Dispatcher
         }
 
         _client.Info.LastCommand = spec.DisplayName;
-        if (spec.ReachesUnnamedKeys && _session.Gate.MayMeetHandOver(spec))
+        if (spec.Reach.HasUnnamedKeys && _session.Gate.MayMeetHandOver(spec))
         {
             return _pass.Defer(spec, args, isSlow: true);
         }

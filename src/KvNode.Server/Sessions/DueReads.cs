@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -51,5 +52,5 @@ internal static class DueReads
         return view.EarliestExpiryMs <= timeMs;
     }
 
-    private static bool ReadsUnnamedKeys(CommandSpec spec, CommandArgs args) => spec.Keys == KeySpec.None || spec.NeedsAllKeys?.Invoke(args) == true;
+    private static bool ReadsUnnamedKeys(CommandSpec spec, CommandArgs args) => spec.Keys == KeySpec.None || spec.Reach.NeedsAllKeys?.Invoke(args) == true;
 }

@@ -2,7 +2,9 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Admin;
@@ -36,7 +38,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
     public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && !services.IsSentinelPort && services.Node.Pause.Holds(
         writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write)
-        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyCountAt > 0 && !DeclaresNoWrites(spec, args))
+        || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyRules.CountAt > 0 && !DeclaresNoWrites(spec, args))
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
 
     /// <summary>Refuses a write while the node is read-only, or has no space for it.</summary>
@@ -68,7 +70,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     public CommandSpec? Admit(CommandArgs args, RespWriter reply)
     {
         var spec = client.Login.IsUnrestricted ? services.Table.Admit(args, reply, services.RespLimits.ValueBytesMax) : AdmitWithinRights(args, reply);
-        if (spec is { IsForSubscribers: false } && client.Protocol == 2 && client.IsSubscriber)
+        if (spec is { Routing.IsForSubscribers: false } && client.Protocol == 2 && client.IsSubscriber)
         {
             Reject(spec);
             RespError.NotForSubscribers(reply, spec.DisplayName);
@@ -90,7 +92,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>Clients of Redis Cluster have one database.</summary>
     public bool AdmitsDatabase(CommandSpec spec, CommandArgs args, RespWriter reply)
     {
-        if (spec.LeavesDatabase is not null && services.Node.IsClusterMode && ShardCheck.LeavesFirstDatabase(spec, args))
+        if (spec.Reach.LeavesDatabase is not null && services.Node.IsClusterMode && ShardCheck.LeavesFirstDatabase(spec, args))
         {
             RespError.NotInClusterMode(reply, spec.Name);
             return false;
@@ -100,7 +102,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     }
 
     public bool AdmitsAfterMulti(CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        (spec is not AsyncCommand { MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
+        (spec is not AsyncCommand { Routing.MayQueue: { } mayQueue } || mayQueue(args, client.Info, services.Node, reply))
         && (!spec.Flags.HasFlag(CommandFlags.NoMulti) || Reject(spec, reply, "ERR Command not allowed inside a transaction"u8));
 
     /// <summary>A deferred command may be the read form of the one that was admitted. The user's rights were asked for that one.</summary>
@@ -173,8 +175,8 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.TakesSpace);
 
     /// <summary>Nothing tells a script within another command that there is no space.</summary>
-    private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.InnerCommandAt > 0
-        && services.Table.TryFindForClients(args.From(spec.InnerCommandAt), out var inner)
+    private bool TakesSpaceWithin(CommandSpec spec, CommandArgs args) => spec.Reach.InnerCommandAt > 0
+        && services.Table.TryFindForClients(args.From(spec.Reach.InnerCommandAt), out var inner)
         && (inner.Flags.HasFlag(CommandFlags.DenyOutOfSpace) || (inner is WriteCommand && inner.Acl.HasFlag(AclCategories.Scripting)));
 
     private CommandSpec? AdmitWithinRights(CommandArgs args, RespWriter reply)
@@ -268,9 +270,9 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     /// <summary>False: a member's program is too old for the command, or for an option, a name or an offset in it.</summary>
     private bool IsKnownToAll(CommandSpec spec, CommandArgs args, RespWriter reply) =>
         (spec.Level <= 1 || spec.Level <= Level || !(spec is WriteCommand || spec.Acl.HasFlag(AclCategories.Write)) || RefuseLevel(spec, "", spec.Level, reply))
-        && (spec.HasSecondLevelOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
+        && (spec.Level1.LacksOption is not { } hasOption || Level >= ClusterLevel.Second || !hasOption(args)
             || RefuseLevel(spec, "this option of ", ClusterLevel.Second, reply))
-        && ((!ShortNames.MayRefuse(args) && spec.LengthAfter is null) || FitsLevel(spec, args, reply));
+        && ((!ShortNames.MayRefuse(args) && spec.Cost.LengthAfter is null) || FitsLevel(spec, args, reply));
 
     private bool FitsLevel(CommandSpec spec, CommandArgs args, RespWriter reply)
     {

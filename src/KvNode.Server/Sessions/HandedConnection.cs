@@ -1,6 +1,5 @@
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;

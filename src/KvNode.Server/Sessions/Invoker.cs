@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -26,7 +27,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
 
     /// <summary>Applies the acknowledged writes, if the command answers from replicated state.</summary>
     public Task CatchUpAsync(PendingCommand command) =>
-        command.Spec.CatchesUp?.Invoke(command.Args) == true ? services.Engine.CatchUpAsync(reader.Level) : Task.CompletedTask;
+        command.Spec.Routing.CatchesUp?.Invoke(command.Args) == true ? services.Engine.CatchUpAsync(reader.Level) : Task.CompletedTask;
 
     /// <summary>Runs an <see cref="AsyncCommand"/> for as long as somebody wants its reply.</summary>
     public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false)

@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -10,7 +11,7 @@ namespace KvNode.Server.Sessions;
 internal static class PassReads
 {
     public static Turn Read(ref Pass pass, ReadCommand command, CommandArgs args) =>
-        command.Work is { } work && IsLong(ref pass, work, args) ? pass.Defer(command, args, isSlow: true)
+        command.Cost.Work is { } work && IsLong(ref pass, work, args) ? pass.Defer(command, args, isSlow: true)
         : command.CursorAt > 0 && pass.Services.Executor.Cursors.IsElsewhere(args[command.CursorAt], out _) ? pass.Defer(command, args)
         : pass.Direct ? ReadNow(ref pass, command, args)
         : EnqueueRead(ref pass, command, args);
@@ -81,7 +82,7 @@ internal static class PassReads
             return Turn.Next;
         }
 
-        if (pass.IsSupervised || pass.MayBeCold || !session.Reader.WaitsForRounds(mayRide: command.ReplyWork is null || command.HasKeys))
+        if (pass.IsSupervised || pass.MayBeCold || !session.Reader.WaitsForRounds(mayRide: !command.Routing.NeverRidesInBatch))
         {
             return EnqueueRead(ref pass, command, args);
         }
@@ -104,8 +105,8 @@ internal static class PassReads
 
     /// <summary>The thread that would run it applies everybody's writes: it has no time to copy long values.</summary>
     private static bool IsTooLongAmongWrites(ref Pass pass, ReadCommand command, CommandArgs args) =>
-        (pass.Services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Work is not null)
-        && (command.ReplyWork is not null || CommandCost.ReadsValues(command, args))
+        (pass.Services.Store.HoldsLongValues || !command.Flags.HasFlag(CommandFlags.Fast) || command.Cost.Work is not null)
+        && (command.Routing.NeverRidesInBatch || command.Cost.ReplyWork is not null || CommandCost.ReadsValues(command, args))
         && CommandCost.EstimateAtOnce(command, args, pass.Estimates()) > CommandLimits.PromptCostMax;
 
     public static bool TryAddRead(ref Pass pass, ReadOnlySpan<byte> raw, bool needsClock)

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 
@@ -19,7 +20,7 @@ internal static class PassWrites
         var sink = pass.Sink;
         sink.WrittenBytes += raw.Length + Limits.StoredKeyBytes;
         sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
-        sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.GrownLength is not null) ? raw.Length : 0;
+        sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.Cost.GrownLength is not null) ? raw.Length : 0;
         if (raw.Length < CommandLimits.LargeCommandBytes)
         {
             pass.Lane.AddWrite(sink, raw, cost);
@@ -57,25 +58,25 @@ internal static class PassWrites
             return WriteWithinCost(ref pass, spec, args);
         }
 
-        var cost = BehindPending(ref pass, WriteCost.Of(spec.Work is null ? 0 : ScriptCosts.Estimate(args), isLong: true), spec, args);
+        var cost = BehindPending(ref pass, WriteCost.Of(spec.Cost.Work is null ? 0 : ScriptCosts.Estimate(args), isLong: true), spec, args);
         return HasRoomFor(ref pass, cost) ? WriteLogForm(ref pass, spec, args, cost) : pass.Defer(spec, args);
     }
 
     /// <summary>A write whose work its own length does not bound; one that costs too much for now waits by itself.</summary>
     public static Turn WriteWithinCost(ref Pass pass, CommandSpec spec, CommandArgs args)
     {
-        if ((CommandCost.ReadsValues(spec, args) || spec.Work is not null) && CommandCost.IsLong(args))
+        if ((CommandCost.ReadsValues(spec, args) || spec.Cost.Work is not null) && CommandCost.IsLong(args))
         {
             return pass.Defer(spec, args, isSlow: true);
         }
 
         // The copied value may be one that the same pipeline has just written.
         var view = pass.Estimates();
-        var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level) + (spec.CopiesValue ? pass.Sink.LongestWriteBytes : 0);
+        var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level) + (spec.Cost.CopiesValue ? pass.Sink.LongestWriteBytes : 0);
         var cost = BehindPending(ref pass, WriteCost.Of(spec, estimate, CommandCost.OfUntouched(spec, args, view)), spec, args)
             .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, pass.Sink.AddedBytes);
         return HasRoomFor(ref pass, cost) ? WriteLogForm(ref pass, spec, args, cost)
-            : pass.Defer(spec, args, isSlow: cost.Work > CommandLimits.CostInFlightMax && !spec.AppliesSlowly);
+            : pass.Defer(spec, args, isSlow: cost.Work > CommandLimits.CostInFlightMax && !spec.Cost.AppliesSlowly);
     }
 
     private static WriteCost BehindPending(ref Pass pass, in WriteCost cost, CommandSpec spec, CommandArgs args) =>

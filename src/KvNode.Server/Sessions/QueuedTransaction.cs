@@ -1,6 +1,8 @@
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -84,7 +86,7 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <inheritdoc cref="TransactionCost.IsPlain"/>
     public bool IsPlain(bool storeHoldsLongValues) => _cost.IsPlain(storeHoldsLongValues);
 
-    /// <inheritdoc cref="CommandSpec.AppliesSlowly"/>
+    /// <inheritdoc cref="CostRules.AppliesSlowly"/>
     public bool AppliesSlowly => _cost.AppliesSlowly;
 
     /// <summary>Its commands of which <see cref="CommandCost.CopiesKeys"/> is true.</summary>

@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -59,12 +60,12 @@ internal static class Router
     public static Route Of(CommandSpec spec, CommandArgs args, RouteFacts facts) => spec switch
     {
         TransactionCommand => Route.TransactionStep,
-        not LocalCommand { IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
+        not LocalCommand { Routing.IsNeverQueued: true } when facts.IsInTransaction => Route.Queue,
         WriteCommand => OfWrite(spec, args, facts),
         ReadCommand or LocalCommand when IsSlow(spec, args, facts) => Route.Slow,
-        ReadCommand { Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
+        ReadCommand { Cost.Work: not null, Wait: { } rule } when rule.TryReadTime(args, out _) => Route.Alone,
         ReadCommand => Route.Read,
-        LocalCommand { IsAfterWrites: false, CatchesUp: null } local when !facts.HasOutstanding || local.IsIndependent => Route.Local,
+        LocalCommand { Routing.IsAfterWrites: false, Routing.CatchesUp: null } local when !facts.HasOutstanding || local.Routing.IsIndependent => Route.Local,
         _ => Route.Alone,
     };
 
@@ -76,14 +77,14 @@ internal static class Router
             return Route.Alone;
         }
 
-        if ((spec.TargetWordFrom > 0 && KeyPositions.NextTarget(spec, args) <= 0) || spec.IsReadOnly?.Invoke(args) == true)
+        if ((spec.KeyRules.TargetWordFrom > 0 && KeyPositions.NextTarget(spec, args) <= 0) || spec.Routing.IsReadOnly?.Invoke(args) == true)
         {
             return Route.ReadForm;
         }
 
         var isPlain = CommandCost.IsPlain(spec, args, facts.HoldsLongValues);
         return !isPlain && spec.Wait is not null ? Route.Alone
-            : spec.AppliesSlowly ? Route.Script
+            : spec.Cost.AppliesSlowly ? Route.Script
             : isPlain ? Route.Write
             : Route.EstimatedWrite;
     }
@@ -91,5 +92,5 @@ internal static class Router
     // Of a subscriber's commands, all but the independent ones may end every subscription.
     private static bool IsSlow(CommandSpec spec, CommandArgs args, RouteFacts facts) =>
         CommandCost.IsLong(args) || spec.Flags.HasFlag(CommandFlags.Slow)
-        || (facts.HasManySubscriptions && spec.IsForSubscribers && spec is not LocalCommand { IsIndependent: true });
+        || (facts.HasManySubscriptions && spec.Routing.IsForSubscribers && spec is not LocalCommand { Routing.IsIndependent: true });
 }

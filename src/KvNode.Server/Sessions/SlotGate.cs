@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Sessions;
@@ -49,7 +50,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
         }
 
         // SUNSUBSCRIBE may name the channels of any slot.
-        var check = spec is LocalCommand { IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
+        var check = spec is LocalCommand { Routing.IsAfterWrites: false } ? default : ShardCheck.Of(spec, args, database, services.Engine.ClusterLevel);
         var isCrossSlot = check.IsCrossSlot;
         if (spec is TransactionCommand { Step: TransactionStep.Begin } && !client.Queued.IsOpen)
         {
@@ -82,7 +83,7 @@ internal sealed class SlotGate(SessionServices services, ClientState client)
 
     /// <summary>The command may reach keys without naming them. If it meets a hand-over after it has passed, it must wait and run again.</summary>
     public bool MayMeetHandOver(CommandSpec spec) => !_hasGivenUp && client.WantsReplies && SlotTable.Of(services.Store) is { } table
-        && (!client.Queued.IsOpen ? spec.ReachesUnnamedKeys || ScriptCommands.RunsScript(spec)
+        && (!client.Queued.IsOpen ? spec.Reach.HasUnnamedKeys || ScriptCommands.RunsScript(spec)
             : spec is TransactionCommand { Step: TransactionStep.Execute } && (_queued.ReachesUnnamedKeys || _hasQueuedWalker || (_hasQueuedScript && table.IsHandingOver)));
 
     /// <summary>The script is likely to meet a hand-over. Only a command that runs alone can be repeated, and other scripts keep their pipeline.</summary>

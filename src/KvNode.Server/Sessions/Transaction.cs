@@ -2,7 +2,10 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
@@ -305,7 +308,7 @@ internal sealed class Transaction(
             return;
         }
 
-        if (local.IsAfterWrites)
+        if (local.Routing.IsAfterWrites)
         {
             // Messages are kept until the reply has left.
             connection.Replies.Stream([]);

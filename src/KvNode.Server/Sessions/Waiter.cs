@@ -27,7 +27,7 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     public List<(WaitedKey Key, LinkedListNode<Waiter> Place)> Places { get; } = [];
 
     /// <summary>The key to which BLMOVE moves its element; null for other commands.</summary>
-    public byte[]? Target => Spec.FurtherAccess != KeyAccess.None && Spec.Keys.Last > firstKey ? Args[Spec.Keys.Last] : null;
+    public byte[]? Target => Spec.KeyRules.FurtherAccess != KeyAccess.None && Spec.Keys.Last > firstKey ? Args[Spec.Keys.Last] : null;
 
     /// <summary>The node's entry for <see cref="Target"/>.</summary>
     public WaitedKey? TargetKey { get; set; }
@@ -74,9 +74,9 @@ internal sealed class Waiter(CommandSpec spec, WaitRule rule, byte[][] args, int
     public byte[][] ArgsFor(WaitedKey key)
     {
         byte[][] words = [.. Args.AsSpan(0, firstKey), key.Key.ToArray(), .. Args.AsSpan(firstKey + keys)];
-        if (Spec.KeyCountAt > 0)
+        if (Spec.KeyRules.CountAt > 0)
         {
-            words[Spec.KeyCountAt] = "1"u8.ToArray();
+            words[Spec.KeyRules.CountAt] = "1"u8.ToArray();
         }
 
         return words;

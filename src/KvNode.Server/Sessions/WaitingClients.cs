@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Storage;
@@ -625,6 +626,6 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         waiter.RunsFor = key;
         key.Running++;
         var raw = CommandArgs.Encode(args);
-        _chosen.Add((waiter, raw, waiter.Spec.Work?.Invoke(CommandReader.Parse(raw), view) ?? 0));
+        _chosen.Add((waiter, raw, waiter.Spec.Cost.Work?.Invoke(CommandReader.Parse(raw), view) ?? 0));
     }
 }

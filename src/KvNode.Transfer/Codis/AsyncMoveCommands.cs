@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Codis;

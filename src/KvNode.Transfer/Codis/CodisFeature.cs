@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

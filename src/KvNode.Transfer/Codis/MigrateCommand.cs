@@ -23,8 +23,8 @@ internal static class MigrateCommand
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             HiddenFlags = CommandFlags.NoScript,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            NeedsAllKeys = static args => args[KeyAt].IsEmpty,
-            ListedKeysAt = FindListedKeys,
+            Reach = new() { NeedsAllKeys = static args => args[KeyAt].IsEmpty },
+            KeyRules = new() { ListedAt = FindListedKeys },
             Tips = ["nondeterministic_output"],
 
             // A key of the name AUTH hides the next one, which does no harm.

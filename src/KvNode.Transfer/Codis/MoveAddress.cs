@@ -1,6 +1,6 @@
 using System.Text;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Transfer.Codis;
 

@@ -25,7 +25,7 @@ internal static class SlotCommands
             Syntax = "slot [slot ...]",
             Complexity = "O(N) where N is the number of keys in the slots.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
-            NeedsAllKeys = static _ => true,
+            Reach = new() { NeedsAllKeys = static _ => true },
         },
         new AsyncCommand("SLOTSSCAN", -3, KeySpec.None, CommandFlags.ReadOnly | CommandFlags.NoScript, Group,
             "Returns some keys of a Codis slot, and the cursor with which to ask for more.", ScanAsync)

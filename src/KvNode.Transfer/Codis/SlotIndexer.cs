@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Following;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Codis;

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Transfer.Codis;
 

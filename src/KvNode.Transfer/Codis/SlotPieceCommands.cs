@@ -4,6 +4,8 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Rdb;
@@ -34,22 +36,25 @@ internal static class SlotPieceCommands
             Syntax = "step [argument [argument ...]]",
             Complexity = "O(N) where N is the number of bytes.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
-            CopiesValue = true,
-            Work = static (args, _) => args.Count == FirstAt && IsStep(args[1], "object"u8) ? DumpCommands.EstimateWork(args[HintAt]) : 0,
-            NeedsAllKeys = static _ => true,
+            Cost = new()
+            {
+                CopiesValue = true,
+                Work = static (args, _) => args.Count == FirstAt && IsStep(args[1], "object"u8) ? DumpCommands.EstimateWork(args[HintAt]) : 0,
+            },
+            Reach = new() { NeedsAllKeys = static _ => true },
             Event = KeyEvent.Anew("restore"),
         },
         new LocalCommand("SLOTSRESTORE-ASYNC-SELECT", 2, CommandFlags.NoScript | CommandFlags.Fast, Group,
             "Selects the database into which another server moves keys.", Select)
         {
             Syntax = "index",
-            IsIndependent = true,
+            Routing = new() { IsIndependent = true },
         },
         new AsyncCommand("SLOTSRESTORE-ASYNC-AUTH", 2, KeySpec.None, CommandFlags.NoScript | CommandFlags.Fast | CommandFlags.NoAuth, Group,
             "Logs in a server that moves keys here.", LoginAsync)
         {
             Syntax = "password",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
             Acl = AclCategories.Connection,
             IsSecret = static (_, at) => at > 0,
         },

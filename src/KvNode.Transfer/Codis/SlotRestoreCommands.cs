@@ -1,5 +1,7 @@
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -22,8 +24,7 @@ internal static class SlotRestoreCommands
             Complexity = "O(N) where N is the number of bytes of the values.",
             Acl = AclCategories.Keyspace | AclCategories.Dangerous,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            CopiesValue = true,
-            Work = EstimateWork,
+            Cost = new() { CopiesValue = true, Work = EstimateWork },
             Check = HasWholeGroups,
             Event = KeyEvent.Anew("restore"),
         },

@@ -27,7 +27,7 @@ internal static class SyncMoveCommands
             Syntax = syntax,
             Complexity = "O(N) where N is the number of bytes of the values.",
             Acl = AclCategories.Keyspace,
-            NeedsAllKeys = static _ => true,
+            Reach = new() { NeedsAllKeys = static _ => true },
         };
 
     private static AsyncCommand OfSlot(string name, bool withTags, string summary) =>

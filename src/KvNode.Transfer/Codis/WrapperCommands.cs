@@ -3,7 +3,9 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -30,11 +32,9 @@ internal static class WrapperCommands
             Syntax = "hashkey command [argument [argument ...]]",
             Complexity = "That of the command.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            CopiesValue = true,
-            Work = EstimateWork,
-            IsReadOnly = static args => Find(args.From(CommandAt)) is ReadCommand or ChunkedCommand,
-            NeedsAllKeys = static _ => true,
-            InnerCommandAt = CommandAt,
+            Cost = new() { CopiesValue = true, Work = EstimateWork },
+            Routing = new() { IsReadOnly = static args => Find(args.From(CommandAt)) is ReadCommand or ChunkedCommand },
+            Reach = new() { NeedsAllKeys = static _ => true, InnerCommandAt = CommandAt },
             Event = KeyEvent.None,
         },
         new ReadCommand("SLOTSMGRT-EXEC-WRAPPER_RO", -3, KeySpec.At(1), CommandFlags.NoScript | CommandFlags.Admin, "codis",
@@ -42,8 +42,7 @@ internal static class WrapperCommands
         {
             Syntax = "hashkey command [argument [argument ...]]",
             Complexity = "That of the command.",
-            NeedsAllKeys = static _ => true,
-            InnerCommandAt = CommandAt,
+            Reach = new() { NeedsAllKeys = static _ => true, InnerCommandAt = CommandAt },
         },
     ];
 
@@ -154,6 +153,6 @@ internal static class WrapperCommands
     {
         var inner = args.From(CommandAt);
         return Find(inner) is not { } spec || !spec.ArityFits(inner.Count) ? 0
-            : CommandCost.Estimate(spec, inner, view) + (spec.AppliesSlowly ? CommandLimits.PromptCostMax + 1 : 0);
+            : CommandCost.Estimate(spec, inner, view) + (spec.Cost.AppliesSlowly ? CommandLimits.PromptCostMax + 1 : 0);
     }
 }

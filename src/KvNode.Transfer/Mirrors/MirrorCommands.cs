@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 
@@ -23,9 +24,9 @@ internal static class MirrorCommands
         {
             Syntax = "<ADD url prefix [BOTH] [WINS <HERE | THERE>] | LIST | REMOVE prefix | EXCHANGE message>",
             Complexity = "O(N) where N is the number of keys that the other cluster lacks.",
-            NeedsAllKeys = static _ => true,
+            Reach = new() { NeedsAllKeys = static _ => true },
             Check = Fits,
-            CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8),
+            Routing = new() { CatchesUp = static args => !Is(args, 2, "EXCHANGE"u8) },
 
             // The address has a password in it.
             IsSecret = static (args, at) => (at == 3 && args.IsBehind(at, "ADD"u8)) || (!Is(args, 2, "EXCHANGE"u8) && args[at].IndexOf("://"u8) >= 0),

@@ -2,6 +2,9 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -45,7 +48,7 @@ internal static class MirrorLogCommands
             Syntax = "prefix header [key change value [key change value ...]]",
 
             // The other site has these values already. So no limit may refuse them.
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Event = KeyEvent.Anew("restore"),
         },
     ];

@@ -1,6 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Mirrors;

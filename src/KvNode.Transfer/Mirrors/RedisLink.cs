@@ -2,7 +2,8 @@ using System.Diagnostics;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -23,7 +24,7 @@ internal static class RedisMirrorCommands
             "Stores keys that were changed at the other site. With a further argument, the present values go there.", Adopt)
         {
             Syntax = "prefix [key before after value [key before after value ...]] [BACK]",
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Event = KeyEvent.Anew("restore"),
         },
     ];

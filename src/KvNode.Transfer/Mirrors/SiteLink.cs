@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.ReplicaOf;

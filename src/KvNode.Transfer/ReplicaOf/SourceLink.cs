@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using Microsoft.Extensions.Logging;
 

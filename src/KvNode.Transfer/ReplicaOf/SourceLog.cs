@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Level1;
 using KvNode.Commands.Types.Streams;
 using KvNode.Protocol.Resp;
@@ -81,7 +82,7 @@ internal sealed class SourceWrites(SourceLog log, SkippedData? skipped, SkippedS
     private string? Problem(CommandSpec? spec, CommandArgs args, int database)
     {
         _refusal.Reset();
-        return spec is not (WriteCommand or ReadCommand) || spec.Level > host.Level || !spec.ArityFits(args.Count) || (spec.AppliesSlowly && !IsSource(spec))
+        return spec is not (WriteCommand or ReadCommand) || spec.Level > host.Level || !spec.ArityFits(args.Count) || (spec.Cost.AppliesSlowly && !IsSource(spec))
                 ? $"it has written with {Encoding.Latin1.GetString(args[0])}, which KvNode cannot repeat"
             : database >= StoreLimits.Databases
                 ? $"it has keys in database {database}, and here are {StoreLimits.Databases}"

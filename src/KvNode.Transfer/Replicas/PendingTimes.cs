@@ -1,5 +1,5 @@
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Replicas;

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

@@ -1,5 +1,6 @@
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 using KvNode.Transfer.ReplicaOf;
 

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -27,7 +28,7 @@ internal static class StreamDump
         Syntax = "name [name ...]",
         Complexity = "O(N) where N is the size of the values.",
         Level = ClusterLevel.Third,
-        NeedsAllKeys = static _ => true,
+        Reach = new() { NeedsAllKeys = static _ => true },
     };
 
     private static void Write(Store store, ReadOnlySpan<byte[]> keys, RespWriter reply)

@@ -1,7 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards;

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.ReplicaOf;
 
 namespace KvNode.Transfer.Sync;

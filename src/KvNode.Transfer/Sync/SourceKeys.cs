@@ -1,6 +1,6 @@
 using System.Globalization;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Transfer.ReplicaOf;
 

@@ -1,4 +1,5 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 

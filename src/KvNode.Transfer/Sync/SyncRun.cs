@@ -1,5 +1,5 @@
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;

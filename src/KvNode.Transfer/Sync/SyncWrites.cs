@@ -1,7 +1,8 @@
 using System.Text;
 using KvNode.Commands.Table;
-using KvNode.Commands.Users;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Streams;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.ReplicaOf;
 
@@ -211,7 +212,7 @@ internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusa
         "EVAL" or "EVALSHA" when !NewerStreamChanges.IsOne(args) => "a script may do something else at the target",
         "FLUSHALL" or "FLUSHDB" or "SWAPDB" when !rules.Keys.IsPlain => "the target may have other keys too",
         "FLUSHALL" or "SWAPDB" when rules.Databases.Count > 0 => "the target has other databases",
-        _ => rules.Databases.Count > 0 && spec.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
+        _ => rules.Databases.Count > 0 && spec.Reach.LeavesDatabase?.Invoke(args) == true ? "the target has other databases" : null,
     };
 
     private bool TryReplaceRestore(CommandArgs args, int database, long offset)

@@ -1,6 +1,6 @@
 using System.Globalization;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -4,6 +4,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;

@@ -80,7 +80,7 @@ public sealed class CommandStreamTests
             var (raw, ranges) = Wire.Encode([.. line.Split(' ').Select(Wire.Bytes)]);
             var args = new CommandArgs(raw, ranges);
             var row = runner.Table.Admit(args, reply, int.MaxValue)!;
-            return (row.Level1Work ?? row.Work)!(args, view);
+            return (row.Level1.Work ?? row.Cost.Work)!(args, view);
         }
 
         static int Delivered(string reply) => Wire.ToJson(reply)[0]![1]!.AsArray().Count;

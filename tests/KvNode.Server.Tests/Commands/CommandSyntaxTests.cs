@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using Xunit;
 
 namespace KvNode.Server.Tests;

@@ -1,6 +1,9 @@
+using System.Reflection;
 using System.Text;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Testing;
@@ -95,6 +98,16 @@ public class CommandTableTests
     }
 
     [Fact]
+    public void AllKindsOfRowsTogetherHaveAtMost25SettableProperties()
+    {
+        var names = typeof(CommandSpec).Assembly.GetTypes().Where(typeof(CommandSpec).IsAssignableFrom)
+            .SelectMany(static kind => kind.GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly))
+            .Where(static property => property.SetMethod is { IsPrivate: false }).Select(static property => property.Name).ToList();
+        Assert.Contains(nameof(WriteCommand.Event), names);
+        Assert.True(names.Count <= 25, $"put a new property into one of the groups: {string.Join(", ", names)}");
+    }
+
+    [Fact]
     public void ATableWhoseRowsContradictThemselvesIsRefused()
     {
         var flags = CommandFlags.None;
@@ -105,6 +118,10 @@ public class CommandTableTests
         Refused("lacks a summary", new LocalCommand("A", 1, flags, "g", "", Nothing));
         Refused("is a write in flags", new LocalCommand("A", 1, CommandFlags.Write, "g", "s", Nothing));
         Refused("is a read in flags", new LocalCommand("A", 1, CommandFlags.ReadOnly, "g", "s", Nothing));
+        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { NeverRidesInBatch = true } });
+        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Routing = new() { MayQueue = (_, _, _, _) => true } });
+        Refused("its kind ignores", new LocalCommand("A", 1, flags, "g", "s", Nothing) { Cost = new() { IsNeverRefused = true } });
+        Refused("its kind ignores", new AsyncCommand("A", 1, KeySpec.None, flags, "g", "s", _ => default) { Routing = new() { IsIndependent = true } });
         Refused("writes no key", Write(1, KeySpec.None));
         Refused("does not say what", Write(2, KeySpec.At(1)));
         Refused("without its first key", Read(1, KeySpec.At(1), ""));

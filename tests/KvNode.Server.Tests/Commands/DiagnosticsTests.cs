@@ -1,6 +1,7 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using Xunit;
 

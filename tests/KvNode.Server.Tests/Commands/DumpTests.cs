@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Text.Json.Nodes;
 using KvNode.Commands;
 using KvNode.Commands.Keys;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Sets;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;

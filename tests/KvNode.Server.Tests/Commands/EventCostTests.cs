@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using Xunit;
 

@@ -1,6 +1,9 @@
 using System.Text.RegularExpressions;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

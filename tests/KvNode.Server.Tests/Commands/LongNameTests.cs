@@ -1,7 +1,8 @@
 using System.Globalization;
 using KvNode.Commands;
-using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;

@@ -2,6 +2,8 @@ using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using Xunit;

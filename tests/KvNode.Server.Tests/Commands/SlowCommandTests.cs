@@ -115,7 +115,7 @@ public sealed class SlowCommandTests
             RequireShort(node, [[.. line.Split(' ').Select(Wire.Bytes)]]);
         }
 
-        var fuzz = new CommandFuzz(random, static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyCountAt: > 0 }) { IsSmall = true, Keys = keys };
+        var fuzz = new CommandFuzz(random, static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyRules.CountAt: > 0 }) { IsSmall = true, Keys = keys };
         foreach (var row in fuzz.Rows)
         {
             RequireShort(node, [fuzz.Next(row)]);
@@ -136,7 +136,7 @@ public sealed class SlowCommandTests
         Assert.Equal(index, node.Store.AppliedIndex);
         Assert.Equal(":2\r\n", client.Ask("SORT", "list", "STORE", "sorted"));
         Assert.Equal(index + 1, node.Store.AppliedIndex);
-        foreach (var row in CommandTable.Default.Rows.ToArray().Where(static row => row.TargetWordFrom > 0))
+        foreach (var row in CommandTable.Default.Rows.ToArray().Where(static row => row.KeyRules.TargetWordFrom > 0))
         {
             Assert.True(CommandTable.Default.TryFind(Wire.Bytes(row.Name + "_RO"), out var read) && read is ReadCommand, row.Name);
         }

@@ -1,6 +1,8 @@
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Types.SortedSets;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;

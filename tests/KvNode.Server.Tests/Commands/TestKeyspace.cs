@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;

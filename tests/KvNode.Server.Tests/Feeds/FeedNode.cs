@@ -2,6 +2,8 @@ using System.Text.Json.Nodes;
 using KvNode.Commands;
 using KvNode.Commands.Feeds;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using Xunit;

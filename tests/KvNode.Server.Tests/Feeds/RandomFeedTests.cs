@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Json;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

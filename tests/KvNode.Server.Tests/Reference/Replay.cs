@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;

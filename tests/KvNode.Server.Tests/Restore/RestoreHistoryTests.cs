@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;
@@ -85,8 +86,8 @@ public sealed class RestoreHistoryTests : IAsyncDisposable
 
             // A command for all keys is rare, or there would hardly be any.
             if (CommandTable.Default.Admit(args, refusal, valueBytesMax: 1 << 20) is WriteCommand row
-                && row.Level <= level && (level >= ClusterLevel.Second || row.HasSecondLevelOption?.Invoke(args) != true)
-                && (!row.Flags.HasFlag(CommandFlags.AnyKey) || row.KeyCountAt != 0 || random.Next(20) == 0))
+                && row.Level <= level && (level >= ClusterLevel.Second || row.Level1.LacksOption?.Invoke(args) != true)
+                && (!row.Flags.HasFlag(CommandFlags.AnyKey) || row.KeyRules.CountAt != 0 || random.Next(20) == 0))
             {
                 writes.Add((random.Next(4) == 0 ? random.Next(3) : 0, raw));
             }

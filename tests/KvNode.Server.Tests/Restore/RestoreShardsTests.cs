@@ -1,6 +1,7 @@
 using KvNode.Archive.Format;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;

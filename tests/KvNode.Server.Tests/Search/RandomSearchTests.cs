@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Testing;
 using Xunit;
 using static KvNode.Server.Tests.SearchNode;

@@ -1,7 +1,7 @@
 using KvNode.Commands.Search;
 using KvNode.Commands.Search.Queries;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Storage;
 using Xunit;
 using static KvNode.Commands.Search.SearchLimits;

@@ -1,5 +1,6 @@
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Storage;

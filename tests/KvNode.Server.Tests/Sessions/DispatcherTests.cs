@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 using KvNode.Storage;

@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Lists;
 using KvNode.Commands.Types.Strings;
 using KvNode.Protocol.Resp;
@@ -54,7 +56,7 @@ public sealed class WaitingCommandTests : IAsyncLifetime
                 {
                     Syntax = "key element",
                     KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-                    AppliesSlowly = true,
+                    Cost = new() { AppliesSlowly = true },
                 },
             ])]));
     }

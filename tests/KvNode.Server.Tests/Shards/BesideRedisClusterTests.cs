@@ -112,9 +112,9 @@ public sealed partial class BesideRedisClusterTests : IDisposable
     private static string[] Draw(CommandFuzz fuzz, CommandSpec row, string[] keys)
     {
         var words = Array.ConvertAll(fuzz.Next(row), static word => Wire.Text(word));
-        if (row.KeyCountAt > 0)
+        if (row.KeyRules.CountAt > 0)
         {
-            words[row.KeyCountAt] = $"{words.Skip(row.KeyCountAt + 1).Where((_, at) => at % row.KeyCountStep == 0).TakeWhile(keys.Contains).Count()}";
+            words[row.KeyRules.CountAt] = $"{words.Skip(row.KeyRules.CountAt + 1).Where((_, at) => at % row.KeyRules.CountStep == 0).TakeWhile(keys.Contains).Count()}";
         }
 
         return row.Name is "SORT" or "SORT_RO" ? [.. words.Select((word, at) => at > 0 && words[at - 1] == "GET" ? word + "*" : word)] : words;

@@ -2,6 +2,8 @@ using System.Globalization;
 using System.IO.Hashing;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Lists;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Transfer;
 using KvNode.Transfer.Shards.Moves;

@@ -1,5 +1,5 @@
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Storage;
 using KvNode.Storage.Snapshots;

@@ -1,6 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using Xunit;
 using static KvNode.Server.Tests.SlotNode;

@@ -1,5 +1,5 @@
 using KvNode.Commands.Clients;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Hosting;

@@ -2,6 +2,8 @@ using KvNode.Commands;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Server.Execution;

@@ -1,5 +1,5 @@
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Testing;
 using KvNode.Transfer.Shards.Records;

@@ -1,5 +1,5 @@
 using KvNode.Commands.PubSub;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Raft.Snapshots;
 using KvNode.Server.Execution;
 using KvNode.Storage.Tests;

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
 using KvNode.Server.Hosting;

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Testing;

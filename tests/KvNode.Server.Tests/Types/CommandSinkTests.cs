@@ -1,6 +1,7 @@
 using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Commands.Types.Lists;

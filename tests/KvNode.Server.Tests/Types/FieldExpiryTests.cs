@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Protocol.Resp;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Testing.Linearizability;
 using KvNode.Transfer.Shards.Moves.Core;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;

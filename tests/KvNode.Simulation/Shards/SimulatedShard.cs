@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.Shards.Moves.Core;
 
 namespace KvNode.Simulation.Shards;

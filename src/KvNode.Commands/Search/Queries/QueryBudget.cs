@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Search.Queries;

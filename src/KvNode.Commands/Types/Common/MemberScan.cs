@@ -19,7 +19,7 @@ internal static class MemberScan
             Complexity = "O(1) for every call. O(N) for a whole walk, where N is the number of items.",
             Since = "2.8.0",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             CursorAt = 2,
         };
 

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -37,11 +38,14 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
             Syntax = $"{(isBlocking ? "timeout " : "")}numkeys key [key ...] <{front.Word} | {back.Word}> [COUNT count]",
             Complexity = complexity,
             Since = "7.0.0",
-            KeyCountAt = countAt,
+            KeyRules = new() { CountAt = countAt },
             KeyAccess = Takes,
-            LeavesItems = true,
-            PlainArgumentsMax = plainArgumentsMax,
-            Work = (args, view) => work(args, view, countAt),
+            Cost = new()
+            {
+                LeavesItems = true,
+                PlainArgumentsMax = plainArgumentsMax,
+                Work = (args, view) => work(args, view, countAt),
+            },
             Wait = isBlocking ? new WaitRule(tag, TryReadTimeout, length) : null,
             Event = KeyEvent.Popping(countAt, back.Word, back.Event, otherwise: front.Event),
         };
@@ -55,8 +59,7 @@ internal sealed class MultiKeyPops(ValueKind tag, CommandGroup group, PopEnd fro
             Complexity = complexity,
             Since = since,
             KeyAccess = Takes,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
             Wait = Wait,
             Event = KeyEvent.Emptying((isFront ? front : back).Event),
         };

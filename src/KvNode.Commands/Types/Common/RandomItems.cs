@@ -1,5 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;

@@ -1,6 +1,8 @@
 using System.Buffers.Text;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Common;

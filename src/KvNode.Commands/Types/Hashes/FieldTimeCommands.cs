@@ -1,5 +1,7 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 
 namespace KvNode.Commands.Types.Hashes;
@@ -50,7 +52,10 @@ internal static class FieldTimeCommands
             Event = keyEvent,
 
             // A long value is read each time that its field is named, so the arguments do not bound the work.
-            OptionWork = new(static args => args.Count > CommandCost.FewArguments, static (args, _) => (long)args.Count * CommandCost.StepCost),
+            Cost = new()
+            {
+                OptionWork = new(static args => args.Count > CommandCost.FewArguments, static (args, _) => (long)args.Count * CommandCost.StepCost),
+            },
             Level = ClusterLevel.Second,
         };
 

@@ -1,5 +1,7 @@
 using System.Globalization;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Commands.Types.Strings;
@@ -43,9 +45,8 @@ internal static class HashCommands
             Complexity = "O(N) where N is the number of fields passed.",
             Since = "6.2.0",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            Work = EstimateDraw,
-            Level1Work = DrawsByName.EstimateWork,
+            Cost = new() { LeavesItems = true, Work = EstimateDraw },
+            Level1 = new() { Work = DrawsByName.EstimateWork },
         },
     ];
 

@@ -1,5 +1,5 @@
 using System.IO.Hashing;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 

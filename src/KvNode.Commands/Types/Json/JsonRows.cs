@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -33,8 +35,7 @@ internal static class JsonRows
             Complexity = Complexity,
             Level = ClusterLevel.Third,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | (removes ? KeyAccess.Delete : KeyAccess.Update),
-            PlainArgumentsMax = 0,
-            Work = work ?? JsonCost.OfOnePath,
+            Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Event = events ?? KeyEvent.Plain(name),
         };
 
@@ -48,8 +49,7 @@ internal static class JsonRows
             Syntax = syntax,
             Complexity = Complexity,
             Level = ClusterLevel.Third,
-            PlainArgumentsMax = 0,
-            Work = work ?? JsonCost.OfOnePath,
+            Cost = new() { PlainArgumentsMax = 0, Work = work ?? JsonCost.OfOnePath },
             Long = namesRoot is null ? null : (ref cx) => WholeDocuments.Begin(ref cx, row!, namesRoot(cx.Args)),
             ReplyBytes = namesRoot is null ? null : (args, view) => namesRoot(args) ? WholeDocuments.BytesOf(row!, args, view) : 0,
         };

@@ -36,9 +36,8 @@ internal static class BlockingListCommands
             Syntax = syntax,
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0 },
             Wait = rule,
             Event = ListMoveCommands.NotifyMove,
         };

@@ -1,6 +1,9 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Lists.Level1;
 using KvNode.Protocol.Resp;
@@ -23,15 +26,14 @@ internal static class ListCommands
         {
             Syntax = "key start stop",
             Complexity = "O(N) where N is the number of elements returned.",
-            LeavesItems = true,
-            Work = ListCost.OfRange,
+            Cost = new() { LeavesItems = true, Work = ListCost.OfRange },
         },
         Read("LINDEX", 3, "key index", "Returns the element at an index.", CommandFlags.None, KeyAccess.ReadOnly | KeyAccess.Access, Index),
         new WriteCommand("LSET", 4, KeySpec.At(1), CommandFlags.DenyOutOfSpace, "list", "Replaces the element at an index.", Set)
         {
             Syntax = "key index element",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain("lset"),
         },
         Long("LINSERT", 5, "key <BEFORE | AFTER> pivot element", "Puts an element beside another one; returns the list's length.",
@@ -45,9 +47,8 @@ internal static class ListCommands
             Syntax = "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
             Complexity = "O(N) where N is the number of elements.",
             Since = "6.0.6",
-            LeavesItems = true,
-            Work = ListSearch.Estimate,
-            Level1Work = WholeLists.OfSearch,
+            Cost = new() { LeavesItems = true, Work = ListSearch.Estimate },
+            Level1 = new() { Work = WholeLists.OfSearch },
         },
     ];
 
@@ -93,7 +94,7 @@ internal static class ListCommands
             Complexity = "O(N) where N is the number of elements.",
             Since = mayCreate ? "1.0.0" : "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain(isFront ? "lpush" : "rpush"),
         };
 
@@ -107,11 +108,8 @@ internal static class ListCommands
             Complexity = "O(N) where N is the number of elements.",
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | access,
-            LeavesItems = true,
-            PassesRemovedOnly = passesRemovedOnly,
-            PlainArgumentsMax = 0,
-            Work = work,
-            Level1Work = level1Work,
+            Cost = new() { LeavesItems = true, PassesRemovedOnly = passesRemovedOnly, PlainArgumentsMax = 0, Work = work },
+            Level1 = new() { Work = level1Work },
             Event = keyEvent,
         };
 
@@ -121,10 +119,13 @@ internal static class ListCommands
             Syntax = "key [count]",
             Complexity = "O(N) where N is the number of elements returned.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            LeavesItems = true,
-            PassesRemovedOnly = static _ => true,
-            PlainArgumentsMax = 2,
-            Work = static (args, view) => args.Count == 3 ? ListCost.OfPop(view, args[1], args[2]) : 0,
+            Cost = new()
+            {
+                LeavesItems = true,
+                PassesRemovedOnly = static _ => true,
+                PlainArgumentsMax = 2,
+                Work = static (args, view) => args.Count == 3 ? ListCost.OfPop(view, args[1], args[2]) : 0,
+            },
             Event = KeyEvent.Emptying(name),
         };
 
@@ -134,7 +135,7 @@ internal static class ListCommands
         {
             Syntax = syntax,
             KeyAccess = access,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
         };
 
     private static void Push(ref WriteContext cx, bool isFront, bool mayCreate)

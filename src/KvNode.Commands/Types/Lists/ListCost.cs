@@ -3,7 +3,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Lists;
 
-/// <summary>The work of commands that go through the elements of a list, in the unit of <see cref="Table.CommandCost"/>.</summary>
+/// <summary>The work of commands that go through the elements of a list, in the unit of <see cref="Table.Costs.CommandCost"/>.</summary>
 internal static class ListCost
 {
     private const int ReadElement = 16;

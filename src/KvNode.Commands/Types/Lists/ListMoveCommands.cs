@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -28,8 +29,8 @@ internal static class ListMoveCommands
             Syntax = syntax,
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            LeavesItems = true,
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
+            Cost = new() { LeavesItems = true },
             Event = NotifyMove,
         };
 

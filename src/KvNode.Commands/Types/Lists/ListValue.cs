@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,5 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -25,10 +27,13 @@ internal static class SetAlgebraCommands
             Complexity = "O(N) where N is the number of members of all sets.",
             Since = "7.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyCountAt = CountAt,
-            LeavesItems = true,
-            Work = static (args, db) => SetCost.OfRead(SetOperation.Intersection, args, db, CountAt + 1, SetCost.KeysAt(args, CountAt)),
-            Level1Work = AllItems.OfCountedSets,
+            KeyRules = new() { CountAt = CountAt },
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = static (args, db) => SetCost.OfRead(SetOperation.Intersection, args, db, CountAt + 1, SetCost.KeysAt(args, CountAt)),
+            },
+            Level1 = new() { Work = AllItems.OfCountedSets },
         },
     ];
 
@@ -38,9 +43,12 @@ internal static class SetAlgebraCommands
             Long = (ref cx) => Begin(ref cx, operation),
             Syntax = "key [key ...]",
             Complexity = "O(N) where N is the number of members of all sets.",
-            LeavesItems = true,
-            Work = (args, db) => SetCost.OfRead(operation, args, db, first: 1, args.Count - 1),
-            Level1Work = AllItems.OfSets,
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = (args, db) => SetCost.OfRead(operation, args, db, first: 1, args.Count - 1),
+            },
+            Level1 = new() { Work = AllItems.OfSets },
             Tips = ["nondeterministic_output_order"],
         };
 
@@ -50,10 +58,13 @@ internal static class SetAlgebraCommands
             Syntax = "destination key [key ...]",
             Complexity = "O(N) where N is the number of members of all sets.",
             KeyAccess = access | KeyAccess.Update,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            LeavesItems = true,
-            Work = (args, db) => SetCost.OfStore(operation, args, db, first: 2, args.Count - 2, itemsPerMember: 1),
-            Level1Work = AllItems.Of(first: 1),
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = (args, db) => SetCost.OfStore(operation, args, db, first: 2, args.Count - 2, itemsPerMember: 1),
+            },
+            Level1 = new() { Work = AllItems.Of(first: 1) },
             Event = KeyEvent.Plain(name),
         };
 

@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
@@ -21,15 +23,15 @@ internal static class SetCommands
             Complexity = "O(N) where N is the number of members passed.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
-            Work = EstimateDraw,
-            Level1Work = DrawsByName.EstimateWork,
+            Cost = new() { Work = EstimateDraw },
+            Level1 = new() { Work = DrawsByName.EstimateWork },
             Event = KeyEvent.Emptying("spop"),
         },
         new WriteCommand("SMOVE", 4, new KeySpec(1, 2, 1), CommandFlags.Fast, "set", "Moves a member from one set to another.", Move)
         {
             Syntax = "source destination member",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadWrite | KeyAccess.Insert },
             Event = NotifyMove,
         },
         Read("SISMEMBER", 3, "key member", "Tells whether a set has a member.", CommandFlags.Fast, KeyAccess.ReadOnly, IsMember),
@@ -47,9 +49,8 @@ internal static class SetCommands
             Syntax = "key [count]",
             Complexity = "O(N) where N is the number of members passed.",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            Work = EstimateDraw,
-            Level1Work = DrawsByName.EstimateWork,
+            Cost = new() { LeavesItems = true, Work = EstimateDraw },
+            Level1 = new() { Work = DrawsByName.EstimateWork },
         },
     ];
 

@@ -1,4 +1,7 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Sets;
 using KvNode.Commands.Types.SortedSets.Level1;
@@ -28,10 +31,9 @@ internal static class SortedSetAlgebraCommands
             Complexity = "O(N) where N is the number of members of all sorted sets.",
             Since = "7.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyCountAt = 1,
-            LeavesItems = true,
-            Work = static (args, db) => EstimateRead(args, db, SetOperation.Intersection),
-            Level1Work = WholeSets.OfRead,
+            KeyRules = new() { CountAt = 1 },
+            Cost = new() { LeavesItems = true, Work = static (args, db) => EstimateRead(args, db, SetOperation.Intersection) },
+            Level1 = new() { Work = WholeSets.OfRead },
         },
     ];
 
@@ -42,10 +44,9 @@ internal static class SortedSetAlgebraCommands
             Complexity = "O(N*log(N)) where N is the number of members of all sorted sets.",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyCountAt = 1,
-            LeavesItems = true,
-            Work = (args, db) => EstimateRead(args, db, operation),
-            Level1Work = WholeSets.OfRead,
+            KeyRules = new() { CountAt = 1 },
+            Cost = new() { LeavesItems = true, Work = (args, db) => EstimateRead(args, db, operation) },
+            Level1 = new() { Work = WholeSets.OfRead },
         };
 
     private static WriteCommand Store(string name, string summary, string options, string since, SetOperation operation) =>
@@ -55,12 +56,17 @@ internal static class SortedSetAlgebraCommands
             Complexity = "O(N*log(N)) where N is the number of members of all sorted sets.",
             Since = since,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyCountAt = 2,
-            LeavesItems = true,
-            Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
-            Level1Work = WholeSets.OfStore,
-            HasSecondLevelOption = operation == SetOperation.Difference ? null : static args => args.HasWord(3 + SetCost.KeysAt(args, countAt: 2), "COUNT"u8),
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access, CountAt = 2 },
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = (args, db) => SetCost.OfStore(operation, args, db, first: 3, SetCost.KeysAt(args, countAt: 2), itemsPerMember: 2),
+            },
+            Level1 = new()
+            {
+                Work = WholeSets.OfStore,
+                LacksOption = operation == SetOperation.Difference ? null : static args => args.HasWord(3 + SetCost.KeysAt(args, countAt: 2), "COUNT"u8),
+            },
             Event = KeyEvent.Plain(name),
         };
 

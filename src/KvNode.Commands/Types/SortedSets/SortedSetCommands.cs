@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 
@@ -54,7 +55,7 @@ internal static class SortedSetCommands
             Syntax = "key member [WITHSCORE]",
             Complexity = "O(log(N)) where N is the number of members.",
             Since = "2.0.0",
-            Work = MemberRange.EstimateRank,
+            Cost = new() { Work = MemberRange.EstimateRank },
         };
 
     private static void Add(ref WriteContext cx)

@@ -1,4 +1,7 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
@@ -47,9 +50,8 @@ internal static class SortedSetPopCommands
             Complexity = "O(N) where N is the number of members passed.",
             Since = "6.2.0",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            Work = EstimateDraw,
-            Level1Work = DrawsByName.EstimateWork,
+            Cost = new() { LeavesItems = true, Work = EstimateDraw },
+            Level1 = new() { Work = DrawsByName.EstimateWork },
         },
         BlockingPop("BZPOPMIN", "Takes the member with the least score out of the first sorted set that has any, or waits for one.", isFront: true),
         BlockingPop("BZPOPMAX", "Takes the member with the greatest score out of the first sorted set that has any, or waits for one.", isFront: false),
@@ -109,11 +111,14 @@ internal static class SortedSetPopCommands
             Complexity = "O(log(N)*M) where N is the number of members and M that of members taken out.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete,
-            PassesRemovedOnly = static _ => true,
-            PlainArgumentsMax = 2,
-            Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
-                ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.CountItems(args[1]) / 2))
-                : PopCost,
+            Cost = new()
+            {
+                PassesRemovedOnly = static _ => true,
+                PlainArgumentsMax = 2,
+                Work = static (args, db) => args.Count == 3 && CommandNumbers.TryParse(args[2], out var count)
+                    ? EstimatePop(db, args[1], Math.Clamp(count, 0, db.CountItems(args[1]) / 2))
+                    : PopCost,
+            },
             Event = KeyEvent.Emptying(name),
         };
 

@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets.Level1;
 using KvNode.Protocol.Resp;
@@ -37,9 +39,8 @@ internal static class SortedSetRangeCommands
             Complexity = Cost,
             Since = "6.2.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            LeavesItems = true,
-            Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore),
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
+            Cost = new() { LeavesItems = true, Work = static (args, db) => MemberRange.EstimateMembers(args, db, ToStore) },
             Event = KeyEvent.Plain("zrangestore"),
         },
     ];
@@ -52,9 +53,12 @@ internal static class SortedSetRangeCommands
             Syntax = syntax,
             Complexity = Cost,
             Since = since,
-            LeavesItems = true,
-            Work = (args, db) => MemberRange.EstimatePassed(args, db, form),
-            ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            Cost = new()
+            {
+                LeavesItems = true,
+                Work = (args, db) => MemberRange.EstimatePassed(args, db, form),
+                ReplyWork = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            },
             Long = (ref cx) => Begin(ref cx, form),
         };
 
@@ -64,8 +68,8 @@ internal static class SortedSetRangeCommands
             Syntax = "key min max",
             Complexity = Cost,
             Since = since,
-            Work = form.Kind == RangeKind.Score ? MemberRange.EstimateRank : MemberRange.EstimateNames,
-            Level1Work = form.Kind == RangeKind.Score ? null : WholeSets.OfCount,
+            Cost = new() { Work = form.Kind == RangeKind.Score ? MemberRange.EstimateRank : MemberRange.EstimateNames },
+            Level1 = new() { Work = form.Kind == RangeKind.Score ? null : WholeSets.OfCount },
         };
 
     private static WriteCommand Remove(string name, string syntax, string summary, string since, RangeKind kind)
@@ -79,13 +83,16 @@ internal static class SortedSetRangeCommands
             Complexity = Cost,
             Since = since,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
-            LeavesItems = true,
+            Cost = new()
+            {
+                LeavesItems = true,
 
-            // To find a rank can mean to count up to it.
-            PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
-            PlainArgumentsMax = 0,
-            Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
-            Level1Work = (args, db) => MemberRange.EstimateMembers(args, db, ordered),
+                // To find a rank can mean to count up to it.
+                PassesRemovedOnly = args => kind != RangeKind.Rank || args[2].SequenceEqual("0"u8),
+                PlainArgumentsMax = 0,
+                Work = (args, db) => MemberRange.EstimateMembers(args, db, form),
+            },
+            Level1 = new() { Work = (args, db) => MemberRange.EstimateMembers(args, db, ordered) },
             Event = KeyEvent.Emptying(name),
         };
     }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.SortedSets.Geo;
 using KvNode.Protocol.Rdb;

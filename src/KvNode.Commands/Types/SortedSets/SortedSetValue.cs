@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 

@@ -1,5 +1,5 @@
-using KvNode.Commands.Table;
 using System.Text;
+using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams;

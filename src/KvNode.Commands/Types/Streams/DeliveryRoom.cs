@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Types.Streams.Level1;
 
 namespace KvNode.Commands.Types.Streams;

@@ -1,4 +1,5 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams;

@@ -37,9 +37,8 @@ internal static class StreamClaimCommands
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
-            PlainArgumentsMax = 0,
-            Work = EstimateClaims,
-            Level1Work = StreamEstimates.OfClaims,
+            Cost = new() { PlainArgumentsMax = 0, Work = EstimateClaims },
+            Level1 = new() { Work = StreamEstimates.OfClaims },
             Event = StreamGroupCommands.NotifyNewConsumer,
         },
     ];

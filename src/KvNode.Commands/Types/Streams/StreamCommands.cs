@@ -1,6 +1,9 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Streams.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -28,10 +31,10 @@ internal static class StreamCommands
             Complexity = "O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            KeyNotes = "UPDATE instead of INSERT because of the optional trimming feature",
+            KeyRules = new() { Notes = "UPDATE instead of INSERT because of the optional trimming feature" },
             Tips = ["nondeterministic_output"],
-            OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)),
-            HasSecondLevelOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: true),
+            Cost = new() { OptionWork = new(StreamAddOptions.MayTrimMany, static (args, db) => EstimateTrim(args, db, isAdd: true)) },
+            Level1 = new() { LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: true) },
             Event = NotifyAdd,
         },
         new ReadCommand("XLEN", 2, KeySpec.At(1), CommandFlags.Fast, "stream", "Returns the number of entries.", Length)
@@ -59,12 +62,18 @@ internal static class StreamCommands
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            PassesRemovedOnly = static _ => true,
-            PlainArgumentsMax = 0,
-            Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
-            Level1Work = StreamEstimates.OfTrim,
-            HasSecondLevelOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: false),
+            Cost = new()
+            {
+                LeavesItems = true,
+                PassesRemovedOnly = static _ => true,
+                PlainArgumentsMax = 0,
+                Work = static (args, db) => EstimateTrim(args, db, isAdd: false),
+            },
+            Level1 = new()
+            {
+                Work = StreamEstimates.OfTrim,
+                LacksOption = static args => StreamAddOptions.AreOfSecondLevel(args, isAdd: false),
+            },
             Event = KeyEvent.Plain("xtrim"),
         },
         new WriteCommand("XSETID", -3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",
@@ -96,8 +105,7 @@ internal static class StreamCommands
             Syntax = syntax,
             Complexity = "O(N) with N being the number of elements being returned.",
             Since = "5.0.0",
-            LeavesItems = true,
-            Work = (args, db) => EstimateRange(args, db, isReverse),
+            Cost = new() { LeavesItems = true, Work = (args, db) => EstimateRange(args, db, isReverse) },
         };
 
     private static void Add(ref WriteContext cx)

@@ -1,6 +1,7 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -24,9 +25,7 @@ internal static class StreamDeleteCommands
             Since = "8.2.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = Estimate,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
             Event = Notify,
         },
         new WriteCommand("XACKDEL", -6, KeySpec.At(1), CommandFlags.Fast, "stream",
@@ -38,9 +37,7 @@ internal static class StreamDeleteCommands
             Since = "8.2.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update | KeyAccess.Delete,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = Estimate,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
             Event = Notify,
         },
     ];

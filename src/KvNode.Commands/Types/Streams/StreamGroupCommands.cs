@@ -1,7 +1,9 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -39,7 +41,7 @@ internal static class StreamGroupCommands
         {
             Syntax = "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain("xgroup-create"),
         },
         new WriteCommand("XGROUP|CREATECONSUMER", 5, KeySpec.At(2), CommandFlags.DenyOutOfSpace, "stream",
@@ -48,7 +50,7 @@ internal static class StreamGroupCommands
             Syntax = "key group consumer",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = NotifyNewConsumer,
         },
         new WriteCommand("XGROUP|DELCONSUMER", 5, KeySpec.At(2), CommandFlags.None, "stream",
@@ -57,9 +59,7 @@ internal static class StreamGroupCommands
             Syntax = "key group consumer",
             Complexity = "O(N) where N is the number of pending entries.",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = EstimatePending,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimatePending },
             Event = KeyEvent.Plain("xgroup-delconsumer"),
         },
         new WriteCommand("XGROUP|DESTROY", 4, KeySpec.At(2), CommandFlags.None, "stream", "Removes a group.", Destroy)
@@ -67,9 +67,7 @@ internal static class StreamGroupCommands
             Syntax = "key group",
             Complexity = "O(N) where N is the number of entries in the group's pending entries list (PEL).",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = EstimatePending,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimatePending },
             Event = KeyEvent.Plain("xgroup-destroy"),
         },
         new WriteCommand("XGROUP|SETID", -5, KeySpec.At(2), CommandFlags.None, "stream",
@@ -77,7 +75,7 @@ internal static class StreamGroupCommands
         {
             Syntax = "key group <id | $> [ENTRIESREAD entries-read]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain("xgroup-setid"),
         },
         CommandHelp.Row("XGROUP", "stream", "5.0.0"),

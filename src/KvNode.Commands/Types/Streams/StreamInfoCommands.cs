@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Help;
 using KvNode.Commands.Types.Common.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -30,21 +32,18 @@ internal static class StreamInfoCommands
         {
             Syntax = "key group",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            Work = static (args, db) => EstimateNames(args, db, inGroup: true),
+            Cost = new() { LeavesItems = true, Work = static (args, db) => EstimateNames(args, db, inGroup: true) },
         },
         new ReadCommand("XINFO|GROUPS", 3, KeySpec.At(2), CommandFlags.None, "stream", "Returns the groups of a stream.", Groups)
         {
             Syntax = "key",
-            LeavesItems = true,
-            Work = static (args, db) => EstimateNames(args, db, inGroup: false),
+            Cost = new() { LeavesItems = true, Work = static (args, db) => EstimateNames(args, db, inGroup: false) },
         },
         new ReadCommand("XINFO|STREAM", -3, KeySpec.At(2), CommandFlags.None, "stream", "Returns what a stream is at.", Stream)
         {
             Syntax = "key [FULL [COUNT count]]",
-            LeavesItems = true,
-            Work = EstimateStream,
-            Level1Work = AllItems.Of(first: 2, last: 2),
+            Cost = new() { LeavesItems = true, Work = EstimateStream },
+            Level1 = new() { Work = AllItems.Of(first: 2, last: 2) },
         },
         CommandHelp.Row("XINFO", "stream", "5.0.0"),
     ];

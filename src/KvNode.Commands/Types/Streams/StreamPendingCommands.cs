@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -26,8 +27,7 @@ internal static class StreamPendingCommands
             Complexity = "O(N) with N being the number of elements returned.",
             Since = "5.0.0",
             Tips = ["nondeterministic_output"],
-            LeavesItems = true,
-            Work = EstimatePending,
+            Cost = new() { LeavesItems = true, Work = EstimatePending },
         },
     ];
 

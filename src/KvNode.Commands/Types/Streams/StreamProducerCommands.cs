@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -18,9 +19,7 @@ internal static class StreamProducerCommands
             Since = "8.6.0",
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = static (args, db) => EstimateMessages(args[1], db),
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = static (args, db) => EstimateMessages(args[1], db) },
             Event = KeyEvent.None,
         },
         new WriteCommand("XIDMPRECORD", 5, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "stream",

@@ -1,5 +1,6 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Streams.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -18,10 +19,9 @@ internal static class StreamReadCommands
             Complexity = "O(N) with N being the number of elements being returned.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyWordFrom = 1,
-            LeavesItems = true,
-            Work = static (args, db) => EstimateRead(args, db, ClusterLevel.OfThisProgram),
-            Level1Work = static (args, db) => EstimateRead(args, db, ClusterLevel.First),
+            KeyRules = new() { StreamsWordFrom = 1 },
+            Cost = new() { LeavesItems = true, Work = static (args, db) => EstimateRead(args, db, ClusterLevel.OfThisProgram) },
+            Level1 = new() { Work = static (args, db) => EstimateRead(args, db, ClusterLevel.First) },
             Long = Begin,
             Wait = StreamWaits.Reads,
         },
@@ -32,12 +32,9 @@ internal static class StreamReadCommands
             Complexity = "O(N) with N being the number of elements being returned.",
             Since = "5.0.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            KeyWordFrom = 4,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = EstimateDeliveries,
-            Level1Work = StreamEstimates.OfDeliveries,
-            HasSecondLevelOption = StreamReadRequest.HasClaim,
+            KeyRules = new() { StreamsWordFrom = 4 },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = EstimateDeliveries },
+            Level1 = new() { Work = StreamEstimates.OfDeliveries, LacksOption = StreamReadRequest.HasClaim },
             Wait = StreamWaits.Deliveries,
             Event = StreamGroupCommands.NotifyNewConsumer,
         },

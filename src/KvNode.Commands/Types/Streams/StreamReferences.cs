@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 
 namespace KvNode.Commands.Types.Streams;
 

@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.Streams;

@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Types.Streams;

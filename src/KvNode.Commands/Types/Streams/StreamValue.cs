@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Storage;
 

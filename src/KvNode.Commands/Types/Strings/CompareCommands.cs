@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -17,10 +19,16 @@ internal static class CompareCommands
             Since = "8.4.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Delete | KeyAccess.Variable,
             Check = ConditionFits,
-            Level1Check = FirstConditionFits,
-            HasSecondLevelOption = static args => TryReadCondition(args, out var condition) && condition.IsOfDigest,
+            Level1 = new()
+            {
+                Check = FirstConditionFits,
+                LacksOption = static args => TryReadCondition(args, out var condition) && condition.IsOfDigest,
+            },
             Event = KeyEvent.Deleted,
-            AccessWith = static (args, level) => KeyCondition.Compares(args, 2, level) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
+            KeyRules = new()
+            {
+                AccessWith = static (args, level) => KeyCondition.Compares(args, 2, level) ? KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Delete : null,
+            },
         },
         new WriteCommand("DELIFEQ", 3, KeySpec.At(1), CommandFlags.Fast, "string", "Deletes a key if it has a value; returns 1 if it did.",
             static (ref cx) => Delete(ref cx, new KeyCondition(KeyConditionKind.HasValue, OperandAt: 2), RespError.WrongType))
@@ -31,7 +39,7 @@ internal static class CompareCommands
             Level = ClusterLevel.Second,
             KeyAccess = KeyAccess.Remove | KeyAccess.Delete,
             Event = KeyEvent.Deleted,
-            AccessWith = static (_, _) => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete,
+            KeyRules = new() { AccessWith = static (_, _) => KeyAccess.Remove | KeyAccess.Access | KeyAccess.Delete },
         },
         new ReadCommand("DIGEST", 2, KeySpec.At(1), CommandFlags.Fast, "string", "Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", Digest)
         {
@@ -39,7 +47,7 @@ internal static class CompareCommands
             Complexity = "O(N) where N is the length of the value.",
             Since = "8.4.0",
             Level = ClusterLevel.Second,
-            Work = StoredStrings.LengthOf,
+            Cost = new() { Work = StoredStrings.LengthOf },
         },
         new ReadCommand("GETREV", 2, KeySpec.At(1), CommandFlags.Fast, "string",
             "Returns the string value of a key and the key's revision, or null and 0.", GetWithRevision)

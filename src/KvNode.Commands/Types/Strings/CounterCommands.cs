@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -24,10 +25,13 @@ internal static class CounterCommands
             Complexity = "O(N) where N is the length of the new value.",
             Since = "2.0.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            CopiesValue = true,
-            Parts = static (args, ref parts) => parts.Add(parts.Length, args[2].Length),
+            Cost = new()
+            {
+                CopiesValue = true,
+                Parts = static (args, ref parts) => parts.Add(parts.Length, args[2].Length),
+                GrownLength = static (args, length) => length + args[2].Length,
+            },
             Event = KeyEvent.Plain("append"),
-            GrownLength = static (args, length) => length + args[2].Length,
         },
     ];
 

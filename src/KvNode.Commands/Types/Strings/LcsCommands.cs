@@ -18,8 +18,7 @@ internal static class LcsCommands
             Syntax = "key key [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
             Complexity = "O(N*M) where N and M are the lengths of the strings.",
             Since = "7.0.0",
-            Work = Pairs,
-            MultipliesLengths = true,
+            Cost = new() { Work = Pairs, MultipliesLengths = true },
         },
     ];
 

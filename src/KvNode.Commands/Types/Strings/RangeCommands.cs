@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -18,10 +20,13 @@ internal static class RangeCommands
             Complexity = "O(N) where N is the length of the part.",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            CopiesValue = true,
-            LengthAfter = static args =>
-                !args[3].IsEmpty && CommandNumbers.TryParse(args[2], out var offset) ? Math.Min(offset, int.MaxValue) + args[3].Length : 0,
-            Parts = static (args, ref parts) => parts.Add(CommandNumbers.TryParse(args[2], out var offset) ? offset : -1, args[3].Length),
+            Cost = new()
+            {
+                CopiesValue = true,
+                LengthAfter = static args =>
+                    !args[3].IsEmpty && CommandNumbers.TryParse(args[2], out var offset) ? Math.Min(offset, int.MaxValue) + args[3].Length : 0,
+                Parts = static (args, ref parts) => parts.Add(CommandNumbers.TryParse(args[2], out var offset) ? offset : -1, args[3].Length),
+            },
             Event = KeyEvent.Plain("setrange"),
         },
     ];
@@ -32,10 +37,13 @@ internal static class RangeCommands
             Syntax = "key start end",
             Complexity = "O(N) where N is the length of the part.",
             Since = since,
-            Parts = static (args, ref parts) =>
+            Cost = new()
             {
-                var (offset, count) = RangeOf(args, parts.Length);
-                parts.Add(offset, count);
+                Parts = static (args, ref parts) =>
+                {
+                    var (offset, count) = RangeOf(args, parts.Length);
+                    parts.Add(offset, count);
+                },
             },
             Long = BeginGetRange,
             ReplyBytes = static (args, view) => RangeOf(args, (int)StoredStrings.LengthOf(args, view)).Count,

@@ -1,5 +1,7 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -35,10 +37,9 @@ internal static class StringCommands
             Complexity = "O(N) where N is the number of keys.",
             Since = "8.4.0",
             Level = ClusterLevel.Second,
-            KeyCountAt = 1,
-            KeyCountStep = 2,
+            KeyRules = new() { CountAt = 1, CountStep = 2 },
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            IsBlind = static args => ReadCounted(args, out _, out var options).IsEmpty && options.IsBlind,
+            Cost = new() { IsBlind = static args => ReadCounted(args, out _, out var options).IsEmpty && options.IsBlind },
             Tips = ["request_policy:multi_shard", "response_policy:all_succeeded"],
             Check = static (args, reply) => ReadCounted(args, out _, out _) is var error && (error.IsEmpty || reply.Refuse(error)),
             Event = NotifyCounted,
@@ -59,7 +60,7 @@ internal static class StringCommands
             Complexity = "O(N) where N is the number of keys.",
             Since = "1.0.1",
             KeyAccess = KeyAccess.Overwrite | access,
-            IsBlind = _ => access == KeyAccess.Update,
+            Cost = new() { IsBlind = _ => access == KeyAccess.Update },
             Tips = ["request_policy:multi_shard", $"response_policy:{policy}"],
             Check = (args, reply) => args.Count % 2 == 1 || RespError.WrongArity(reply, name),
             Event = static (in events) => NotifyEach(events, first: 1, events.Args.Count, hasTime: false),

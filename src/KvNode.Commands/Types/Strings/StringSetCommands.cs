@@ -1,5 +1,6 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -17,13 +18,19 @@ internal static class StringSetCommands
             Syntax = "key value [NX | XX | IFEQ old-value | IFNE old-value | IFDEQ digest | IFDNE digest | IFREV revision] [GET] " +
                 "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
-            KeyNotes = "RW and ACCESS due to the optional `GET` argument",
+            KeyRules = new()
+            {
+                Notes = "RW and ACCESS due to the optional `GET` argument",
+                AccessWith = static (args, level) => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3, level) ? null : KeyAccess.Overwrite | KeyAccess.Update,
+            },
             Check = OptionsFit,
-            Level1Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)),
-            HasSecondLevelOption = HasDigest,
-            IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind),
+            Level1 = new()
+            {
+                Check = static (args, reply) => OptionsFit(args, reply) && (!HasDigest(args) || reply.Refuse(RespError.Syntax)),
+                LacksOption = HasDigest,
+            },
+            Cost = new() { IsBlind = static args => args.Count == 3 || (SetOptions.TryParse(args, out var options) && options.IsBlind) },
             Event = NotifySet,
-            AccessWith = static (args, level) => args.HasWord(3, "GET"u8) || KeyCondition.Compares(args, 3, level) ? null : KeyAccess.Overwrite | KeyAccess.Update,
         },
         new WriteCommand("SETNX", 3, KeySpec.At(1), CommandFlags.DenyOutOfSpace | CommandFlags.Fast, "string",
             "Sets the string value of a key that does not exist.", SetMissing)
@@ -56,8 +63,8 @@ internal static class StringSetCommands
             Syntax = "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
             Since = "6.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
-            KeyNotes = "RW and UPDATE because it changes the TTL",
-            CopiesValue = true,
+            KeyRules = new() { Notes = "RW and UPDATE because it changes the TTL" },
+            Cost = new() { CopiesValue = true },
             Check = ExpiryFits,
             Event = NotifyExpiry,
         },
@@ -69,7 +76,7 @@ internal static class StringSetCommands
             Syntax = $"key {amount} value",
             Since = since,
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            IsBlind = static _ => true,
+            Cost = new() { IsBlind = static _ => true },
             Event = NotifySet,
         };
 

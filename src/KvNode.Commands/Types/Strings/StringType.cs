@@ -1,5 +1,7 @@
 using System.IO.Hashing;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
 using KvNode.Commands.Types.Strings.Bitmaps;
 using KvNode.Commands.Types.Strings.HyperLogLogs;

@@ -1,5 +1,6 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -20,7 +21,7 @@ internal static class BackupCommand
         "Sends a backup of this node's state to the client, for kvnode backup.", HandOver)
     {
         Complexity = "O(N) where N is the number of keys.",
-        CatchesUp = static _ => true,
+        Routing = new() { CatchesUp = static _ => true },
         Level = ClusterLevel.Second,
     };
 

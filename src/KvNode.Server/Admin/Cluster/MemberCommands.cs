@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 
@@ -55,7 +56,7 @@ internal static class MemberCommands
             Syntax = "<NOW | LIST>",
             Complexity = "O(N) where N is the number of keys.",
             Check = SnapshotFits,
-            CatchesUp = static args => args.HasWord(from: 2, "NOW"u8),
+            Routing = new() { CatchesUp = static args => args.HasWord(from: 2, "NOW"u8) },
         },
         CompactCommand.Row,
         CommandHelp.Row("RAFT", "raft", "1.0.0"),

@@ -1,6 +1,7 @@
 #if NEXT_CLUSTER_LEVEL
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 
 namespace KvNode.Server.Admin;
 

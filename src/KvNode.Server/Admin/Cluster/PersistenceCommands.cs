@@ -17,13 +17,13 @@ internal static class PersistenceCommands
             static async cx => MemberCommands.Answer(cx.Reply, await WriteBackupAsync(cx.Control)))
         {
             Complexity = "O(N) where N is the number of keys.",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         new LocalCommand("BGSAVE", -1, Admin, "server", "Begins to write a backup of this node's state.", SaveLater)
         {
             Syntax = "[SCHEDULE]",
             Complexity = "O(N) where N is the number of keys.",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         new LocalCommand("BGREWRITEAOF", 1, Admin, "server", "Begins to drop the log that the store covers.", ShrinkLater)
         {

@@ -30,7 +30,7 @@ internal static class RaftCommands
             "Writes a backup of this node's state to its snapshot directory.", SnapshotAsync)
         {
             Complexity = "O(N) where N is the number of keys.",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         BackupCommand.Row,
         new AsyncCommand("RAFTSHRINKLOG", 1, KeySpec.None, Recovered | CommandFlags.Admin, "raft",

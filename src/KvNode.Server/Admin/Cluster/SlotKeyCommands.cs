@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Common;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -22,7 +23,7 @@ internal static class SlotKeyCommands
         {
             Syntax = "slot",
             Complexity = Complexity,
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         new AsyncCommand("CLUSTER|GETKEYSINSLOT", 4, KeySpec.None, CommandFlags.Stale, "cluster",
             "Returns keys of a slot, up to a number.", GetAsync)
@@ -30,7 +31,7 @@ internal static class SlotKeyCommands
             Syntax = "slot count",
             Complexity = Complexity,
             Tips = ["nondeterministic_output"],
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         new AsyncCommand("CLUSTER|SLOT-STATS", -4, KeySpec.None, CommandFlags.Loading | CommandFlags.Stale, "cluster",
             "Returns the number of keys in each slot of this shard, for a range or ordered by that number.", StatsAsync)
@@ -40,7 +41,7 @@ internal static class SlotKeyCommands
             Since = "8.0.0",
             Level = ClusterLevel.Third,
             Tips = ["nondeterministic_output", "request_policy:all_shards"],
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
     ];
 

@@ -1,5 +1,7 @@
 using System.Text;
+using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -24,32 +26,29 @@ internal static class ConnectionCommands
             Tips = ["request_policy:all_shards", "response_policy:all_succeeded"],
             Check = static (args, reply) => args.Count <= 2 || RespError.WrongArity(reply, "ping"u8),
             RunInScript = static (args, _, reply) => Pong(args, reply),
-            IsIndependent = true,
-            IsForSubscribers = true,
+            Routing = new() { IsIndependent = true, IsForSubscribers = true },
         },
         new LocalCommand("ECHO", 2, Anytime, "connection", "Returns the message.", static (ref cx) => cx.Reply.Bulk(cx.Args[1]))
         {
             Syntax = "message",
             RunInScript = static (args, _, reply) => reply.Bulk(args[1]),
-            IsIndependent = true,
+            Routing = new() { IsIndependent = true },
         },
         new LocalCommand("QUIT", -1, Handshake, "connection",
             "Closes the connection after everything asked before has been answered.", Quit)
         {
-            IsNeverQueued = true,
-            IsForSubscribers = true,
+            Routing = new() { IsNeverQueued = true, IsForSubscribers = true },
         },
         new LocalCommand("RESET", 1, Handshake, "connection", "Makes this connection as it was when it began.", Reset)
         {
             Since = "6.2.0",
-            IsForSubscribers = true,
-            IsNeverQueued = true,
+            Routing = new() { IsForSubscribers = true, IsNeverQueued = true },
         },
         new LocalCommand("SELECT", 2, Anytime, "connection", "Selects the database that this connection speaks of.", Select)
         {
             Syntax = "index",
             RunInScript = SelectInScript,
-            IsIndependent = true,
+            Routing = new() { IsIndependent = true },
         },
         new LocalCommand("READONLY", 1, Anytime, "cluster",
             "Lets this connection read from this node's own state, which may be old. In cluster mode the leader ignores it.",
@@ -77,7 +76,7 @@ internal static class ConnectionCommands
     {
         Syntax = "[protover [AUTH username password] [SETNAME clientname]]",
         Since = "6.0.0",
-        CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null,
+        Routing = new() { CatchesUp = logsIn ? static args => args.HasWord(from: 2, "AUTH"u8) : null },
         IsSecret = static (args, at) => args.IsBehind(at, "AUTH"u8, within: 2),
     };
 

@@ -1,5 +1,8 @@
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -62,8 +65,7 @@ internal static class PubSubCommands
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            IsAfterWrites = isAfterWrites,
-            IsForSubscribers = true,
+            Routing = new() { IsAfterWrites = isAfterWrites, IsForSubscribers = true },
         };
 
     private static LocalCommand Unsubscribe(string name, string operand, string summary, TopicKind kind) =>
@@ -73,7 +75,7 @@ internal static class PubSubCommands
             Since = kind == TopicKind.ShardChannel ? "7.0.0" : "2.0.0",
             Complexity = "O(N) where N is the number of names.",
             KeyAccess = kind == TopicKind.ShardChannel ? KeyAccess.NotKey : KeyAccess.None,
-            IsForSubscribers = true,
+            Routing = new() { IsForSubscribers = true },
         };
 
     private static KeySpec KeysOf(TopicKind kind) => kind == TopicKind.ShardChannel ? KeySpec.From(1) : KeySpec.None;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
 
 namespace KvNode.Server.Admin;

@@ -2,6 +2,9 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Help;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
@@ -28,7 +31,7 @@ internal static class ConfigCommands
         {
             Syntax = "parameter [parameter ...]",
             Complexity = "O(N) where N is the number of patterns.",
-            CatchesUp = static _ => true,
+            Routing = new() { CatchesUp = static _ => true },
         },
         new WriteCommand("CONFIG|SET", -4, KeySpec.None, OfAll | CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.AnyKey, "server",
             "Changes settings of the cluster, on all nodes.", Set)
@@ -37,7 +40,7 @@ internal static class ConfigCommands
             Complexity = "O(N) where N is the number of settings.",
             HiddenFlags = CommandFlags.Write,
             Tips = ["request_policy:all_nodes", "response_policy:all_succeeded"],
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             LogForm = static (args, user) => RunAsCommands.LogForm(args, WithoutPassword(args), user),
             Check = static (args, reply) => NamesNoHidden(args, reply) && Change(ClusterSettings.Default, args, ClusterLevel.OfThisProgram, reply) is not null,
             Event = KeyEvent.None,

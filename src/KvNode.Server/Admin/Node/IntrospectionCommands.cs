@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Help;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
@@ -197,13 +199,13 @@ internal static class IntrospectionCommands
     /// <returns>None if the arguments do not say where the keys are.</returns>
     private static List<CommandKeys.Place> KeysOf(CommandSpec row, CommandArgs command)
     {
-        if (row.ListedKeysAt?.Invoke(command) is { } first and not 0)
+        if (row.KeyRules.ListedAt?.Invoke(command) is { } first and not 0)
         {
             return first < 0 ? [] : [.. Enumerable.Range(first, command.Count - first).Select(at => new CommandKeys.Place(at, row.KeyAccess))];
         }
 
-        var countAt = row.KeyCountAt;
-        if (countAt > 0 && !(CommandNumbers.TryParse(command[countAt], out var count) && count > 0 && count <= (command.Count - countAt - 1) / row.KeyCountStep))
+        var countAt = row.KeyRules.CountAt;
+        if (countAt > 0 && !(CommandNumbers.TryParse(command[countAt], out var count) && count > 0 && count <= (command.Count - countAt - 1) / row.KeyRules.CountStep))
         {
             return [];
         }

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 
 namespace KvNode.Server.Admin;
 

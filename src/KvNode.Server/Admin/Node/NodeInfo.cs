@@ -6,7 +6,7 @@ using KvNode.Commands.PubSub;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
 using KvNode.Storage;
 
 namespace KvNode.Server.Admin;

@@ -1,5 +1,5 @@
 using KvNode.Archive;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Server.Admin;
 

@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Help;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Server.Admin;
 

@@ -1,5 +1,5 @@
 using System.Net;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Http;

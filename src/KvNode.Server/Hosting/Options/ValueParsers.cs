@@ -2,7 +2,7 @@ using System.Globalization;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Raft;
 using KvNode.Raft.Engine;

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using KvNode.Archive;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Native;
 using KvNode.Protocol.Client;

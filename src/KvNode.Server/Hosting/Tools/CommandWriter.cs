@@ -1,7 +1,8 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Search;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Snapshots;

@@ -1,5 +1,5 @@
 using KvNode.Archive;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Hosting;

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 
 namespace KvNode.Server.Hosting;

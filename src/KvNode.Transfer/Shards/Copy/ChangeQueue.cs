@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Raft.Snapshots;
 using KvNode.Transfer.ReplicaOf;
 

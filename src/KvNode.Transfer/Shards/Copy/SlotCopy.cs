@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Shards.Copy;

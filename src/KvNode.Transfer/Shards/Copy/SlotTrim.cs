@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Shards.Copy;

@@ -1,4 +1,5 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;

@@ -1,6 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Transfer.Shards.Records;

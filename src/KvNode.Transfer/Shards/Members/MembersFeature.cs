@@ -1,4 +1,7 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Members;
@@ -54,7 +57,7 @@ internal sealed class MembersFeature : IFeature, IShardService, IDisposable
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
             Level = KvNode.Commands.ClusterLevel.Third,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
         };
 }
 

@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Members;

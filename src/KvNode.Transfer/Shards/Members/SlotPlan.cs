@@ -3,6 +3,8 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 using KvNode.Transfer.Shards.Moves;

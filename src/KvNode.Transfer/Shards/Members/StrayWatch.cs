@@ -3,6 +3,8 @@ using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
 using KvNode.Transfer.Shards.Records;

@@ -1,5 +1,6 @@
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Transfer.Shards.Moves.Core;
 using KvNode.Transfer.Shards.Records;

@@ -1,5 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;
@@ -38,7 +40,7 @@ internal static class MoveLogCommands
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
             Level = ClusterLevel.Second,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             Event = KeyEvent.None,
 
             // Pieces and trims hold keys and values.

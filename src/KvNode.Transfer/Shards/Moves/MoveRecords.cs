@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 using KvNode.Transfer.Shards.Moves.Core;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.Shards.Moves.Core;

@@ -1,6 +1,6 @@
 using System.Text;
 using KvNode.Commands.PubSub.Events;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Transfer.Shards.Moves;

@@ -1,5 +1,7 @@
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;

@@ -1,4 +1,5 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.Shards.Copy;
 using KvNode.Transfer.Shards.Moves.Core;
 using KvNode.Transfer.Shards.Moves.Room;

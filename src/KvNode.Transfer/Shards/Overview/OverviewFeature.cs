@@ -1,5 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Client;
 
 namespace KvNode.Transfer.Shards.Overview;

@@ -1,5 +1,6 @@
 using System.Security.Authentication;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Shards.Records;

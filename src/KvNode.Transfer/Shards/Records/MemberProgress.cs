@@ -1,5 +1,5 @@
 using System.Buffers.Binary;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Raft;
 
 namespace KvNode.Transfer.Shards.Records;

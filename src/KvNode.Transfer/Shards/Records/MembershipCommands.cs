@@ -1,5 +1,6 @@
 using KvNode.Commands;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Shards.Records;

@@ -3,6 +3,9 @@ using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 

@@ -1,7 +1,7 @@
 using KvNode.Commands;
 using KvNode.Commands.Search;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Storage;
 using KvNode.Transfer.Codis;
 using KvNode.Transfer.Mirrors;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Transfer.Shards.Records;
 

@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Shards.Records;

@@ -2,6 +2,8 @@ using System.Text;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 
 namespace KvNode.Transfer.Shards.Records;
 
@@ -50,7 +52,7 @@ internal static class RecordSteps
             Syntax = syntax,
             HiddenFlags = CommandFlags.Write,
             Level = level,
-            AppliesSlowly = true,
+            Cost = new() { AppliesSlowly = true },
             IsSecret = static (_, at) => at > 0,
         };
 

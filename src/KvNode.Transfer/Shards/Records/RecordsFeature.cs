@@ -3,6 +3,8 @@ using System.Security.Cryptography;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Raft;
 using KvNode.Storage;
 

@@ -1,4 +1,5 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 
 namespace KvNode.Transfer.Shards.Records;
 

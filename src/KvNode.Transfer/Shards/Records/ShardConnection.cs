@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Client;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;

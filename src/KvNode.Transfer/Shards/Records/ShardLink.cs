@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 
 namespace KvNode.Transfer.Shards.Records;
 

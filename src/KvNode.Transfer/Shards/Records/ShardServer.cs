@@ -1,6 +1,6 @@
 using System.Text;
 using System.Threading.Channels;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Raft.Transport;
 

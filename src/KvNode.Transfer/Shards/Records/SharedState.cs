@@ -3,6 +3,7 @@ using System.Text;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;

@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Transfer.Shards.Records;

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Protocol.Rdb;
 using KvNode.Protocol.Resp;
 

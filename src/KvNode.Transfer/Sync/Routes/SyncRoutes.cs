@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text;
 using KvNode.Commands.Settings;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Sockets;
 using KvNode.Transfer.ReplicaOf;
 

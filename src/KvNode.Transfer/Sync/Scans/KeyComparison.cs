@@ -1,5 +1,5 @@
 using System.Globalization;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Json;
 using KvNode.Commands.Types.Strings.HyperLogLogs;
 using KvNode.Protocol.Client;

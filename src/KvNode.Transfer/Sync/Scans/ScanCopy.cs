@@ -1,5 +1,5 @@
 using System.Text;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Rdb;
 using KvNode.Storage;
 

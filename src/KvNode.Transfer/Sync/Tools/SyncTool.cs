@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Rdb;
 using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Sync.Files;

@@ -1,5 +1,9 @@
 using KvNode.Commands.PubSub.Events;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
+using KvNode.Commands.Table.Shards;
+using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Lists.Level1;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
@@ -22,11 +26,9 @@ internal static class SortCommands
             Complexity = "O(N+M*log(M)) where N is the number of elements and M that of elements returned.",
             Acl = Categories,
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = Estimate,
-            TargetWordFrom = 2,
-            NeedsAllKeys = ReadsOtherKeys,
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = Estimate },
+            KeyRules = new() { TargetWordFrom = 2 },
+            Reach = new() { NeedsAllKeys = ReadsOtherKeys },
             ShardRefusal = RefuseOtherSlots,
             Event = KeyEvent.Plain("sortstore", KeyEventKinds.List),
         },
@@ -37,9 +39,8 @@ internal static class SortCommands
             Complexity = "O(N+M*log(M)) where N is the number of elements and M that of elements returned.",
             Since = "7.0.0",
             Acl = Categories,
-            LeavesItems = true,
-            Work = Estimate,
-            NeedsAllKeys = ReadsOtherKeys,
+            Cost = new() { LeavesItems = true, Work = Estimate },
+            Reach = new() { NeedsAllKeys = ReadsOtherKeys },
             ShardRefusal = RefuseOtherSlots,
         },
     ];

@@ -1,5 +1,5 @@
-using KvNode.Commands.Table;
 using KvNode.Commands.Table.Level1;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types.Hashes;
 using KvNode.Storage;
 

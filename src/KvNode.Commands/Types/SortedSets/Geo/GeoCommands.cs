@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Types.SortedSets.Geo;
@@ -14,7 +15,7 @@ internal static class GeoCommands
             Complexity = "O(M*log(N)) where N is the number of members and M that of members named.",
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Update,
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
             Event = KeyEvent.Plain("zadd"),
         },
         Read("GEODIST", -4, "key member1 member2 [M | KM | FT | MI]", "Returns the distance between two members.", Distance),
@@ -30,7 +31,7 @@ internal static class GeoCommands
             Syntax = syntax,
             Complexity = "O(N) where N is the number of members named.",
             Since = "3.2.0",
-            LeavesItems = true,
+            Cost = new() { LeavesItems = true },
         };
 
     private static void Add(ref WriteContext cx)

@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
+using KvNode.Commands.Table.Replies;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -37,13 +39,15 @@ internal static class GeoSearchCommands
             Complexity = Cost,
             Since = "6.2.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            LeavesItems = true,
-            Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore),
-            Level1Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First),
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
+            Cost = new() { LeavesItems = true, Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore) },
+            Level1 = new()
+            {
+                Work = static (args, db) => Estimate(args, db, GeoForm.SearchAndStore, ClusterLevel.First),
 
-            // A member can have any name.
-            HasSecondLevelOption = static args => args.HasWord(3, "BYPOLYGON"u8) && !args.HasWord(3, "FROMMEMBER"u8),
+                // A member can have any name.
+                LacksOption = static args => args.HasWord(3, "BYPOLYGON"u8) && !args.HasWord(3, "FROMMEMBER"u8),
+            },
             Event = KeyEvent.Plain("geosearchstore"),
         },
     ];
@@ -54,9 +58,8 @@ internal static class GeoSearchCommands
             Syntax = syntax,
             Complexity = Cost,
             Since = since,
-            LeavesItems = true,
-            Work = (args, db) => Estimate(args, db, form),
-            Level1Work = (args, db) => Estimate(args, db, form, ClusterLevel.First),
+            Cost = new() { LeavesItems = true, Work = (args, db) => Estimate(args, db, form) },
+            Level1 = new() { Work = (args, db) => Estimate(args, db, form, ClusterLevel.First) },
         };
 
     /// <summary>The option STORE makes writes of them.</summary>
@@ -67,10 +70,8 @@ internal static class GeoSearchCommands
             Complexity = Cost,
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            TargetWordFrom = 5,
-            LeavesItems = true,
-            PlainArgumentsMax = 0,
-            Work = (args, db) => Estimate(args, db, form),
+            KeyRules = new() { TargetWordFrom = 5 },
+            Cost = new() { LeavesItems = true, PlainArgumentsMax = 0, Work = (args, db) => Estimate(args, db, form) },
             Event = KeyEvent.Plain("georadiusstore"),
         };
 

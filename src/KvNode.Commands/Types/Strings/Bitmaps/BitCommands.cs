@@ -1,5 +1,7 @@
 using System.Text;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Types.Strings.Bitmaps.Level1;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
@@ -17,25 +19,31 @@ internal static class BitCommands
             Syntax = "key offset value",
             Since = "2.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update,
-            CopiesValue = true,
-            LengthAfter = static args => BitOffset.TryParse(args[2], out var offset) ? (offset >> 3) + 1 : 0,
-            Parts = FindBit,
+            Cost = new()
+            {
+                CopiesValue = true,
+                LengthAfter = static args => BitOffset.TryParse(args[2], out var offset) ? (offset >> 3) + 1 : 0,
+                Parts = FindBit,
+            },
             Event = KeyEvent.Plain("setbit"),
         },
         new ReadCommand("GETBIT", 3, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Returns a bit of a string.", GetBit)
         {
             Syntax = "key offset",
             Since = "2.2.0",
-            Parts = FindBit,
+            Cost = new() { Parts = FindBit },
         },
         new ReadCommand("BITCOUNT", -2, KeySpec.At(1), CommandFlags.None, "bitmap", "Counts the bits of a string that are 1.", Count)
         {
             Syntax = "key [start [end [BYTE | BIT]]]",
             Complexity = "O(N) where N is the length of the range.",
             Since = "2.6.0",
-            Parts = static (args, ref parts) => FindRange(args, 2, ref parts),
-            Work = static (args, view) => BytesOfRange(args, 2, view),
-            Level1Work = StoredStrings.LengthOf,
+            Cost = new()
+            {
+                Parts = static (args, ref parts) => FindRange(args, 2, ref parts),
+                Work = static (args, view) => BytesOfRange(args, 2, view),
+            },
+            Level1 = new() { Work = StoredStrings.LengthOf },
         },
         new ReadCommand("BITPOS", -3, KeySpec.At(1), CommandFlags.None, "bitmap",
             "Returns the position of the first bit of a string that is 1, or 0.", Find)
@@ -43,9 +51,12 @@ internal static class BitCommands
             Syntax = "key bit [start [end [BYTE | BIT]]]",
             Complexity = "O(N) where N is the length of the range.",
             Since = "2.8.7",
-            Parts = static (args, ref parts) => FindRange(args, 3, ref parts),
-            Work = static (args, view) => BytesOfRange(args, 3, view),
-            Level1Work = StoredStrings.LengthOf,
+            Cost = new()
+            {
+                Parts = static (args, ref parts) => FindRange(args, 3, ref parts),
+                Work = static (args, view) => BytesOfRange(args, 3, view),
+            },
+            Level1 = new() { Work = StoredStrings.LengthOf },
         },
         new WriteCommand("BITOP", -4, KeySpec.From(2), CommandFlags.DenyOutOfSpace, "bitmap",
             "Combines the bits of strings, and stores the result as a string.", BitOperation.Run)
@@ -54,8 +65,8 @@ internal static class BitCommands
             Complexity = "O(N) where N is the length of all strings.",
             Since = "2.6.0",
             KeyAccess = KeyAccess.Overwrite | KeyAccess.Update,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            HasSecondLevelOption = BitOperation.IsOfSecondLevel,
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
+            Level1 = new() { LacksOption = BitOperation.IsOfSecondLevel },
             Event = KeyEvent.Plain("set"),
         },
     ];

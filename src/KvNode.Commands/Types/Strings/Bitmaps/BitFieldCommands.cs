@@ -1,4 +1,6 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Costs;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -19,20 +21,21 @@ internal static class BitFieldCommands
             Complexity = "O(1) for each subcommand.",
             Since = "3.2.0",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Update | KeyAccess.Variable,
-            KeyNotes = "This command allows both access and modification of the key",
-            CopiesValue = true,
-            LengthAfter = LengthAfter,
-            Parts = FindParts,
+            KeyRules = new()
+            {
+                Notes = "This command allows both access and modification of the key",
+                AccessWith = static (args, _) => args.HasWord(2, "SET"u8) || args.HasWord(2, "INCRBY"u8) ? null : KeyAccess.ReadOnly | KeyAccess.Access,
+            },
+            Cost = new() { CopiesValue = true, LengthAfter = LengthAfter, Parts = FindParts },
             Check = Fits,
             Event = KeyEvent.Plain("setbit"),
-            AccessWith = static (args, _) => args.HasWord(2, "SET"u8) || args.HasWord(2, "INCRBY"u8) ? null : KeyAccess.ReadOnly | KeyAccess.Access,
         },
         new ReadCommand("BITFIELD_RO", -2, KeySpec.At(1), CommandFlags.Fast, "bitmap", "Reads numbers of 1 to 64 bits in a string.", Read)
         {
             Syntax = "key [<GET encoding offset> [<GET encoding offset> ...]]",
             Complexity = "O(1) for each subcommand.",
             Since = "6.0.0",
-            Parts = FindParts,
+            Cost = new() { Parts = FindParts },
         },
     ];
 

@@ -1,4 +1,5 @@
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Observers;
 using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
@@ -16,9 +17,8 @@ internal static class HyperLogLogCommands
             Complexity = "O(1) for each element.",
             Since = "2.8.9",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Insert,
-            CopiesValue = true,
+            Cost = new() { CopiesValue = true, GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes) },
             Event = KeyEvent.Plain("pfadd"),
-            GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
         },
         new ReadCommand("PFCOUNT", -2, KeySpec.From(1), CommandFlags.None, "hyperloglog",
             "Returns about how many different elements HyperLogLogs have together.", Count)
@@ -26,7 +26,7 @@ internal static class HyperLogLogCommands
             Syntax = "key [key ...]",
             Complexity = "O(N) where N is the number of keys.",
             Since = "2.8.9",
-            Work = static (args, _) => (long)args.Count * HyperLogLog.DenseBytes,
+            Cost = new() { Work = static (args, _) => (long)args.Count * HyperLogLog.DenseBytes },
         },
         new WriteCommand("PFMERGE", -2, KeySpec.From(1), CommandFlags.DenyOutOfSpace, "hyperloglog",
             "Adds the elements of HyperLogLogs to the first one.", Merge)
@@ -35,13 +35,16 @@ internal static class HyperLogLogCommands
             Complexity = "O(N) where N is the number of keys.",
             Since = "2.8.9",
             KeyAccess = KeyAccess.ReadWrite | KeyAccess.Access | KeyAccess.Insert,
-            FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access,
-            CopiesValue = true,
+            KeyRules = new() { FurtherAccess = KeyAccess.ReadOnly | KeyAccess.Access },
+            Cost = new()
+            {
+                CopiesValue = true,
 
-            // To write the registers takes longest: up to half a millisecond.
-            Work = static (args, _) => (args.Count + 7L) * HyperLogLog.DenseBytes,
+                // To write the registers takes longest: up to half a millisecond.
+                Work = static (args, _) => (args.Count + 7L) * HyperLogLog.DenseBytes,
+                GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
+            },
             Event = KeyEvent.Plain("pfadd"),
-            GrownLength = static (_, length) => Math.Max(length, HyperLogLog.DenseBytes),
         },
     ];
 

@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Archive;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;

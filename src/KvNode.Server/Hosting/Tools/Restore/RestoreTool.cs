@@ -1,7 +1,7 @@
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Native;
 using KvNode.Storage;
 

@@ -1,6 +1,6 @@
 using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Storage;
 
 namespace KvNode.Server.Hosting;

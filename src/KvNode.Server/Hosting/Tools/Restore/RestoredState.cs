@@ -3,6 +3,8 @@ using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;

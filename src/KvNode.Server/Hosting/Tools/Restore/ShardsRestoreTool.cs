@@ -4,7 +4,7 @@ using KvNode.Archive.Format;
 using KvNode.Archive.Reading;
 using KvNode.Archive.Stores;
 using KvNode.Commands;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 using KvNode.Native;
 
 namespace KvNode.Server.Hosting;

@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 
 namespace KvNode.Transfer.Shards.Moves.Core;
 

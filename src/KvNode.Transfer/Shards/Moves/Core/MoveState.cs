@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Shards;
 
 namespace KvNode.Transfer.Shards.Moves.Core;
 

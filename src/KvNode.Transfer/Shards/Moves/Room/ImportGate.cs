@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Transfer.Shards.Moves.Core;
 using KvNode.Transfer.Shards.Records;
 

@@ -1,4 +1,4 @@
-using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Transfer.Shards.Moves.Core;
 
 namespace KvNode.Transfer.Shards.Moves.Room;

@@ -1,0 +1,131 @@
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table.Costs;
+
+/// <summary>Estimates the cost of a command before it runs, without the copying of its own bytes. Every node must apply a write that is in the
+/// log, and again at every start. So the gate limits the cost in flight, and at cluster level 1 refuses a write that costs too much.</summary>
+/// <remarks>The unit is a byte of a stored value that is looked at: at worst 5 ns. The estimate knows the state as this node has it: writes in
+/// flight may still change it, by no more bytes than are in flight.</remarks>
+internal static class CommandCost
+{
+    // The cost of finding one key, in bytes.
+    private const int ArgumentBytes = 256;
+
+    private const int SampledItems = 64;
+
+    /// <summary>A step of a walk over members costs as much as so many bytes of a value.</summary>
+    public const int StepCost = 64;
+
+    /// <summary>So few keys cost no more than the command's way to the log.</summary>
+    public const int FewArguments = 16;
+
+    /// <summary>True when the command's own length bounds its work, or it looks at one value that is not long: there is nothing to
+    /// estimate.</summary>
+    public static bool IsPlain(CommandSpec spec, CommandArgs args, bool storeHoldsLongValues) =>
+        args.Count <= spec.Cost.PlainArgumentsMax && spec.Cost.OptionWork?.IsGiven(args) != true && !spec.Cost.CopiesValue
+        && !spec.Flags.HasFlag(CommandFlags.Slow)
+        && (!ReadsValues(spec, args) || (!storeHoldsLongValues && spec.Keys.Last == spec.Keys.First && spec.KeyRules.CountAt == 0));
+
+    /// <summary>It makes a value from other keys, which stay: so each such command can need their time and memory again.</summary>
+    public static bool CopiesKeys(CommandSpec spec) => spec is WriteCommand && (spec.KeyRules.TargetWordFrom > 0
+        || spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.ReadOnly) || (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite) && !spec.Cost.LeavesItems));
+
+    /// <summary>It gives a value another name or database, and does not go through its items.</summary>
+    public static bool MovesKeys(CommandSpec spec) =>
+        spec.Cost.LeavesItems && (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite) || spec.Reach.LeavesDatabase is not null);
+
+    public static bool SwapsDatabases(CommandSpec spec) => spec.Reach.LeavesDatabase is not null && !spec.HasKeys;
+
+    /// <summary>The size of a value that a command leaves in a key without going through it: it moves one, or extends a string by zeros.</summary>
+    public static long OfUntouched(CommandSpec spec, CommandArgs args, KeyspaceView view) => MovesKeys(spec) ? OfKey(view, args[1])
+        : spec.Cost.LengthAfter?.Invoke(args) is > 0 and var length && length > OfKey(view, args[1]) ? length : 0;
+
+    /// <summary>The size of the largest value among the command's keys.</summary>
+    public static long OfLargestKey(CommandSpec spec, CommandArgs args, KeyspaceView view)
+    {
+        var size = 0L;
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            size = Math.Max(size, OfKey(view, args[at]));
+        }
+
+        return size;
+    }
+
+    /// <summary>True when even the estimate would keep others waiting.</summary>
+    public static bool IsLong(CommandArgs args) =>
+        args.Count > CommandLimits.PromptArgumentsMax || args.Raw.Length > CommandLimits.PromptBytesMax;
+
+    public static long Estimate(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
+    {
+        // A walk over many keys: one is in flight at a time, and others' writes get in between.
+        var cost = OfArguments(args) + (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
+        var work = level < ClusterLevel.Second ? spec.Level1.Work ?? spec.Cost.Work : spec.Cost.Work ?? spec.Cost.OptionWork?.Work;
+        if (level >= ClusterLevel.Second && spec.Cost.Parts is { } parts)
+        {
+            _ = view.TryGet(args[1], out var text, out _);
+            return cost + StringParts.Estimate(parts, args, text);
+        }
+
+        cost += (spec.Cost.LengthAfter?.Invoke(args) ?? 0) + (work?.Invoke(args, view) ?? 0);
+        if (!ReadsValues(spec, args))
+        {
+            return cost;
+        }
+
+        foreach (var at in new KeyPositions(spec, args))
+        {
+            cost += view.TryGet(args[at], out var value, out var kind) ? value.Length : 0;
+            cost += kind != ValueKind.String && !spec.Flags.HasFlag(CommandFlags.Fast) && !spec.Cost.LeavesItems ? OfItems(view, args[at]) : 0;
+            if (spec.KeyRules.FurtherAccess.HasFlag(KeyAccess.Overwrite))
+            {
+                // The target of RENAME and COPY is only written.
+                break;
+            }
+        }
+
+        return cost;
+    }
+
+    /// <summary>The same for a command whose reply, however long, is written in one step. A walk that is too long for the view costs
+    /// more than any write may.</summary>
+    public static long EstimateAtOnce(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram)
+    {
+        try
+        {
+            return Estimate(spec, args, view, level) + (spec.Cost.ReplyWork?.Invoke(args, view) ?? 0)
+                + (spec.Routing.NeverRidesInBatch ? CommandLimits.PromptCostMax + 1 : 0);
+        }
+        catch (LongWalkException)
+        {
+            return TransactionCost.EstimateMax;
+        }
+    }
+
+    /// <summary>The bytes of stored values that a command goes through, and those that it adds.</summary>
+    public static long OfValues(CommandSpec spec, CommandArgs args, KeyspaceView view, int level = ClusterLevel.OfThisProgram) =>
+        Estimate(spec, args, view, level) - OfArguments(args) - (spec.Flags.HasFlag(CommandFlags.Slow) ? CommandLimits.CostInFlightMax : 0);
+
+    /// <summary>The part that does not depend on what is stored.</summary>
+    public static long OfArguments(CommandArgs args) => OfArguments(args.Count);
+
+    public static long OfArguments(int count) => (long)count * ArgumentBytes;
+
+    /// <summary>The row's <see cref="KeyAccess"/> says it; where that depends on options, only a command with options does.</summary>
+    public static bool ReadsValues(CommandSpec spec, CommandArgs args) =>
+        ((spec.KeyAccess | spec.KeyRules.FurtherAccess) & (KeyAccess.Access | KeyAccess.ReadWrite)) != KeyAccess.None
+        && ((spec.KeyAccess & KeyAccess.Variable) == KeyAccess.None || args.Count > Math.Abs(spec.Arity));
+
+    /// <summary>All items of a collection. In a large one the first stand for all: to look at each would cost as much as the command.</summary>
+    public static long OfItems(KeyspaceView view, ReadOnlySpan<byte> key)
+    {
+        var count = view.CountItems(key);
+        var cost = count * ArgumentBytes;
+        var (sampled, bytes) = view.SampleItems(key, cost > CommandLimits.PromptCostMax ? SampledItems : count);
+        return sampled == 0 ? cost : cost + (bytes * count / sampled);
+    }
+
+    private static long OfKey(KeyspaceView view, ReadOnlySpan<byte> key) =>
+        !view.TryGet(key, out var value, out var kind) ? 0 : kind == ValueKind.String ? value.Length : view.CountItems(key) * ArgumentBytes;
+}

@@ -1,0 +1,76 @@
+using System.Buffers.Binary;
+using KvNode.Commands.Table.Shards;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table.Entries;
+
+/// <summary>
+/// The EXEC that stands before the commands of a transaction, in the log and among reads. It says how many they are, and which
+/// keys must not have changed.
+/// <code>
+/// transaction = EXEC count [watch key ...] command ...
+/// count       = u32          commands that follow; a SELECT before a command is a part of it
+/// watch       = u8 u64       the key's database, and its version when the client watched it: see KeyspaceView.VersionOf
+/// </code>
+/// </summary>
+/// <remarks>PERSISTED, little-endian.</remarks>
+internal static class TransactionHeader
+{
+    private const int CountBytes = 4;
+    private const int WatchBytes = 9;
+
+    /// <summary>Writes the header of a transaction whose length is not known yet.</summary>
+    /// <param name="watches">Made by <see cref="WriteWatch"/>.</param>
+    /// <returns>Position of the count: see <see cref="WriteCount"/>.</returns>
+    public static int Write(RespWriter writer, int watchedKeys, ReadOnlySpan<byte> watches)
+    {
+        writer.ArrayHeader(2 + (2 * watchedKeys));
+        writer.Bulk("EXEC"u8);
+        writer.Bulk(stackalloc byte[CountBytes]);
+        var countAt = writer.Length - CountBytes - 2;
+        writer.Raw(watches);
+        return countAt;
+    }
+
+    public static void WriteCount(Span<byte> target, int count) => BinaryPrimitives.WriteUInt32LittleEndian(target, (uint)count);
+
+    public static void WriteWatch(RespWriter writer, int database, ReadOnlySpan<byte> key, long revision)
+    {
+        Span<byte> watch = stackalloc byte[WatchBytes];
+        watch[0] = (byte)database;
+        BinaryPrimitives.WriteInt64LittleEndian(watch[1..], revision);
+        writer.Bulk(watch);
+        writer.Bulk(key);
+    }
+
+    /// <summary>The number of commands that follow.</summary>
+    /// <exception cref="InvalidDataException">It is no header.</exception>
+    public static uint ReadCount(CommandArgs header)
+    {
+        var isWhole = header.Count >= 2 && header.Count % 2 == 0 && header[1].Length == CountBytes;
+        for (var i = 2; isWhole && i < header.Count; i += 2)
+        {
+            isWhole = header[i].Length == WatchBytes && header[i][0] <= KeyspaceView.SystemDatabase;
+        }
+
+        return isWhole
+            ? BinaryPrimitives.ReadUInt32LittleEndian(header[1])
+            : throw new InvalidDataException("a log entry holds a malformed transaction");
+    }
+
+    /// <summary>Whether the watched keys are as their client saw them, and their slots have not left. Leaves another database selected.</summary>
+    public static bool IsUnchanged(CommandArgs header, KeyspaceView view)
+    {
+        for (var i = 2; i < header.Count; i += 2)
+        {
+            view.Database = header[i][0];
+            if ((view.Database == 0 && view.Hides(header[i + 1])) || view.VersionOf(header[i + 1]) != BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,190 @@
+using KvNode.Commands.PubSub.Events;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table.Features;
+
+/// <summary>Follows what becomes of keys, and keeps that as replicated state. Apply thread.</summary>
+internal interface IKeyIndex : IKeyWatcher
+{
+    /// <summary>There is something to follow.</summary>
+    bool IsOn { get; }
+
+    /// <summary>The state's clock has moved.</summary>
+    void TakeExpired(WriteView view)
+    {
+    }
+
+    /// <summary>A command is about to run.</summary>
+    void BeginCommand(WriteView view);
+
+    /// <summary>It only removes what has expired. No client has changed anything.</summary>
+    void NoteOnlyExpiry()
+    {
+    }
+
+    /// <summary>It removes a key to make room.</summary>
+    void NoteEviction()
+    {
+    }
+
+    /// <summary>It is FLUSHDB or FLUSHALL.</summary>
+    void NoteFlush()
+    {
+    }
+
+    /// <summary>It has run, and its budget pays for what the index writes now.</summary>
+    void FinishCommand()
+    {
+    }
+
+    /// <summary>It has run or was ended: the view shows its effect.</summary>
+    void EndCommand()
+    {
+    }
+
+    /// <summary>A write, script or transaction has ended, and nothing can take it back.</summary>
+    /// <returns>True when the index may have written keys of clients.</returns>
+    bool EndStep(WriteView view) => false;
+}
+
+/// <summary>The features' indexes and the keyspace events, in the place of one: the store's writer knows one watcher. Apply thread.</summary>
+internal sealed class KeyIndexes(IKeyIndex[] all) : IKeyWatcher
+{
+    private KeyEvents _events = null!;
+    private WriteView _view = null!;
+
+    /// <summary>Sets the view's key watcher: at the beginning of a batch, and when an index or the events have been switched on. It has none
+    /// while nobody wants to know.</summary>
+    public void Watch(WriteView view, KeyEvents events)
+    {
+        (_events, _view) = (events, view);
+        view.KeyWatcher = Array.Exists(all, static index => index.IsOn) ? this : events.IsWanted ? events : null;
+    }
+
+    /// <inheritdoc cref="IKeyIndex.TakeExpired"/>
+    public void TakeExpired(WriteView view)
+    {
+        foreach (var index in all)
+        {
+            index.TakeExpired(view);
+        }
+    }
+
+    /// <inheritdoc cref="IKeyIndex.BeginCommand"/>
+    public void BeginCommand(WriteView view)
+    {
+        foreach (var index in all)
+        {
+            index.BeginCommand(view);
+        }
+    }
+
+    /// <inheritdoc cref="IKeyIndex.NoteOnlyExpiry"/>
+    public void NoteOnlyExpiry() => Array.ForEach(all, static index => index.NoteOnlyExpiry());
+
+    /// <inheritdoc cref="IKeyIndex.NoteEviction"/>
+    public void NoteEviction() => Array.ForEach(all, static index => index.NoteEviction());
+
+    /// <inheritdoc cref="IKeyIndex.NoteFlush"/>
+    public void NoteFlush() => Array.ForEach(all, static index => index.NoteFlush());
+
+    /// <inheritdoc cref="IKeyIndex.FinishCommand"/>
+    public void FinishCommand()
+    {
+        foreach (var index in all)
+        {
+            index.FinishCommand();
+        }
+    }
+
+    /// <summary>See <see cref="IKeyIndex.EndStep"/>. The other indexes take what one writes for a part of the last command.</summary>
+    public void EndStep(WriteView view)
+    {
+        foreach (var index in all)
+        {
+            if (index.EndStep(view))
+            {
+                using var paused = view.Meter.Pause();
+                EndCommand();
+            }
+        }
+    }
+
+    /// <inheritdoc cref="IKeyIndex.EndCommand"/>
+    public void EndCommand()
+    {
+        foreach (var index in all)
+        {
+            index.EndCommand();
+        }
+    }
+
+    public void Changing(int database, ReadOnlySpan<byte> key)
+    {
+        using var paused = _view.Meter.Pause();
+        if (_events.IsWanted)
+        {
+            _events.Changing(database, key);
+        }
+
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Changing(database, key);
+            }
+        }
+    }
+
+    public void Removing(int database, ReadOnlySpan<byte> key)
+    {
+        using var paused = _view.Meter.Pause();
+        _events.Removing(database, key);
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Removing(database, key);
+            }
+        }
+    }
+
+    public void Clearing(int database)
+    {
+        using var paused = _view.Meter.Pause();
+        _events.Clearing(database);
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Clearing(database);
+            }
+        }
+    }
+
+    public void Replacing(int database)
+    {
+        using var paused = _view.Meter.Pause();
+        _events.Replacing(database);
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Replacing(database);
+            }
+        }
+    }
+
+    public void Swapping(int first, int second)
+    {
+        using var paused = _view.Meter.Pause();
+        _events.Swapping(first, second);
+        foreach (var index in all)
+        {
+            if (index.IsOn)
+            {
+                index.Swapping(first, second);
+            }
+        }
+    }
+}

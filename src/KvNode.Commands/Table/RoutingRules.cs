@@ -1,0 +1,36 @@
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table.Features;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Commands.Table;
+
+/// <summary>The exceptions from the way that the kind of a row gives it through a session.</summary>
+internal readonly struct RoutingRules
+{
+    /// <summary>Whether a write only reads with these arguments: then it runs under its name with <c>_RO</c>. Null for most.</summary>
+    public Func<CommandArgs, bool>? IsReadOnly { get; init; }
+
+    /// <summary>A client that subscribes may use it in RESP2 too.</summary>
+    public bool IsForSubscribers { get; init; }
+
+    /// <summary>Whether a command that is no read answers from replicated state. The node then applies the acknowledged writes first. Without a
+    /// leader it answers from its own state, because client libraries send such commands when they connect. Null for most.</summary>
+    public Func<CommandArgs, bool>? CatchesUp { get; init; }
+
+    /// <summary>A read that may turn out long, which no estimate shows. So it never runs in a batch among other clients' writes, and a
+    /// transaction with it counts as long.</summary>
+    public bool NeverRidesInBatch { get; init; }
+
+    /// <summary>A local command that runs after every write that was acknowledged before it, as a read does, and by itself. While this node cannot know these
+    /// writes, it runs all the same.</summary>
+    public bool IsAfterWrites { get; init; }
+
+    /// <summary>A local command that does not depend on the ones before it, so it need not wait for their replies.</summary>
+    public bool IsIndependent { get; init; }
+
+    /// <summary>A local command that runs at once after MULTI too.</summary>
+    public bool IsNeverQueued { get; init; }
+
+    /// <summary>Looks at an asynchronous command after MULTI. False after the error has been written: nothing of the transaction runs then.</summary>
+    public Func<CommandArgs, ClientInfo, IFeatureHost, RespWriter, bool>? MayQueue { get; init; }
+}

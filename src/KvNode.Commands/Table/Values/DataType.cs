@@ -1,0 +1,87 @@
+using KvNode.Protocol.Rdb;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table.Values;
+
+/// <summary>A type of value: all that code outside the type's folder knows of it. Immutable; any thread.</summary>
+/// <remarks>The type's own commands do not come through here. They call the type's struct, so the hot path has no virtual call.</remarks>
+internal abstract class DataType
+{
+    private static readonly DataType?[] s_byTag = new DataType?[16];
+    private static readonly (IRdbCodec Codec, RdbEncoding Encoding)?[] s_byRdbType = new (IRdbCodec, RdbEncoding)?[256];
+
+    /// <summary>How the store keeps a value.</summary>
+    public abstract ValueLayout Layout { get; }
+
+    /// <summary>The name that TYPE answers and that SCAN's option TYPE takes.</summary>
+    public abstract ReadOnlySpan<byte> Name { get; }
+
+    /// <summary>The rows of its commands, in the order in which COMMAND lists them.</summary>
+    public abstract CommandSpec[] Commands { get; }
+
+    /// <summary>Its values as payloads. Null: DUMP, and all that moves keys as payloads, refuses the type by its name.</summary>
+    public abstract IRdbCodec? Rdb { get; }
+
+    /// <summary>The row of its HSCAN or the like, which COMMAND lists behind SCAN; null: it has none.</summary>
+    public virtual CommandSpec? ScanCommand => null;
+
+    /// <summary>The type of a value that the store has.</summary>
+    public static DataType Of(ValueKind tag) => s_byTag[(int)tag] ?? throw ValueLayouts.Unknown(tag);
+
+    /// <summary>The codec that reads a payload; null: there is none.</summary>
+    /// <param name="bytes">The type byte and the value.</param>
+    public static IRdbCodec? CodecOf(ReadOnlySpan<byte> bytes) => !bytes.IsEmpty && s_byRdbType[bytes[0]] is { } row && row.Encoding.Fits(bytes) ? row.Codec : null;
+
+    /// <summary>The meaning of a payload's type byte; null: no codec reads it.</summary>
+    public static RdbEncoding? EncodingOf(byte rdbType) => s_byRdbType[rdbType]?.Encoding;
+
+    /// <summary>Lets <see cref="Of"/> find the types. The list of all types calls it, before any other code of this assembly runs.</summary>
+    public static void Register(IEnumerable<DataType> types)
+    {
+        foreach (var type in types)
+        {
+            Invariant.Check(s_byTag[(int)type.Layout.Tag] is null, "each type of value has a tag of its own");
+            s_byTag[(int)type.Layout.Tag] = type;
+            foreach (var encoding in type.Rdb?.Encodings ?? [])
+            {
+                Invariant.Check(s_byRdbType[encoding.Type] is null, "one codec reads a type byte");
+                s_byRdbType[encoding.Type] = (type.Rdb!, encoding);
+            }
+        }
+    }
+
+    /// <summary>The answer of OBJECT ENCODING: how a Redis with its default settings would hold the value.</summary>
+    /// <param name="key">It holds a value of this type.</param>
+    public abstract ReadOnlySpan<byte> Encoding(KeyspaceView db, ReadOnlySpan<byte> key);
+
+    /// <summary>The whole value, if the type keeps it as one text in an item; else null.</summary>
+    public virtual StringValue? DocumentOf(KeyspaceView db, ReadOnlySpan<byte> key) => null;
+
+    /// <summary>Writes the commands that make a value at a server that does not have the key. The caller sets the key's expiry.</summary>
+    public abstract void Rewrite<T>(ReadOnlySpan<byte> key, ref T items, ICommandSink sink)
+        where T : IItemSource, allows ref struct;
+
+    /// <summary>The same for the value of a key in a view.</summary>
+    public virtual void Rewrite(KeyspaceView db, ReadOnlySpan<byte> key, ICommandSink sink)
+    {
+        var items = new StoredItems(this, db, key);
+        try
+        {
+            Rewrite(key, ref items, sink);
+        }
+        finally
+        {
+            items.Dispose();
+        }
+    }
+
+    /// <summary>Writes the commands that give the members of a key their times, for a server that has the members. A type that
+    /// <see cref="ValueLayout.IsReportedWhole"/> writes its value here.</summary>
+    /// <param name="members">Null: all.</param>
+    public virtual void RewriteTimes(KeyspaceView db, ReadOnlySpan<byte> key, IReadOnlyList<byte[]>? members, ICommandSink sink)
+    {
+    }
+
+    /// <summary>Walks all items of one kind, for a copy of the whole value.</summary>
+    public virtual ItemCursor Scan(KeyspaceView db, ReadOnlySpan<byte> key, byte kind) => new Collection(db, key, Layout.Tag).Scan(kind, default);
+}

@@ -1,0 +1,77 @@
+using KvNode.Commands.Table.Level1;
+using KvNode.Protocol.Rdb;
+using KvNode.Protocol.Resp;
+using KvNode.Storage;
+
+namespace KvNode.Commands.Table.Values;
+
+/// <summary>A type of value in Redis's RDB format: for DUMP and RESTORE, full syncs, and all that moves keys. Any thread.</summary>
+/// <remarks>A parameter <c>bytes</c> has the type byte, which is one of <see cref="Encodings"/>, and the value. The bytes may come from anybody.</remarks>
+internal interface IRdbCodec
+{
+    /// <summary>PERSISTED by every Redis. The encodings that it reads; it writes the first.</summary>
+    IReadOnlyList<RdbEncoding> Encodings { get; }
+
+    /// <summary>Writes a value, without its type byte.</summary>
+    /// <param name="step">Called after each small step. It may take the bytes out of the writer.</param>
+    void Write(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, Action? step);
+
+    /// <summary>Writes a value with its type byte, which may depend on what the value holds and on who reads it.</summary>
+    void WritePayload(RespWriter to, KeyspaceView db, ReadOnlySpan<byte> key, PayloadReader reader)
+    {
+        RdbWriter.WriteType(to, Encodings[0].Type);
+        Write(to, db, key, step: null);
+    }
+
+    /// <summary>Says why no Redis may get the key's payload. Another KvNode reads it all the same.</summary>
+    /// <param name="step">Called after each small step.</param>
+    /// <returns>The error; null: every Redis may.</returns>
+    string? RefusalOf(KeyspaceView db, ReadOnlySpan<byte> key, Action? step) => null;
+
+    /// <summary>Stores a value at a key that is absent, or adds a further piece of it.</summary>
+    /// <returns>False when the bytes are wrong; the caller takes back what was written.</returns>
+    bool TryStore(WriteView db, ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, RdbRules rules);
+
+    /// <summary>How much storing would read, right or wrong as the bytes may be. More bytes may follow the value.</summary>
+    /// <returns>Bytes of all elements together, and the most elements that there can be.</returns>
+    (long TextBytes, long ElementsMax) Measure(ReadOnlySpan<byte> bytes);
+
+    /// <summary>Writes the commands that make the value.</summary>
+    /// <returns>False when nothing was written: only RESTORE can bring these bytes.</returns>
+    /// <exception cref="RdbFormatException">The bytes are wrong.</exception>
+    bool TryRewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> bytes, ICommandSink sink) => false;
+
+    /// <summary>A hash that equal values share, in whatever encoding and order a server keeps them.</summary>
+    /// <returns>Null when the bytes are wrong, or the type has no digest.</returns>
+    UInt128? Digest(ReadOnlySpan<byte> bytes) => null;
+}
+
+/// <summary>The server that gets a payload.</summary>
+internal enum PayloadReader
+{
+    /// <summary>Any server may get it, and a KvNode must find the whole value in it.</summary>
+    Unknown,
+
+    /// <summary>A KvNode of any release.</summary>
+    KvNode,
+
+    /// <summary>A Redis or Valkey that must take the value, also if it cannot hold all of it.</summary>
+    OldestRedis,
+}
+
+/// <summary>The payloads that <see cref="IRdbCodec.TryStore"/> accepts.</summary>
+/// <param name="Level">The cluster level of the log entry.</param>
+internal readonly record struct RdbRules(int Level)
+{
+    /// <summary>The value comes from the full sync of a Redis that the cluster follows. It may unpack to more than a client's may.</summary>
+    public bool IsFromSource { get; init; }
+
+    /// <summary>An item replaces the one of its name. Otherwise a name that comes twice is an error.</summary>
+    public bool Overwrites { get; init; }
+
+    /// <summary>See <see cref="ListPack.TryRead"/>.</summary>
+    public bool TakesShortLengths => Level >= ClusterLevel.Second;
+
+    /// <summary>The longest member, field, or name of a group or a consumer.</summary>
+    public int NameBytesMax => ShortNames.BytesMaxAt(Level);
+}
