@@ -48,7 +48,4 @@ internal interface IArchiveReport
 
     /// <summary>How often this node has found a part of the archive damaged or gone since it started, and the last such part.</summary>
     (long Count, string Last) Losses { get; }
-
-    /// <summary>For another member's archiver.</summary>
-    byte[] Answer(ReadOnlySpan<byte> question);
 }

@@ -5,7 +5,6 @@ using KvNode.Commands;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Replies;
-using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
@@ -61,7 +60,7 @@ internal sealed class RigNode : IAsyncDisposable
             new RaftOptions
             {
                 Level = level,
-                ArchivedIndex = Archiver is null ? null : () => Archiver.ArchivedIndex,
+                ReleasedIndex = Archiver is null ? null : () => Archiver.ArchivedIndex,
                 LogDirectory = directory,
                 DataDirectory = directory,
                 Address = Address,

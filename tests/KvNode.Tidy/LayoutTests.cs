@@ -57,6 +57,15 @@ public sealed partial class LayoutTests
     public void OneFileOfServerNamesTransfer() => Assert.Equal(
         [$"{Server}/Hosting/TransferFeatures.cs"], FolderArrows.CodeOf(Server).Where(static pair => NamesTransfer().IsMatch(pair.Value)).Select(static pair => pair.Key));
 
+    [Fact]
+    public void TheNodeKnowsTheArchiveOnlyAsAFeature()
+    {
+        var code = FolderArrows.CodeOf(Server);
+        Assert.Contains("Feature.Of<ArchiveFeature>()", code[$"{Server}/Hosting/Features.cs"], StringComparison.Ordinal);
+        SourceTree.ExpectNone(SourceTree.Under([$"{Server}/Execution", $"{Server}/Sessions"], ".cs").Append($"{Server}/Hosting/Node.cs")
+            .Where(file => code[file].Contains("archiv", StringComparison.OrdinalIgnoreCase)));
+    }
+
     [Theory]
     [MemberData(nameof(Projects))]
     public void AClassIsOneRoomWithAllItsPartialFiles(string project)

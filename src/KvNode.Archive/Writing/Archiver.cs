@@ -152,6 +152,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
     public static bool IsQuestion(ReadOnlySpan<byte> question) => question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question);
 
+    /// <summary>For another member's archiver.</summary>
     public byte[] Answer(ReadOnlySpan<byte> question) =>
         question.SequenceEqual(Question) ? Status.Encode() : Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "");
 

@@ -375,7 +375,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         LeaderWait = _options.LeaderWait,
         Follower = _options.Follower,
         LogBytesMax = _options.LogBytesMax,
-        ArchivedIndex = _options.ArchivedIndex,
+        ReleasedIndex = _options.ReleasedIndex,
         CacheBytesMax = _options.UncommittedBytesMax / 2,
         Memory = _options.Memory,
         ApplyInline = _options.ApplyInline,

@@ -64,8 +64,8 @@ public sealed record RaftOptions
     /// <summary>Log kept for members that are behind; beyond it they get a snapshot.</summary>
     public long LogBytesMax { get; init; } = 1 << 30;
 
-    /// <summary>Tells the last entry that the host has archived. The log keeps later ones, within a bound. Cheap; raft thread.</summary>
-    public Func<ulong>? ArchivedIndex { get; init; }
+    /// <summary>Tells the last entry that the host no longer needs. The log keeps later ones, within a bound. Cheap; raft thread.</summary>
+    public Func<ulong>? ReleasedIndex { get; init; }
 
     /// <summary>When the log is synced under <see cref="Durability.Medium"/>.</summary>
     public TimeSpan SyncInterval { get; init; } = TimeSpan.FromSeconds(1);

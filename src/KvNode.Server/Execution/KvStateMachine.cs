@@ -1,5 +1,3 @@
-using KvNode.Archive;
-using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Costs;
@@ -40,9 +38,6 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public EntryNeed? PresentNeed => _presentBytes is > 0 and var bytes
         ? EntryNeed.Of(_present, bytes, new WorkBudget(executor.Stats.Settings.WorkBudgetMs, executor.State.EntryMemory), store.Status.BufferBytes)
         : null;
-
-    /// <summary>Followers ask for it; null: the node does not archive.</summary>
-    public IArchiveReport? Archive { get; init; }
 
     /// <summary>This node's disk, for the members that ask. Any thread.</summary>
     public Func<MemberDisk?> Disk { get; set; } = static () => null;
@@ -193,7 +188,6 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
         Addresses?.Invoke(question) is { } addresses ? addresses
-        : Archiver.IsQuestion(question) ? Archive?.Answer(question) ?? []
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)
         : AnswerOfFeature(question) is { } answer ? answer

@@ -31,6 +31,7 @@ internal static class Features
         Feature.Of<FeedsFeature>(),
         Feature.Of<SearchFeature>(),
         Feature.Of<NewCluster>(),
+        Feature.Of<ArchiveFeature>(),
         Feature.Of(KeyCommands.Table, ExpiryCommands.Table, ScanCommands.Table, CursorCommands.Table, MoveCommands.Table),
         Feature.Of(ObjectCommands.Table, MemoryCommands.Table, DumpCommands.Table) with { NodeCommands = EvictionCommands.OfNodes },
         .. TransferFeatures.Moves,

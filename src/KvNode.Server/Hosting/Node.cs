@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Text;
-using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Scripting;
 using KvNode.Commands.Settings;
@@ -14,12 +13,10 @@ using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Raft.Engine;
-using KvNode.Raft.Snapshots;
 using KvNode.Raft.Transport;
 using KvNode.Server.Admin;
 using KvNode.Server.Execution;
 using KvNode.Server.Sessions;
-using KvNode.Server.Upgrade;
 using KvNode.Sockets;
 using KvNode.Storage;
 
@@ -42,7 +39,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly UserWatch _users;
     private readonly SettingsWatch _settings;
     private readonly SnapshotFolder _snapshots;
-    private readonly Archiver? _archiver;
+    private readonly List<INodeFeature> _nodeFeatures;
     private readonly MemberCondition _condition;
     private readonly RaftEngine _engine;
     private readonly SentinelNews _sentinel;
@@ -97,13 +94,9 @@ internal sealed class Node : IAsyncDisposable
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
         _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
-        _archiver = options.Archive.Location == "" ? null : new Archiver(options.Archive, log)
-        {
-            VerifyState = VerifiedBackup.Verify,
-            Shard = () => ArchivedShard.Of(_executor.State, _store),
-            ShardJoinList = options.IsClusterMode ? options.JoinList : null,
-        };
-        _machine = new KvStateMachine(_store, _executor) { Archive = _archiver, SkippedEntry = options.SkippedEntry };
+        _nodeFeatures = [.. _executor.State.Features.OfType<INodeFeature>()];
+        _nodeFeatures.ForEach(feature => feature.Configure(options, _executor.State, _store, log));
+        _machine = new KvStateMachine(_store, _executor) { SkippedEntry = options.SkippedEntry };
         _executor.State.MassDeleted = (client, what) => Log.MassDeleted(log, client.User, client.RemoteAddress, what, _machine.PresentIndex);
         _machine.LoadState();
         EachFeature(feature => feature.Open(options.DataDirectory));
@@ -116,7 +109,7 @@ internal sealed class Node : IAsyncDisposable
         _settings = new SettingsWatch(options, _store, _executor.State, log);
         _snapshots = new SnapshotFolder(options, log);
         _condition = new MemberCondition(() => SlotTable.Of(_store) is not null, "the cluster is a shard", NodeSettings.ShardRefusal(options));
-        _engine = new RaftEngine(RaftOptionsOf(options, users, _archiver), _snapshots, _security, PeerLog.To(log), fatal.End);
+        _engine = new RaftEngine(RaftOptionsOf(options, users), _snapshots, _security, PeerLog.To(log), fatal.End);
         _sentinel = new SentinelNews(Announce) { Listed = _executor.State.Feature<SentinelNames>() };
         _sentinel.Listed.OfFlags = options.Sentinel.Names.Split(',', StringSplitOptions.RemoveEmptyEntries);
         _addresses = new MemberAddresses(_engine, options.Announce) { SentinelFound = _sentinel.OnSentinel, AnnouncedChanged = OnAnnouncedChanged };
@@ -144,38 +137,7 @@ internal sealed class Node : IAsyncDisposable
         // First: a file that is missing is a wrong setting, and nothing has been touched yet.
         var security = options.Security.Load();
         var users = FirstUsers.Read(options.Security);
-        options = options with { Archive = options.Archive with { Keys = BackupKeyFile.Read(options.Archive.KeyFile) } };
-        Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
-        Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
-        Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);
-        if (options.Threads > 1)
-        {
-            Log.Threads(log, options.Threads, Environment.ProcessorCount);
-        }
-
-        if (options.Archive.Keys is { } keys)
-        {
-            Log.BackupKeys(log, keys.Ids);
-        }
-
-        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp, options.Sentinel.Listen])
-        {
-            if (address is not null)
-            {
-                await Listener.CheckFreeAsync(address);
-            }
-        }
-
-        options = await OwnEntry.ApplyAsync(options, log);
-        NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
-        RestoreTarget.RefuseUnfinished(options.DataDirectory);
-        ConvertEarlierFiles(options, log);
-        options = Rejoin.Apply(options, log);
-        if (options.Archive.Location == "")
-        {
-            Archiver.WarnIfGivenUp(options.DataDirectory, log);
-        }
-
+        options = await Preflight.RunAsync(options, log);
         try
         {
             return await StartAsync(options, security, users, log, requestStop);
@@ -210,7 +172,7 @@ internal sealed class Node : IAsyncDisposable
         }
     }
 
-    private RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users, Archiver? archiver) => new()
+    private RaftOptions RaftOptionsOf(NodeOptions options, FirstUsers users) => new()
     {
         LogDirectory = options.LogDirectory,
         DataDirectory = options.DataDirectory,
@@ -222,8 +184,7 @@ internal sealed class Node : IAsyncDisposable
         JoinList = options.JoinList,
         Condition = _condition,
         WhenOpenToMembers = WhenOpenToMembersAsync,
-        FoundingObjection = async () => users.Objection ?? (archiver is null ? null : await archiver.ObjectToNewClusterAsync())
-            ?? _executor.State.Features.Select(static feature => feature.FoundingObjection).FirstOrDefault(static objection => objection is not null),
+        FoundingObjection = async () => users.Objection ?? await ObjectToFoundingAsync(),
         Durability = options.Durability,
         TakesTurnsOnLoop = options.Threads == 1,
         Follower = options.Follower switch
@@ -237,39 +198,16 @@ internal sealed class Node : IAsyncDisposable
         ReadsByLease = options.Consistency == ReadLevel.LeaderLease,
         SegmentBytes = options.WalSegmentBytes,
         LogBytesMax = options.LogKeepBytes,
-        ArchivedIndex = archiver is null ? null : () => archiver.ArchivedIndex,
+        ReleasedIndex = ReleasedIndex,
         UncommittedBytesMax = options.Memory.QueueBytes,
     };
-
-    private static void ConvertEarlierFiles(NodeOptions options, ILogger log)
-    {
-        var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
-        if (!conversion.HasFiles)
-        {
-            return;
-        }
-
-        using var logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
-        using var dataLock = DirectoryLock.Acquire(options.DataDirectory);
-        if (conversion.IsNeeded)
-        {
-            var clock = Stopwatch.StartNew();
-            Log.Converting(log);
-            var keys = conversion.Run(options.WalSegmentBytes);
-            Log.Converted(log, keys, clock.ElapsedMilliseconds);
-        }
-        else if (conversion.TryFinish())
-        {
-            Log.ConversionFinished(log);
-        }
-    }
 
     /// <summary>Looks at once whether there are new certificates and secrets. Any thread.</summary>
     public void ReadSecurityFiles()
     {
         _certificates?.Poll(DateTimeOffset.UtcNow, isAsked: true);
         _options.Security.RenewSecrets(_security.Secrets, _log);
-        BackupKeyFile.Renew(_options.Archive.KeyFile, _options.Archive.Keys, _log);
+        _nodeFeatures.ForEach(static feature => feature.ReadSecurityFiles());
     }
 
     /// <summary>After the node has stopped, because a leader may have sent it a write until then. The next start deletes a removed member.</summary>
@@ -297,7 +235,7 @@ internal sealed class Node : IAsyncDisposable
         await _engine.HandOverAsync();
         await _listeners.StopAsync();
         var clients = clock.ElapsedMilliseconds;
-        await (_archiver?.DisposeAsync() ?? ValueTask.CompletedTask);
+        await Task.WhenAll(_nodeFeatures.Select(static feature => feature.DrainAsync()));
         await _engine.DisposeAsync();
         var log = clock.ElapsedMilliseconds;
         _machine.Dispose();
@@ -364,13 +302,13 @@ internal sealed class Node : IAsyncDisposable
             _engine, _store, _executor, proposer, _clients, _snapshots, NodeSettings.Of(_options), _options.IsClusterMode, requestStop)
         {
             Sentinel = _sentinel,
-            BackupSource = () => new SnapshotLease(_machine.OpenSnapshot, DiskRoom.Of(_options.DataDirectory), TimeProvider.System),
+            BackupSource = () => NodeControl.LeaseSnapshot(_machine, _options.DataDirectory),
             IsDebugAllowed = _options.IsDebugAllowed,
             ConfigFile = _options.ConfigFile,
             SizeLimit = _sizeLimit,
             ValueBytesMax = _options.MaxValueBytes,
-            Parts = [_log, _archiver, _probes, _addresses, _condition, _rejoin, _archiver is null ? null : new SharedArchive(_archiver.FindShardAsync),
-                _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls],
+            Parts = [_log, _probes, _addresses, _condition, _rejoin, _engine, _engine.Acceptor, (Action<Exception>)new FatalExit().End, _security.Tls,
+                .. _nodeFeatures.SelectMany(static feature => feature.Parts)],
         };
         var services = new SessionServices(
             CommandTable.Default,
@@ -395,9 +333,33 @@ internal sealed class Node : IAsyncDisposable
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         services = services with { Admission = _admission = Task.WhenAll(_executor.State.Features.Select(static feature => feature.Admission)) };
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
-        _archiver?.Start(_engine, _machine, _options.DataDirectory);
+        _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));
         _probes.Poll(_engine.Status, _store.Status.FileBytes);
         _ = _watch.Change(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(1));
+    }
+
+    private ulong ReleasedIndex()
+    {
+        var index = ulong.MaxValue;
+        foreach (var feature in _nodeFeatures)
+        {
+            index = Math.Min(index, feature.ReleasedIndex);
+        }
+
+        return index;
+    }
+
+    private async Task<string?> ObjectToFoundingAsync()
+    {
+        foreach (var feature in _executor.State.Features)
+        {
+            if (await feature.ObjectToFoundingAsync() is { } objection)
+            {
+                return objection;
+            }
+        }
+
+        return null;
     }
 
     private async Task EndFoundingAsync()
@@ -483,6 +445,5 @@ internal sealed class Node : IAsyncDisposable
         _probes.Poll(status, _store.Status.FileBytes);
         _outages.Poll(status);
         _staleRoles.Poll(status);
-        _archiver?.Poll(status);
     }
 }

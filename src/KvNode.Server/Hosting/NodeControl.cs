@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using KvNode.Archive.Writing;
 using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
@@ -109,6 +110,10 @@ internal sealed class NodeControl(
     public ValueTask<AdminOutcome> SnapshotAsync() => engine.SnapshotNowAsync();
 
     public Stream OpenBackup() => BackupSource();
+
+    /// <summary>The <see cref="BackupSource"/> of a running node: a client that hangs cannot fill its disk.</summary>
+    public static Stream LeaseSnapshot(KvStateMachine machine, string dataDirectory) =>
+        new SnapshotLease(machine.OpenSnapshot, DiskRoom.Of(dataDirectory), TimeProvider.System);
 
     public ValueTask<AdminOutcome> ShrinkLogAsync() => engine.ShrinkLogAsync();
 

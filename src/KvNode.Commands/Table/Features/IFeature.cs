@@ -1,6 +1,5 @@
 using KvNode.Commands.Settings;
 using KvNode.Commands.Stats;
-using KvNode.Commands.Table.Values;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Table.Features;
@@ -69,7 +68,7 @@ internal interface IFeature
     Task Admission => Task.CompletedTask;
 
     /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
-    string? FoundingObjection => null;
+    Task<string?> ObjectToFoundingAsync() => Task.FromResult<string?>(null);
 
     /// <summary>Once a second after <see cref="Start"/>, on every node.</summary>
     void Poll(IFeatureHost host)

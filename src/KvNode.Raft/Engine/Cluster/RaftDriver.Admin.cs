@@ -333,7 +333,7 @@ internal sealed partial class RaftDriver
 #if PLANTED_BUGS
         durable = Planted.Is(Bug.CompactsWhatIsNotDurable) ? Math.Min(_core.Applied, _core.Durable) : durable;
 #endif
-        var unneeded = Math.Min(durable, ArchivedIndex);
+        var unneeded = Math.Min(durable, ReleasedIndex);
         if (IsLeader || _alone)
         {
             _ = RetireThrough(Math.Min(unneeded, slowest));
@@ -348,7 +348,7 @@ internal sealed partial class RaftDriver
         }
     }
 
-    private ulong ArchivedIndex => _options.ArchivedIndex?.Invoke() ?? ulong.MaxValue;
+    private ulong ReleasedIndex => _options.ReleasedIndex?.Invoke() ?? ulong.MaxValue;
 
     /// <summary>A log of few segments would lose one that is not archived each time that it begins a new one.</summary>
     private long KeptForArchive(WriteAheadLog log)
@@ -370,7 +370,7 @@ internal sealed partial class RaftDriver
     }
 
     /// <summary>Gives up all log that the state machine has made durable, and that is archived. Raft thread.</summary>
-    public int RetireAll() => RetireThrough(Math.Min(_parts.Machine.Durable.Index, ArchivedIndex));
+    public int RetireAll() => RetireThrough(Math.Min(_parts.Machine.Durable.Index, ReleasedIndex));
 
     private int RetireThrough(ulong index, long keptBytes = 0)
     {

@@ -49,8 +49,8 @@ internal sealed record DriverOptions
     /// <inheritdoc cref="RaftOptions.Memory"/>
     public WriteMemory Memory { get; init; }
 
-    /// <inheritdoc cref="RaftOptions.ArchivedIndex"/>
-    public Func<ulong>? ArchivedIndex { get; init; }
+    /// <inheritdoc cref="RaftOptions.ReleasedIndex"/>
+    public Func<ulong>? ReleasedIndex { get; init; }
 
     /// <summary>Applies within the turn when nothing else waits for it.</summary>
     public bool ApplyInline { get; init; } = true;

@@ -1,7 +1,5 @@
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
-using KvNode.Commands.Table.Replies;
-using KvNode.Commands.Table.Values;
 using KvNode.Transfer.Shards.Records;
 
 namespace KvNode.Transfer.Shards.Members;
@@ -23,7 +21,7 @@ internal sealed class MembersFeature : IFeature, IShardService, IDisposable
 
     public Task Admission => _strays?.Admission ?? Task.CompletedTask;
 
-    public string? FoundingObjection => _strays?.FoundingObjection;
+    public Task<string?> ObjectToFoundingAsync() => Task.FromResult(_strays?.FoundingObjection);
 
     public void Start(IFeatureHost host, TimeProvider time)
     {

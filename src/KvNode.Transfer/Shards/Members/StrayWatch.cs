@@ -43,7 +43,7 @@ internal sealed class StrayWatch : IDisposable
     /// <summary>An empty node gives others the time to call it before it acknowledges a write.</summary>
     public Task Admission { get; }
 
-    /// <inheritdoc cref="IFeature.FoundingObjection"/>
+    /// <inheritdoc cref="IFeature.ObjectToFoundingAsync"/>
     public string? FoundingObjection
     {
         get

@@ -1,0 +1,55 @@
+using KvNode.Archive.Writing;
+using KvNode.Commands.Table.Features;
+using KvNode.Commands.Table.Shards;
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Continuous backup: runs the <see cref="Archiver"/> of a node that has <c>--backup-to</c>.</summary>
+internal sealed class ArchiveFeature : INodeFeature
+{
+    // Null: the node does not archive.
+    private Setup? _setup;
+
+    private sealed record Setup(Archiver Archiver, NodeOptions Options, ILogger Log);
+
+    public object[] Parts => _setup is { Archiver: var archiver } ? [archiver, new SharedArchive(archiver.FindShardAsync)] : [];
+
+    public ulong ReleasedIndex => _setup?.Archiver.ArchivedIndex ?? ulong.MaxValue;
+
+    public void Configure(NodeOptions options, ClusterState state, Store store, ILogger log)
+    {
+        if (options.Archive.Location == "")
+        {
+            return;
+        }
+
+        var archiver = new Archiver(options.Archive, log)
+        {
+            VerifyState = VerifiedBackup.Verify,
+            Shard = () => ArchivedShard.Of(state, store),
+            ShardJoinList = options.IsClusterMode ? options.JoinList : null,
+        };
+        _setup = new Setup(archiver, options, log);
+    }
+
+    public Task<string?> ObjectToFoundingAsync() => _setup?.Archiver.ObjectToNewClusterAsync() ?? Task.FromResult<string?>(null);
+
+    public void Serve(RaftEngine engine, IReplicatedStateMachine machine) => _setup?.Archiver.Start(engine, machine, _setup.Options.DataDirectory);
+
+    public void Poll(IFeatureHost host) => _setup?.Archiver.Poll(host.Part<RaftEngine>()!.Status);
+
+    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => Archiver.IsQuestion(question) ? _setup?.Archiver.Answer(question) ?? [] : null;
+
+    public void ReadSecurityFiles()
+    {
+        if (_setup is { Options.Archive: var archive, Log: var log })
+        {
+            BackupKeyFile.Renew(archive.KeyFile, archive.Keys, log);
+        }
+    }
+
+    public Task DrainAsync() => _setup?.Archiver.DisposeAsync().AsTask() ?? Task.CompletedTask;
+}

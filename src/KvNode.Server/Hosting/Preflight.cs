@@ -1,0 +1,71 @@
+using System.Diagnostics;
+using KvNode.Archive.Writing;
+using KvNode.Server.Upgrade;
+using KvNode.Storage;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>The steps before a node and its features exist: checks the flags against files and ports, and prepares the directories.</summary>
+internal static class Preflight
+{
+    /// <returns>The options, completed by what the files say.</returns>
+    public static async Task<NodeOptions> RunAsync(NodeOptions options, ILogger log)
+    {
+        options = options with { Archive = options.Archive with { Keys = BackupKeyFile.Read(options.Archive.KeyFile) } };
+        Log.Starting(log, CommandLine.VersionText, Environment.ProcessId);
+        Log.Directories(log, Path.GetFullPath(options.DataDirectory), Path.GetFullPath(options.LogDirectory));
+        Log.Memory(log, options.Memory.Limit.Bytes >> 20, options.Memory.Limit.Source, options.WriteBufferBytes >> 20, options.MemoryBoundBytes >> 20);
+        if (options.Threads > 1)
+        {
+            Log.Threads(log, options.Threads, Environment.ProcessorCount);
+        }
+
+        if (options.Archive.Keys is { } keys)
+        {
+            Log.BackupKeys(log, keys.Ids);
+        }
+
+        foreach (var address in (ListenAddress?[])[options.Listen, .. options.ListenToo, options.Http, options.SyncHttp, options.Sentinel.Listen])
+        {
+            if (address is not null)
+            {
+                await Listener.CheckFreeAsync(address);
+            }
+        }
+
+        options = await OwnEntry.ApplyAsync(options, log);
+        NodeOptions.CreateDirectories(options.DataDirectory, options.LogDirectory);
+        RestoreTarget.RefuseUnfinished(options.DataDirectory);
+        ConvertEarlierFiles(options, log);
+        options = Rejoin.Apply(options, log);
+        if (options.Archive.Location == "")
+        {
+            Archiver.WarnIfGivenUp(options.DataDirectory, log);
+        }
+
+        return options;
+    }
+
+    private static void ConvertEarlierFiles(NodeOptions options, ILogger log)
+    {
+        var conversion = new Conversion(options.DataDirectory, options.LogDirectory);
+        if (!conversion.HasFiles)
+        {
+            return;
+        }
+
+        using var logLock = NodeOptions.IsSameDirectory(options.LogDirectory, options.DataDirectory) ? null : DirectoryLock.Acquire(options.LogDirectory);
+        using var dataLock = DirectoryLock.Acquire(options.DataDirectory);
+        if (conversion.IsNeeded)
+        {
+            var clock = Stopwatch.StartNew();
+            Log.Converting(log);
+            var keys = conversion.Run(options.WalSegmentBytes);
+            Log.Converted(log, keys, clock.ElapsedMilliseconds);
+        }
+        else if (conversion.TryFinish())
+        {
+            Log.ConversionFinished(log);
+        }
+    }
+}
