@@ -95,7 +95,8 @@ internal static partial class Log
     public static partial void BackupKeysNotRenewed(ILogger logger, string problem);
 
     [LoggerMessage(5150, LogLevel.Error,
-        "--skip-entry {Entry} has no effect: this node has executed and stored that entry. To undo it, build a new cluster from an archive: kvnode restore FROM --before-entry {Index}")]
+        "--skip-entry {Entry} has no effect: this node has executed and stored that entry. "
+        + "To undo it, build a new cluster from an archive: kvnode restore FROM --before-entry {Index}")]
     public static partial void SkippedTooLate(ILogger logger, string entry, ulong index);
 
     [LoggerMessage(5151, LogLevel.Warning, "User {User} at {Client} ran {Command}: log entry {Index}")]

@@ -85,7 +85,8 @@ internal static partial class TransferLog
     [LoggerMessage(6061, LogLevel.Information, "ADDSLOTS has named {Count} slots at the shards that have met. The slots move when it has named each one once")]
     public static partial void ShardPlanOpen(ILogger logger, int count);
 
-    [LoggerMessage(6062, LogLevel.Information, "CLUSTER REPLICATE: this node leaves its empty shard, which the others may forget, and starts again as an empty member of the cluster at {Address}")]
+    [LoggerMessage(6062, LogLevel.Information,
+        "CLUSTER REPLICATE: this node leaves its empty shard, which the others may forget, and starts again as an empty member of the cluster at {Address}")]
     public static partial void ShardReplicating(ILogger logger, string address);
 
     [LoggerMessage(6063, LogLevel.Warning, "{Caller} says that a member of cluster {Cluster} has this address, so a disk is lost. This cluster serves no slot any more, and hides "
@@ -110,7 +111,8 @@ internal static partial class TransferLog
     [LoggerMessage(2623, LogLevel.Warning, "Site {Site} has lost what it knew of the other one's keys with the prefix {Prefix}: all of them are compared again")]
     public static partial void MirrorBeginsAnew(ILogger logger, string prefix, string site);
 
-    [LoggerMessage(6200, LogLevel.Warning, "This copy of shard {Shard} is on hold, because the original had a running member at {Address}. It serves no slot, and calls no other shard. "
+    [LoggerMessage(6200, LogLevel.Warning,
+        "This copy of shard {Shard} is on hold, because the original had a running member at {Address}. It serves no slot, and calls no other shard. "
         + "CLUSTER DETACH makes it a cluster of its own. If the original is lost, stop all its nodes, and send CLUSTER TAKEOVER")]
     public static partial void ShardHeld(ILogger logger, string shard, string address);
 
@@ -120,7 +122,8 @@ internal static partial class TransferLog
     [LoggerMessage(6202, LogLevel.Warning, "CLUSTER DETACH: this copy of shard {Shard} is a cluster of its own now")]
     public static partial void ShardDetached(ILogger logger, string shard);
 
-    [LoggerMessage(6203, LogLevel.Warning, "The other shards have forgotten shard {Old}, which has slots. It comes back as shard {Shard}, unless CLUSTER ADDSLOTSRANGE has given one of them away")]
+    [LoggerMessage(6203, LogLevel.Warning,
+        "The other shards have forgotten shard {Old}, which has slots. It comes back as shard {Shard}, unless CLUSTER ADDSLOTSRANGE has given one of them away")]
     public static partial void ShardReturning(ILogger logger, string old, string shard);
 
     [LoggerMessage(6250, LogLevel.Warning, "Member {Address} does not tell its free disk space, so the import of slots does not consider it")]

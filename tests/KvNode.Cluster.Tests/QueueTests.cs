@@ -41,7 +41,8 @@ public sealed class QueueTests
         Assert.Equal(taken.Length, taken.Distinct(StringComparer.Ordinal).Count());
         foreach (var worker in workers)
         {
-            foreach (var ofOne in worker.Jobs.Select(static job => job.Split('.')).GroupBy(static parts => parts[0], static parts => int.Parse(parts[1], CultureInfo.InvariantCulture)))
+            foreach (var ofOne in worker.Jobs.Select(static job => job.Split('.'))
+                .GroupBy(static parts => parts[0], static parts => int.Parse(parts[1], CultureInfo.InvariantCulture)))
             {
                 Assert.Equal(ofOne.Order(), ofOne);
             }

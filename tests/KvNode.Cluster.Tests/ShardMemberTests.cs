@@ -207,7 +207,8 @@ public sealed partial class ShardMemberTests : IDisposable
 
     private static string[][] Layout(NodeProcess node) => [.. Ask(node, "CLUSTER", "NODES").Text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => line.Split(' '))];
 
-    private static string MasterOf(NodeProcess node) => Layout(node).Single(static words => words[2].Contains("myself", StringComparison.Ordinal)) is var own && own[3] == "-" ? own[0] : own[3];
+    private static string MasterOf(NodeProcess node) =>
+        Layout(node).Single(static words => words[2].Contains("myself", StringComparison.Ordinal)) is var own && own[3] == "-" ? own[0] : own[3];
 
     /// <summary>The addresses of the members that a node shows for these slots. Any of them may lead.</summary>
     private static HashSet<string> ShardWith(NodeProcess node, string slots)

@@ -130,5 +130,6 @@ public sealed class CompareTests : IDisposable
     private static string Limited(int port) => $"redis://reader:secret@127.0.0.1:{port}";
 
     private static string[] Named(string output) =>
-        [.. output.Split('\n').Where(static line => line.StartsWith("database", StringComparison.Ordinal)).Select(static line => line["database 0: ".Length..].Trim('"')).Order(StringComparer.Ordinal)];
+        [.. output.Split('\n').Where(static line => line.StartsWith("database", StringComparison.Ordinal))
+            .Select(static line => line["database 0: ".Length..].Trim('"')).Order(StringComparer.Ordinal)];
 }

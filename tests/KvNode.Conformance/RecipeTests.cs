@@ -54,7 +54,8 @@ public sealed class RecipeTests : IDisposable
         foreach (var step in Assert.Single(TranscriptBlock.ReadAll(section)).Steps)
         {
             // A port of ours may have the digits of one on the page, so the node gets a variable.
-            var command = addresses.Aggregate(step.Command.Replace("4920", "$NODE", StringComparison.Ordinal), static (text, pair) => text.Replace(pair.Written, pair.Used, StringComparison.Ordinal));
+            var command = addresses.Aggregate(step.Command.Replace("4920", "$NODE", StringComparison.Ordinal),
+                static (text, pair) => text.Replace(pair.Written, pair.Used, StringComparison.Ordinal));
             var run = Tool.Run("bash", ["-c", $"kvnode() {{ \"$0\" \"$@\"; }}; NODE={node.Port}; {command}", Repository.NodeBinary], timeout: Patience);
             Assert.True(run.ExitCode == 0 && step.Matches(run.Text), $"$ {command}\n{run.Text}{run.Errors}\nis not what the page says");
         }

@@ -149,7 +149,8 @@ public sealed class ReplicaRowTests : IDisposable
         static string Fields(RespValue map, params string[] names) => string.Join(' ', names.Select(name => $"{name}={map.Field(name)}"));
     }
 
-    /// <summary>The word <c>&lt;key&gt;</c> stands for the payload of a key, <c>&lt;slot&gt;</c> for the Codis slot of <c>s</c>, and <c>&lt;last&gt;</c> for the last id of <c>x</c>.</summary>
+    /// <summary>The word <c>&lt;key&gt;</c> stands for the payload of a key, <c>&lt;slot&gt;</c> for the Codis slot of <c>s</c>, and
+    /// <c>&lt;last&gt;</c> for the last id of <c>x</c>.</summary>
     private RespValue Call(string command) => _client.Call([.. command.Split(' ').Select(word => word switch
     {
         "<slot>" => _client.Call("SLOTSHASHKEY", "s")[0].Text,

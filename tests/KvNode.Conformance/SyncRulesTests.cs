@@ -171,7 +171,8 @@ public sealed class SyncRulesTests : IClassFixture<NodeFixture>, IDisposable
     private string Target => $"127.0.0.1:{_node.Port}";
 
     private string Keys() =>
-        "[" + string.Join(", ", _target.Call("KEYS", "*").Items!.Select(static key => $"\"{key.Text}\"").Where(static key => !key.StartsWith("\"kvnode-sync:", StringComparison.Ordinal)).Order(StringComparer.Ordinal)) + "]";
+        "[" + string.Join(", ", _target.Call("KEYS", "*").Items!.Select(static key => $"\"{key.Text}\"")
+            .Where(static key => !key.StartsWith("\"kvnode-sync:", StringComparison.Ordinal)).Order(StringComparer.Ordinal)) + "]";
 
     private string Sync(int exitCode, params string[] arguments) => SyncTo(Target, exitCode, arguments);
 

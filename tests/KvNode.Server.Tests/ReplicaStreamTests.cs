@@ -277,7 +277,8 @@ public sealed class ReplicaStreamTests : IDisposable
     {
         var payload = new byte[EntryHeader.Bytes];
         new EntryHeader(commands.Length, IsLong: false).Write(payload);
-        payload = commands.Aggregate(payload, static (bytes, command) => [.. bytes, .. Wire.Encode([.. command.Split(' ').Select(static word => Wire.Bytes(word.Replace('\t', ' ')))]).Raw]);
+        payload = commands.Aggregate(payload,
+            static (bytes, command) => [.. bytes, .. Wire.Encode([.. command.Split(' ').Select(static word => Wire.Bytes(word.Replace('\t', ' ')))]).Raw]);
         return new CommittedEntry(new EntryId(1, index), EntryKind.Normal, payload, null, new EntryStamp(level, clockMs));
     }
 

@@ -39,6 +39,21 @@ public sealed partial class SourceTreeTests
             .Select(static pair => $"{pair.File} has {pair.Lines} lines"));
 
     [Fact]
+    public void LinesOfCodeAreNoLongerThanTheEditorConfigSays()
+    {
+        var columnsMax = int.Parse(Assert.Single(LineLength().Matches(SourceTree.Read(".editorconfig"))).Value);
+        SourceTree.ExpectNone(
+            from file in SourceTree.Under(Code, ".cs")
+            let text = SourceTree.Read(file)
+            from line in (file.StartsWith("tests/", StringComparison.Ordinal) ? WithEmptyLiterals(text) : text).Split('\n').Index()
+            where line.Item.Length > columnsMax
+            select $"{file}:{line.Index + 1} has more than {columnsMax} columns");
+
+        static string WithEmptyLiterals(string code) => CommentOrLiteral().Replace(
+            code, static match => match.Groups["text"].Success ? $"\"{new string('\n', match.ValueSpan.Count('\n'))}\"" : match.Value);
+    }
+
+    [Fact]
     public void NoMarkOfUnfinishedWorkIsLeft() =>
         SourceTree.ExpectNone(SourceTree.LinesWhere(
             SourceTree.Under(Code, ".cs", ".sh", ".c", ".md", ".csproj", ".txt"), static line => UnfinishedMark().IsMatch(line)));
@@ -123,6 +138,13 @@ public sealed partial class SourceTreeTests
 
     [GeneratedRegex("/(?:work|root|home)/[a-z]|/tmp/[a-z]+/[a-z]")]
     private static partial Regex MachinePath();
+
+    [GeneratedRegex(@"(?<=\nmax_line_length = )\d+")]
+    private static partial Regex LineLength();
+
+    // A quote in a comment or a character begins no string.
+    [GeneratedRegex("""//.*|'(\\.|[^'\\])'|(?<text>(?<raw>"{3,})[\s\S]*?\k<raw>|@"([^"]|"")*"|"(\\.|[^"\\\n])*")""", RegexOptions.ExplicitCapture)]
+    private static partial Regex CommentOrLiteral();
 
     [GeneratedRegex(@"static partial void (?<name>\w+)\(", RegexOptions.ExplicitCapture)]
     private static partial Regex LogLine();

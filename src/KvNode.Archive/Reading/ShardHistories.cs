@@ -19,7 +19,8 @@ internal sealed class ShardHistories
         var shards = all.FindAll(static history => history.Shard is not null);
         var newest = shards.Where(history => named.Contains(history.Id)).MaxBy(static history => (!history.Shard!.HasLeft, history.ActiveUntilMs))
             ?? throw new FileNotFoundException(
-                $"{store.Location} has no history of a shard{(name is null ? "" : $" by the name '{name}'")}. Release 1.1.0 does not mark them: restore each of those with --history");
+                $"{store.Location} has no history of a shard{(name is null ? "" : $" by the name '{name}'")}. "
+                + "Release 1.1.0 does not mark them: restore each of those with --history");
         _shards = FamilyOf(newest, shards);
         if (name is null && shards.Except(_shards).Any(static history => !history.Shard!.HasLeft))
         {
@@ -64,6 +65,7 @@ internal sealed class ShardHistories
         // Copies of all shards can resume among themselves, in a network of their own.
         var rival = lives.TakeWhile(history => history != chosen)
             .FirstOrDefault(history => !history.Shard!.HasLeft && history.ActiveUntilMs - chosen!.BegunMs > ArchiveLimits.LateAfter.TotalMilliseconds);
-        return rival is null ? chosen : throw new HistoryChoiceException($"{rival.Id} and {chosen!.Id} were both shard {shard:x16} at the same time", lives, "Move the wrong one away");
+        return rival is null ? chosen
+            : throw new HistoryChoiceException($"{rival.Id} and {chosen!.Id} were both shard {shard:x16} at the same time", lives, "Move the wrong one away");
     }
 }

@@ -56,7 +56,8 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         }
 
         var bytes = name.Length + CommandLimits.SubscriptionBytes;
-        if (Bytes + bytes > CommandLimits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= CommandLimits.PatternsOfClientMax) || channels.Add(this, kind, name) is not { } subscription)
+        if (Bytes + bytes > CommandLimits.SubscribedBytesMax || (kind == TopicKind.Pattern && own.Count >= CommandLimits.PatternsOfClientMax)
+            || channels.Add(this, kind, name) is not { } subscription)
         {
             return false;
         }

@@ -70,7 +70,8 @@ internal static class IndexReport
             { Kind: FieldKind.Tag } => [("SEPARATOR", $"{(char?)field.Separator}")],
             { Vector: { } form } =>
             [
-                ("algorithm", form.IsHnsw ? "HNSW" : "FLAT"), ("data_type", form.Type), ("dim", (long)form.Dimensions), ("distance_metric", form.Metric.ToString().ToUpperInvariant()),
+                ("algorithm", form.IsHnsw ? "HNSW" : "FLAT"), ("data_type", form.Type),
+                ("dim", (long)form.Dimensions), ("distance_metric", form.Metric.ToString().ToUpperInvariant()),
                 .. form.IsHnsw ? Pairs(("M", (long)form.Noted.GetValueOrDefault("M", 16)), ("ef_construction", (long)form.Noted.GetValueOrDefault("EF_CONSTRUCTION", 200))) : [],
             ],
             _ => [],

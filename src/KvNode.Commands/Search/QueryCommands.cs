@@ -90,7 +90,8 @@ internal static class QueryCommands
     {
         var field = Built(index).Find(args.Next()) ?? throw new SearchException("No such field");
         var (tags, documents, tagAt) = (new List<byte[]>(), new Matches(index, new Everything()), Items.Of(Items.Tag, field).Length);
-        foreach (var posting in PostingRange.OfTag(field.Kind == FieldKind.Tag ? field : throw new SearchException("Not a tag field"), new TermPattern([])).Walk(index, long.MaxValue))
+        foreach (var posting in PostingRange.OfTag(field.Kind == FieldKind.Tag ? field : throw new SearchException("Not a tag field"), new TermPattern([]))
+            .Walk(index, long.MaxValue))
         {
             var tag = posting.Name[tagAt..^(1 + Items.NumberBytes)];
             if ((tags.Count == 0 || !tag.SequenceEqual(tags[^1])) && documents.Contains(Items.NumberOf(posting.Name)))

@@ -48,7 +48,8 @@ internal sealed record ClusterSettings
             static settings => settings.ScriptMemoryBytes, static (settings, value) => settings with { ScriptMemoryBytes = value }),
         ClusterSetting.Word(
             "script-slots", ScriptSlotWords,
-            "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. `loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
+            "In a shard, `strict` gives a function or a script with a shebang [one slot](shards.md#scripts), as Redis does. "
+            + "`loose` allows all slots of the shard, and so does `unset`, with a warning. The first `CLUSTER MEET` turns `unset` into `strict`.",
             static settings => ScriptSlotWords[(int)settings.ScriptSlots],
             static (settings, value) => settings with { ScriptSlots = (ScriptSlotRule)Array.IndexOf(ScriptSlotWords, value) }) with { Level = ClusterLevel.Third },
         ClusterSetting.Memory(
@@ -57,7 +58,8 @@ internal sealed record ClusterSettings
         ClusterSetting.Word(
             "maxmemory-policy",
             ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"],
-            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or random.",
+            "`noeviction` deletes no keys beyond `maxmemory`. The `volatile` policies delete only keys that expire. "
+            + "The order is by last use (`lru`), frequency (`lfu`), expiry (`ttl`) or random.",
             static settings => settings.EvictionPolicy,
             static (settings, value) => settings with { EvictionPolicy = value }),
         ClusterSetting.Number(
@@ -68,7 +70,8 @@ internal sealed record ClusterSettings
             static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }),
         ClusterSetting.Number(
             "commandlog-execution-slower-than", -1, long.MaxValue, "Valkey's name of `slowlog-log-slower-than`.",
-            static settings => settings.SlowLogMicroseconds, static (settings, value) => settings with { SlowLogMicroseconds = value }) with { Level = ClusterLevel.Second, IsAlias = true },
+            static settings => settings.SlowLogMicroseconds,
+            static (settings, value) => settings with { SlowLogMicroseconds = value }) with { Level = ClusterLevel.Second, IsAlias = true },
         ClusterSetting.Number(
             "commandlog-slow-execution-max-len", 0, long.MaxValue, "Valkey's name of `slowlog-max-len`.",
             static settings => settings.SlowLogLength, static (settings, value) => settings with { SlowLogLength = value }) with { Level = ClusterLevel.Second, IsAlias = true },
@@ -97,22 +100,27 @@ internal sealed record ClusterSettings
             "acllog-max-len", 0, long.MaxValue, "Entries that `ACL LOG` keeps on each node. It never keeps more than 10,000.",
             static settings => settings.AccessLogLength, static (settings, value) => settings with { AccessLogLength = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Number(
-            "tracking-table-max-keys", 0, long.MaxValue, "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
+            "tracking-table-max-keys", 0, long.MaxValue,
+            "Keys that each node remembers for `CLIENT TRACKING`; with 0 only its memory limits them. Clients must forget the oldest key beyond it.",
             static settings => settings.TrackedKeysMax, static (settings, value) => settings with { TrackedKeysMax = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.Memory(
-            "repl-backlog-size", 1, long.MaxValue, "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. The default is less with little memory. A replica that lacks more gets a full sync.",
+            "repl-backlog-size", 1, long.MaxValue,
+            "Bytes of the newest writes that each node keeps in memory for plain Redis replicas, while there are some and for an hour after. "
+            + "The default is less with little memory. A replica that lacks more gets a full sync.",
             static settings => settings.ReplicaBacklogBytes, static (settings, value) => settings with { ReplicaBacklogBytes = value }),
         ClusterSetting.Memory(
             "slot-move-rate", 0, long.MaxValue, "Bytes a second that this shard sends when it moves slots, also in a running move; 0 is no limit.",
             static settings => settings.SlotMoveRate, static (settings, value) => settings with { SlotMoveRate = value }) with { Level = ClusterLevel.Second },
         ClusterSetting.YesOrNo(
             "spread-leaders", "Whether this shard's leadership moves to a member on a host with fewer leaders.",
-            static settings => settings.SpreadsLeaders ? "yes" : "no", static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = ClusterLevel.Third },
+            static settings => settings.SpreadsLeaders ? "yes" : "no",
+            static (settings, value) => settings with { SpreadsLeaders = value == "yes" }) with { Level = ClusterLevel.Third },
         ClusterSetting.OfFlag(
             "timeout", CommandLimits.IdleSeconds, "Seconds after which an idle client is closed; 0 is never. Until it is set, `--timeout` decides.",
             static settings => settings.IdleSeconds, static (settings, value) => settings with { IdleSeconds = value }),
         ClusterSetting.OfFlag(
-            "tcp-keepalive", CommandLimits.KeepAliveSeconds, "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
+            "tcp-keepalive", CommandLimits.KeepAliveSeconds,
+            "Seconds of silence before the machine of a new client is probed; 0 is never. Until it is set, `--tcp-keepalive` decides.",
             static settings => settings.KeepAliveSeconds, static (settings, value) => settings with { KeepAliveSeconds = value }),
         OutputLimitsRow,
         new ClusterSetting(
@@ -122,7 +130,8 @@ internal sealed record ClusterSettings
                 ? (settings with { KeyEvents = kinds }, "") : (null, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")),
         ClusterSetting.Word(
             "xinfo-fields", XInfoWords,
-            "With `used`, `XINFO` has the fields of Redis 7.4, and those of `IDMP` and `XNACK` where they were used. `all` is the form of Redis 8.8 and release 1.1.0, and `oldest` that of Redis 7.0 and release 1.0.0.",
+            "With `used`, `XINFO` has the fields of Redis 7.4, and those of `IDMP` and `XNACK` where they were used. "
+            + "`all` is the form of Redis 8.8 and release 1.1.0, and `oldest` that of Redis 7.0 and release 1.0.0.",
             static settings => XInfoWords[(int)settings.XInfoFields],
             static (settings, value) => settings with { XInfoFields = (XInfoFields)Array.IndexOf(XInfoWords, value) }) with { Level = ClusterLevel.Third },
         new ClusterSetting(
@@ -148,9 +157,11 @@ internal sealed record ClusterSettings
             static settings => settings.ForeignPassword, static (settings, value) => settings with { ForeignPassword = value }),
         ClusterSetting.YesOrNo(
             "tls-replication", "Whether the cluster replicates from a Redis over TLS.",
-            static settings => settings.FollowsByTls ? "yes" : "no", static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = ClusterLevel.Second },
+            static settings => settings.FollowsByTls ? "yes" : "no",
+            static (settings, value) => settings with { FollowsByTls = value == "yes" }) with { Level = ClusterLevel.Second },
         new ClusterSetting(
-            "replicaof-tls", "Files for that link, which each node needs: `cacert=FILE&cert=FILE&key=FILE&sni=NAME`, or some of them. By default those of the node's `--tls` flags.",
+            "replicaof-tls",
+            "Files for that link, which each node needs: `cacert=FILE&cert=FILE&key=FILE&sni=NAME`, or some of them. By default those of the node's `--tls` flags.",
             static settings => settings.ForeignTls,
             static (settings, text) => text.Length <= CommandLimits.SettingTextMax && TlsOptions.TryParse(text, out _)
                 ? (settings with { ForeignTls = text }, "") : (null, "argument must be like cacert=FILE&cert=FILE&key=FILE&sni=NAME")) { Level = ClusterLevel.Second },

@@ -86,7 +86,8 @@ internal sealed class RespClient : IDisposable
         catch (Exception e) when (e is AuthenticationException or IOException)
         {
             client.Dispose();
-            var reason = IsTimeout(e) ? "no answer; its port may not speak TLS" : $"{e.GetBaseException().Message.TrimEnd('.')}; {GuessAt(address)}, or its port does not speak TLS";
+            var reason = IsTimeout(e) ? "no answer; its port may not speak TLS"
+                : $"{e.GetBaseException().Message.TrimEnd('.')}; {GuessAt(address)}, or its port does not speak TLS";
             throw new IOException($"the TLS handshake failed: {distrust ?? reason}", e);
         }
         catch

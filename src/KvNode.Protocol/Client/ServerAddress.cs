@@ -91,7 +91,8 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
         var database = Array.Find(options, static option => option.StartsWith("db=", StringComparison.Ordinal) && option != "db=0")?[3..] ?? uri.AbsolutePath.TrimStart('/');
         return database is "" or "0" ? Parse(text) is null ? Forms : null
             : !database.All(char.IsAsciiDigit) ? Forms
-            : $"it names database {database}, but an address stands for all databases of a server. Leave the number out; kvnode sync moves keys to another database with --database FROM=TO";
+            : $"it names database {database}, but an address stands for all databases of a server. "
+                + "Leave the number out; kvnode sync moves keys to another database with --database FROM=TO";
 
         static bool IsRestOfLogin(string option) => option.Contains('@') && !TlsOptions.TryParse(option, out _);
     }

@@ -31,7 +31,8 @@ internal static class ServerDatabases
 
         foreach (var database in NamedIn(info).Where(database => database >= next))
         {
-            found.Add(server.Ask("SELECT", $"{database}") is { IsError: true } error ? throw new IOException($"it has keys in database {database}, and refuses SELECT: {error}") : database);
+            found.Add(server.Ask("SELECT", $"{database}") is { IsError: true } error
+                ? throw new IOException($"it has keys in database {database}, and refuses SELECT: {error}") : database);
         }
 
         _ = server.Ask("SELECT", "0");

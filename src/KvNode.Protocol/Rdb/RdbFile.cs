@@ -257,7 +257,8 @@ internal sealed class RdbFile(RdbInput input, int pieceBytes, Func<byte, RdbEnco
                 CopyUnknown();
                 break;
             default:
-                throw new RdbFormatException(_type == 6 ? "they hold values of a module in the form of a release candidate of Redis 4.0" : $"they hold values of type {_type}, which is not known");
+                throw new RdbFormatException(_type == 6 ? "they hold values of a module in the form of a release candidate of Redis 4.0"
+                    : $"they hold values of type {_type}, which is not known");
         }
     }
 

@@ -76,7 +76,8 @@ internal static class RespError
     public static ReadOnlySpan<byte> AuthRequired => "NOAUTH Authentication required."u8;
 
     public static ReadOnlySpan<byte> HelloNeedsAuth =>
-        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"u8;
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used "u8
+        + "to authenticate the client and select the RESP protocol version at the same time"u8;
 
     public static ReadOnlySpan<byte> WrongPassword => "WRONGPASS invalid username-password pair or user is disabled."u8;
 

@@ -290,7 +290,11 @@ internal sealed class Node : IAsyncDisposable
         _stats.Memory = (_options.Memory.Limit.Bytes, _options.Memory.Limit.Source, _options.MemoryBoundBytes);
         var proposer = new Proposer(
             _engine,
-            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved) { ForClients = _addresses.ForClients, IsClusterMode = _options.IsClusterMode })
+            new FailureReplies(CommandTable.Default, moved: _options.Follower == FollowerReply.Moved)
+            {
+                ForClients = _addresses.ForClients,
+                IsClusterMode = _options.IsClusterMode,
+            })
         {
             Pending = _machine.Pending,
             ReplyBytesMax = Math.Max(_options.OutputBufferBytes, _options.Memory.BufferBytesMax),

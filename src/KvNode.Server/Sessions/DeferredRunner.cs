@@ -106,7 +106,8 @@ internal sealed class DeferredRunner(
     /// <summary>Reads the cold pages of all the command's keys together. Not on a thread that others wait for.</summary>
     private void WarmIfSlow(PendingCommand command)
     {
-        if (command.IsSlow && services.Store.HasColdPages && KeyWarmer.NamesKeys(command.Spec) && KeyWarmer.LooksUpKeys(command.Spec, command.Args, services.Store.ReadsReplacedKeys))
+        if (command.IsSlow && services.Store.HasColdPages && KeyWarmer.NamesKeys(command.Spec)
+            && KeyWarmer.LooksUpKeys(command.Spec, command.Args, services.Store.ReadsReplacedKeys))
         {
             using var view = reader.OpenView();
             ColdGate.WarmHere(command.Spec, command.Args, view);

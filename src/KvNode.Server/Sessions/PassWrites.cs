@@ -12,7 +12,8 @@ internal static class PassWrites
 {
     // The bytes of a large one take a way of their own, on which it could pass the writes before it.
     public static Turn Write(ref Pass pass, CommandSpec spec, CommandArgs args, in WriteCost cost) =>
-        pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct) ? pass.Defer(spec, args) : Add(ref pass, spec, args.Raw, cost);
+        pass.Services.Proposer.ExpectsRefusal || (args.Raw.Length >= CommandLimits.LargeCommandBytes && !pass.Direct) ? pass.Defer(spec, args)
+            : Add(ref pass, spec, args.Raw, cost);
 
     private static Turn Add(ref Pass pass, CommandSpec spec, ReadOnlySpan<byte> raw, in WriteCost cost)
     {

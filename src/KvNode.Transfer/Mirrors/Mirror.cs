@@ -113,7 +113,8 @@ internal sealed record Mirror(byte[] Prefix)
 
     private byte[] Text => Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture,
         $"{Url}\n{(int)Direction}\n{(int)Winner}\n{Site}\n{OtherSite}\n{Pair}\n{Confirmed}\n{Settled}\n{ClearedAt}\n{ClearedSeen}\n{(int)Walk}\n{WalkSeen}\n"
-        + $"{Convert.ToHexString(WalkNext)}\n{Here.Keys}\n{Here.Conflicts}\n{Here.SetAside}\n{There.Keys}\n{There.Conflicts}\n{There.SetAside}\n{Convert.ToHexString(LastConflict)}\n{(IsOlder ? 1 : 0)}"));
+        + $"{Convert.ToHexString(WalkNext)}\n{Here.Keys}\n{Here.Conflicts}\n{Here.SetAside}\n"
+        + $"{There.Keys}\n{There.Conflicts}\n{There.SetAside}\n{Convert.ToHexString(LastConflict)}\n{(IsOlder ? 1 : 0)}"));
 
     public static Mirror? Find(KeyspaceView view, ReadOnlySpan<byte> prefix)
     {

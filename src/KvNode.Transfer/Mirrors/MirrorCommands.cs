@@ -35,7 +35,8 @@ internal static class MirrorCommands
 
     private static bool Fits(CommandArgs args, RespWriter reply)
     {
-        var words = Is(args, 2, "LIST"u8) ? 3 : Is(args, 2, "REMOVE"u8) || Is(args, 2, "EXCHANGE"u8) ? 4 : Is(args, 2, "ADD"u8) ? Math.Clamp(args.Count, FirstOption, LastOption + 1) : 0;
+        var words = Is(args, 2, "LIST"u8) ? 3 : Is(args, 2, "REMOVE"u8) || Is(args, 2, "EXCHANGE"u8) ? 4
+            : Is(args, 2, "ADD"u8) ? Math.Clamp(args.Count, FirstOption, LastOption + 1) : 0;
         if (words == 0)
         {
             RespError.UnknownSubcommand(reply, args[0], Encoding.Latin1.GetBytes(Passwords.Hide(Encoding.Latin1.GetString(args[2]))));
@@ -100,7 +101,8 @@ internal static class MirrorCommands
         var url = Encoding.UTF8.GetString(cx.Args[3]);
         if (MirrorAddress.Parse(url) is not { HasCutLogin: false } address)
         {
-            cx.Reply.Error("ERR a mirror needs the address of the other site's HTTP interface: http[s]://[user:password@]host[:port], with %2F, %3F and %23 for /, ? and # in a password"u8);
+            cx.Reply.Error(
+                "ERR a mirror needs the address of the other site's HTTP interface: http[s]://[user:password@]host[:port], with %2F, %3F and %23 for /, ? and # in a password"u8);
             return;
         }
 

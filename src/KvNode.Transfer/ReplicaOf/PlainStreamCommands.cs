@@ -22,7 +22,8 @@ internal static class PlainStreamCommands
         // Redis writes an approximate trim as an exact one with what has stayed. It keeps the LIMIT, which only its replicas ignore there.
         var words = args.CopyFrom(0);
         var trim = options.Trim.GetOffsetAndLength(words.Length).Length == 0 ? [] : (byte[][])
-            [.. words[options.Trim], .. options is { IsExact: false, LimitAt: > 0 and var limit } ? words[limit..(limit + 2)] : [], .. options.ModeAt > 0 ? [words[options.ModeAt]] : (byte[][])[]];
+            [.. words[options.Trim], .. options is { IsExact: false, LimitAt: > 0 and var limit } ? words[limit..(limit + 2)] : [],
+                .. options.ModeAt > 0 ? [words[options.ModeAt]] : (byte[][])[]];
         var entry = words[options.End..];
         if (options.ProducerAt == 0)
         {

@@ -99,7 +99,8 @@ internal sealed class ClusterCheckpoints(ClusterNodes nodes, string key)
 
     /// <summary>Reads the checkpoints of all slots, as far as they belong to a full sync.</summary>
     public SyncCheckpoint?[] ReadSlots(string fullSyncId) =>
-        [.. Read(Enumerable.Range(0, ClusterSlots.Count).Select(KeyOf)).Select(text => SyncCheckpoint.Read(text) is { } checkpoint && checkpoint.FullSyncId == fullSyncId ? checkpoint : null)];
+        [.. Read(Enumerable.Range(0, ClusterSlots.Count).Select(KeyOf))
+            .Select(text => SyncCheckpoint.Read(text) is { } checkpoint && checkpoint.FullSyncId == fullSyncId ? checkpoint : null)];
 
     /// <summary>Reads the checkpoint up to which every master has everything.</summary>
     /// <returns>Null: all keys have to be copied.</returns>

@@ -44,7 +44,8 @@ internal static class SuspendedFieldTtls
         {
             string[] fields = [.. (await pages.ReadAsync()).Where(static (_, i) => i % 2 == 0)];
             var times = fields.Length > 0 ? await server.FieldTimesAsync(key, fields) : [];
-            var held = fields.Zip(times).Where(static field => field.Second is >= Shift and < Shift + HeldMax).GroupBy(static field => field.Second - Shift, static field => field.First);
+            var held = fields.Zip(times).Where(static field => field.Second is >= Shift and < Shift + HeldMax)
+                .GroupBy(static field => field.Second - Shift, static field => field.First);
             _ = await Task.WhenAll(held.Select(same => server.AskAsync(key, ["HPEXPIREAT", key, $"{same.Key}", "FIELDS", $"{same.Count()}", .. same])));
         }
     }

@@ -45,5 +45,6 @@ internal sealed record SyncCheckpoint(string FullSyncId, string Id, long Offset,
             : null;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
-        $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}{(Imports.Length > 0 ? " " + Importing + Imports : "")}{(Step > 0 ? $" {Step}" : "")}");
+        $"{FullSyncId} {(Id.Length == 0 ? None : Id)} {Offset} {Database}{(HoldsTimes ? " " + Held : "")}"
+        + $"{(Imports.Length > 0 ? " " + Importing + Imports : "")}{(Step > 0 ? $" {Step}" : "")}");
 }

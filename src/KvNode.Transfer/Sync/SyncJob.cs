@@ -82,7 +82,12 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         var info = connection.Ask("INFO");
         return ClusterNodes.IsMember(info) == true
             ? new ClusterTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams }
-            : new ServerTarget(addresses, key, refusals, progress) { HasFieldTimes = hasFieldTimes, HasNewestStreams = hasNewestStreams, IsRedis = info.Field("kvnode_version") is null };
+            : new ServerTarget(addresses, key, refusals, progress)
+            {
+                HasFieldTimes = hasFieldTimes,
+                HasNewestStreams = hasNewestStreams,
+                IsRedis = info.Field("kvnode_version") is null,
+            };
     }
 
     public static void Close(ISyncTarget target, bool forgets, SyncProgress progress)
@@ -109,7 +114,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         progress.FullSyncs += isFullSync ? 1 : 0;
         progress.PartialResyncs += isFullSync ? 0 : 1;
         using var timer = new Timer(_ => Acknowledge(connection), state: null, 1000, 1000);
-        checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase } : checkpoint! with { Id = id };
+        checkpoint = isFullSync ? RunFullSync(connection, target, checkpoint is not null) with { Id = id, Offset = offset, Database = _streamDatabase }
+            : checkpoint! with { Id = id };
         Follow(connection, target, checkpoint, isFullSync);
     }
 
@@ -204,7 +210,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
             (refusals.Mend, repairs.IsImporting) = (repairs.Mend, writes.Imports.IsShardImporting);
         }
 
-        using var stream = new SourceStream(connection, checkpoint.Offset, checkpoint.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        using var stream = new SourceStream(
+            connection, checkpoint.Offset, checkpoint.Database, (IStreamTarget?)moved ?? writes, static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
             HasFieldTimes = target.HasFieldTimes,
             SlotsChanged = !source.IsKvNode ? null : moved is null ? BeginAnewAsShard : moved.Add,
@@ -244,7 +251,8 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
         }
         else if (source is { IsShard: true, IsCluster: false })
         {
-            progress.Say("the target loses the keys of a slot that moves, because the source is a shard below cluster level 3: upgrade it, or move no slots until the copy has ended");
+            progress.Say(
+                "the target loses the keys of a slot that moves, because the source is a shard below cluster level 3: upgrade it, or move no slots until the copy has ended");
         }
 
         return source;

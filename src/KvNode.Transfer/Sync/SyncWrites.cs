@@ -11,7 +11,8 @@ namespace KvNode.Transfer.Sync;
 /// <summary>Brings the writes of a source to a target.</summary>
 /// <param name="checkpoint">The target has everything up to here.</param>
 /// <param name="goal">Nobody wants more than what the source had written up to this offset.</param>
-internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint, long goal) : IStreamTarget, IDisposable
+internal sealed class SyncWrites(ISyncTarget target, SyncRules rules, SyncRefusals refusals, SyncProgress progress, SyncCheckpoint checkpoint, long goal)
+    : IStreamTarget, IDisposable
 {
     private readonly RespWriter _rewritten = new();
     private readonly SkippedSearch _search = new(progress.Say);

@@ -21,7 +21,8 @@ internal static class TargetError
 {
     private const string Reason = "because of: ";
 
-    private static readonly string[] OfValue = ["WRONGTYPE", "NOGROUP", "BUSYGROUP", "ERR no such key", "ERR index out of range", "ERR The ID specified in X", "ERR The XGROUP subcommand requires"];
+    private static readonly string[] OfValue = ["WRONGTYPE", "NOGROUP", "BUSYGROUP", "ERR no such key",
+        "ERR index out of range", "ERR The ID specified in X", "ERR The XGROUP subcommand requires"];
 
     /// <summary>The command would work if its key had another value.</summary>
     public static bool IsOfValue(string text) => Array.Exists(OfValue, start => text.StartsWith(start, StringComparison.Ordinal));

@@ -59,7 +59,8 @@ public sealed class DamagedRequestTests
             {
                 var handshake = Bytes($"GET {path} {Host}{Upgrade}")[0];
                 Fuzz.Feed(random, samples, Inputs / 2, payload => Send(node, handshake, Frame(payload)));
-                Fuzz.Feed(random, [[.. Frame(samples[0], 0x01), .. Frame([], 0x89), .. Frame([], 0x80), .. Frame([3, 232], 0x88)]], Inputs / 2, frames => Send(node, handshake, frames));
+                Fuzz.Feed(random, [[.. Frame(samples[0], 0x01), .. Frame([], 0x89), .. Frame([], 0x80), .. Frame([3, 232], 0x88)]],
+                    Inputs / 2, frames => Send(node, handshake, frames));
             }
 
             Assert.Equal("+OK", witness.Text("FLUSHALL"));

@@ -208,7 +208,8 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     private static string Text(string command, RespValue reply) =>
         command.StartsWith("XINFO STREAM", StringComparison.Ordinal) ? RadixTree().Replace(reply.ToString(), "")
         : reply.IsError || !Unordered.Contains(command.Split(' ')[0]) ? reply.ToString()
-        : string.Join(' ', reply.Texts().Chunk(command.StartsWith("HGETALL", StringComparison.Ordinal) ? 2 : 1).Select(static item => string.Join('=', item)).Order(StringComparer.Ordinal));
+        : string.Join(
+            ' ', reply.Texts().Chunk(command.StartsWith("HGETALL", StringComparison.Ordinal) ? 2 : 1).Select(static item => string.Join('=', item)).Order(StringComparer.Ordinal));
 
     private static string Print(string replies) =>
         string.Concat(replies.Replace("\r\n", " ", StringComparison.Ordinal).Select(static c => c is >= ' ' and <= '~' ? $"{c}" : $"\\x{(int)c:x2}"));

@@ -103,7 +103,8 @@ public sealed class TrackingTests(NodeFixture fixture) : IClassFixture<NodeFixtu
                 }
 
                 var reply = Encoding.Latin1.GetString(client.ReadRaw());
-                _ = transcript.Append(step).Append(" -> ").Append(step[1] == '<' || step.Contains(" CLIENT ", StringComparison.Ordinal) ? WithoutIds(reply, clients.Values.Select(static one => one.Id)) : reply);
+                _ = transcript.Append(step).Append(" -> ").Append(step[1] == '<' || step.Contains(" CLIENT ", StringComparison.Ordinal)
+                    ? WithoutIds(reply, clients.Values.Select(static one => one.Id)) : reply);
             }
 
             return transcript.Append(Rest(clients)).ToString();

@@ -115,7 +115,8 @@ public sealed class SlowCommandTests
             RequireShort(node, [[.. line.Split(' ').Select(Wire.Bytes)]]);
         }
 
-        var fuzz = new CommandFuzz(random, static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyRules.CountAt: > 0 }) { IsSmall = true, Keys = keys };
+        var fuzz = new CommandFuzz(random,
+            static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyRules.CountAt: > 0 }) { IsSmall = true, Keys = keys };
         foreach (var row in fuzz.Rows)
         {
             RequireShort(node, [fuzz.Next(row)]);

@@ -87,7 +87,8 @@ public abstract class LetterArchive : IDisposable
         using var node = new MachineNode(_directory.Sub($"{++_directories}"));
         for (var index = 1; index <= last; index++)
         {
-            node.Machine.Apply([new CommittedEntry(new EntryId(1, (ulong)index), EntryKind.Normal, WriteOf(index), null, new EntryStamp(ClusterLevel.First, TimeOf(index)))], default);
+            node.Machine.Apply(
+                [new CommittedEntry(new EntryId(1, (ulong)index), EntryKind.Normal, WriteOf(index), null, new EntryStamp(ClusterLevel.First, TimeOf(index)))], default);
         }
 
         return new FullBackup(history ?? Own, new EntryId(1, (ulong)last), clockMs ?? TimeOf(last), TimeOf(last) + 1).Write(Store, new MemoryStream(node.Backup()));

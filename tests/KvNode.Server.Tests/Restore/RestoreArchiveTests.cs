@@ -77,7 +77,8 @@ public sealed class RestoreArchiveTests : LetterArchive
         _ = (Backup(2), Log(3, 5), Log(6, 8), Backup(7), Log(9, 11), Log(10, 12), Log(13, 14));
         new HistoryLabel(FirstMs, 0, "here:1").Write(Store, Own);
         new LogEnd(new EntryId(1, 14), 0, TimeOf(15)).Write(Store, Own);
-        var files = Directory.GetFiles(Store.Location, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal).Select(path => (Path: path, Bytes: File.ReadAllBytes(path))).ToArray();
+        var files = Directory.GetFiles(Store.Location, "*", SearchOption.AllDirectories)
+            .Order(StringComparer.Ordinal).Select(path => (Path: path, Bytes: File.ReadAllBytes(path))).ToArray();
         for (var round = 0; round < 60; round++)
         {
             var (one, other, at) = (files[random.Next(files.Length)], files[random.Next(files.Length)], random.Next(int.MaxValue));

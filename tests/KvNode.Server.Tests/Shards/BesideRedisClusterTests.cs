@@ -61,12 +61,14 @@ public sealed partial class BesideRedisClusterTests : IDisposable
         Start(oracle);
         _isValkey = oracle == Oracle.Valkey9;
         string[] leftOut = _isValkey ? OnlyBesideRedis : [];
-        var known = Ask(_theirs[0], "COMMAND LIST").Texts().Select(static name => name.ToUpperInvariant()).Except([.. leftOut, .. NotRandom], StringComparer.Ordinal).ToHashSet(StringComparer.Ordinal);
+        var known = Ask(_theirs[0], "COMMAND LIST").Texts().Select(static name => name.ToUpperInvariant())
+            .Except([.. leftOut, .. NotRandom], StringComparer.Ordinal).ToHashSet(StringComparer.Ordinal);
         var redirected = new HashSet<CommandSpec>();
         foreach (var (seed, tags) in TagSets.Index())
         {
             string[] keys = [.. tags.SelectMany(static tag => "abcdefg".Select(name => tag + name))];
-            var fuzz = new CommandFuzz(new Random(seed), row => known.Contains(row.Name) && row.Group.Name != "cluster" && (seed == 0 || (row.HasKeys && (tags.Length == 1 || !row.NamesOneKey))))
+            var fuzz = new CommandFuzz(new Random(seed),
+                row => known.Contains(row.Name) && row.Group.Name != "cluster" && (seed == 0 || (row.HasKeys && (tags.Length == 1 || !row.NamesOneKey))))
             {
                 IsSmall = true,
                 Keys = keys,

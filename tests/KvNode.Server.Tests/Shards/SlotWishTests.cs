@@ -16,7 +16,8 @@ public sealed class SlotWishTests
     [InlineData("a 0 0-8191, a 1 1-8192", null)]
     public void OnlyWishesForAllSlotsAreAPlan(string wishes, string? expected)
     {
-        var plan = SlotWish.Settle([.. wishes.Split(", ").Select(static wish => wish.Split(' ')).Select(static words => new SlotWish(SlotSet.Parse(words[2]), words[1][0] - '0', words[0]))]);
+        var plan = SlotWish.Settle(
+            [.. wishes.Split(", ").Select(static wish => wish.Split(' ')).Select(static words => new SlotWish(SlotSet.Parse(words[2]), words[1][0] - '0', words[0]))]);
         Assert.Equal(expected, plan is null ? null : string.Join<SlotSet>(", ", plan));
     }
 }

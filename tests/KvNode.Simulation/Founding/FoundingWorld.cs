@@ -3,8 +3,9 @@ using KvNode.Raft.Engine;
 
 namespace KvNode.Simulation.Founding;
 
-/// <summary>Empty nodes with a list and the server's own <see cref="Founder"/>, from one seed. They start in any order, crash, lose their disks and are cut off. Names come late, and
-/// every question and answer may take long. At one address the old process lives on beside the new one, and callers reach either.</summary>
+/// <summary>Empty nodes with a list and the server's own <see cref="Founder"/>, from one seed. They start in any order, crash, lose their
+/// disks and are cut off. Names come late, and every question and answer may take long. At one address the old process lives on beside the new one, and callers reach
+/// either.</summary>
 internal sealed class FoundingWorld
 {
     private const int CalmTicksMax = 3000;

@@ -14,7 +14,8 @@ public sealed class BufferItemsTests
         for (var i = 1; i <= 60_000; i++)
         {
             var (word, number) = (random.Next(random.Next(2) == 0 ? 20 : 20_000), random.Next(8) == 0 ? random.Next(i) : i);
-            var name = Collection.NameItem(new byte[32], (ulong)random.Next(1, 3), Collection.Member, [(byte)(word >> 8), (byte)word, 0, (byte)(number >> 8), (byte)number]).ToArray();
+            var name = Collection.NameItem(
+                new byte[32], (ulong)random.Next(1, 3), Collection.Member, [(byte)(word >> 8), (byte)word, 0, (byte)(number >> 8), (byte)number]).ToArray();
             buffer.Items.Put(++sequence, name, default, isNew: model.Add(name));
             if (random.Next(2) == 0 && model.Remove(name))
             {

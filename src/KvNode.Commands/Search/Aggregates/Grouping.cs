@@ -64,7 +64,8 @@ internal sealed class Grouping
     };
 
     private static Func<Reducer> OfNumbers(Expression read, Func<Moments, Value> result) =>
-        Fold(static () => new Moments(0, 0, 0, double.PositiveInfinity, double.NegativeInfinity), (moments, row) => read(row).AsNumber is { } number ? moments.With(number) : moments, result);
+        Fold(static () => new Moments(0, 0, 0, double.PositiveInfinity, double.NegativeInfinity),
+            (moments, row) => read(row).AsNumber is { } number ? moments.With(number) : moments, result);
 
     private static Value Quantile(List<Value> values, double share) =>
         values.Select(static value => value.AsNumber).OfType<double>().Order().ToList() is [_, ..] numbers
@@ -97,7 +98,8 @@ internal sealed class Grouping
         "TOLIST" => Gather<HashSet<Value>>(property(), static all => new Value(List: [.. all])),
         "QUANTILE" when (property(), args.Number()) is var (read, share) =>
             share <= 1 ? Gather<List<Value>>(read, all => Quantile(all, share)) : throw args.Bad("Expected a number from 0 to 1"),
-        "RANDOM_SAMPLE" when (property(), (int)args.Integer(0, SamplesMax)) is var (read, count) => Gather<List<Value>>(read, all => new Value(List: [.. all.Shuffle().Take(count)])),
+        "RANDOM_SAMPLE" when (property(), (int)args.Integer(0, SamplesMax)) is var (read, count) =>
+            Gather<List<Value>>(read, all => new Value(List: [.. all.Shuffle().Take(count)])),
         "FIRST_VALUE" => First(property(), args.Take("BY") ? property() : static _ => default, args.TakeDescending()),
         _ => throw SearchException.Lacks($"the reducer {function}"),
     };

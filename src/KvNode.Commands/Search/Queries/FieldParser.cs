@@ -22,7 +22,8 @@ internal sealed class FieldParser(Query query, Scanner text)
     public static PostingRange RangeOf(Field field, ReadOnlySpan<byte> least, ReadOnlySpan<byte> most)
     {
         var (isAbove, isBelow) = (least is [(byte)'(', ..], most is [(byte)'(', ..]);
-        return PostingRange.OfNumbers(field, new ScoreRange(NumberOf(least[(isAbove ? 1 : 0)..]), NumberOf(most[(isBelow ? 1 : 0)..])) { MinExclusive = isAbove, MaxExclusive = isBelow });
+        return PostingRange.OfNumbers(field,
+            new ScoreRange(NumberOf(least[(isAbove ? 1 : 0)..]), NumberOf(most[(isBelow ? 1 : 0)..])) { MinExclusive = isAbove, MaxExclusive = isBelow });
     }
 
     /// <param name="next">Gives the longitude, the latitude, the radius and its unit.</param>
@@ -157,7 +158,8 @@ internal sealed class FieldParser(Query query, Scanner text)
                 clause?.Weight *= weight;
                 break;
             case "YIELD_DISTANCE_AS" when clause is VectorSearch vector:
-                vector.Alias = query.Index.Find(value.ToText()) is null ? value.ToText() : throw new SearchException($"Property `{SearchException.Show(value.ToText())}` already exists in schema");
+                vector.Alias = query.Index.Find(value.ToText()) is null ? value.ToText()
+                    : throw new SearchException($"Property `{SearchException.Show(value.ToText())}` already exists in schema");
                 break;
             case var hint when clause is not VectorSearch || !Hints.Contains(hint):
                 throw SearchException.Lacks($"the attribute {name}");
@@ -185,7 +187,8 @@ internal sealed class FieldParser(Query query, Scanner text)
         text.Expect("$");
         var (bytes, vector) = (query.Parameter(text.Name()), new float[form.Dimensions]);
         return form.TryRead(bytes, vector) ? vector : throw new SearchException("Error parsing vector similarity query: "
-            + (bytes.Length == form.Bytes ? "a number of the query vector is not finite" : $"query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes})."));
+            + (bytes.Length == form.Bytes ? "a number of the query vector is not finite"
+                : $"query vector blob size ({bytes.Length}) does not match index's expected size ({form.Bytes})."));
     }
 
     private Clause ReadTags(Field field)

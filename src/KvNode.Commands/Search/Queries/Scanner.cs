@@ -83,7 +83,8 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     public SearchException Error(string what = "Syntax error")
     {
         var near = At < text.Length ? Rest.TrimStart((byte)'@') : text.AsSpan(text.AsSpan().TrimEnd((byte)' ').LastIndexOf((byte)' ') + 1);
-        return new SearchException($"{what} at offset {At} near {SearchException.Show(near[..(Tokenizer.LengthOfWord(near) is > 0 and var length ? length : near.Length)].ToText())}");
+        return new SearchException(
+            $"{what} at offset {At} near {SearchException.Show(near[..(Tokenizer.LengthOfWord(near) is > 0 and var length ? length : near.Length)].ToText())}");
     }
 
     public static byte[] Unescape(ReadOnlySpan<byte> escaped)

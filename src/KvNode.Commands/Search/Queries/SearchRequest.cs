@@ -28,7 +28,8 @@ internal sealed class SearchRequest(Query query)
         query.Parse();
         var field = _sortBy is null ? null : _index.Find(_sortBy);
         var keyOf = field is not null ? number => _index.SortValueOf(number, field)
-            : (_sortBy ?? query.Nearest?.Alias) is { } name ? query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema")
+            : (_sortBy ?? query.Nearest?.Alias) is { } name
+                ? query.DistanceNamed(name) ?? throw new SearchException($"Property `{SearchException.Show(name)}` not loaded nor in schema")
             : query.IsRanked ? number => -query.ScoreOf(number) : null;
         var matches = query.Run(needsScores: true);
         var page = _count == 0 ? [] : (keyOf is null ? matches.Numbers : TryWalkInOrder(matches, field) ?? Sort(matches, field, keyOf)).Skip(_offset).Take(_count).ToList();
@@ -159,7 +160,8 @@ internal sealed class SearchRequest(Query query)
         var (fields, bytes) = (new List<(string Name, Value Value)>(), 0L);
         foreach (var alias in query.DistanceNames)
         {
-            fields.AddRange((_returned?.Where(wanted => wanted.Source == alias).Select(static wanted => wanted.Name) ?? [alias]).Select(name => (name, query.DistanceNamed(alias)!(number))));
+            fields.AddRange(
+                (_returned?.Where(wanted => wanted.Source == alias).Select(static wanted => wanted.Name) ?? [alias]).Select(name => (name, query.DistanceNamed(alias)!(number))));
         }
 
         foreach (var (name, source, field) in _returned ?? [])

@@ -56,7 +56,8 @@ internal sealed class Field
             {
                 Separator = args.Bytes() is [var separator] ? separator : throw args.Bad("Tag separator must be a single character");
             }
-            else if (Array.Find(Kind switch { FieldKind.Tag => TagFlags, FieldKind.Text => TextFlags, FieldKind.Vector => ["INDEXMISSING"], _ => CommonFlags }, args.Take) is { } flag)
+            else if (Array.Find(Kind switch { FieldKind.Tag => TagFlags, FieldKind.Text => TextFlags, FieldKind.Vector => ["INDEXMISSING"], _ => CommonFlags },
+                args.Take) is { } flag)
             {
                 Flags = [.. Flags.Union([flag], StringComparer.Ordinal)];
             }

@@ -72,7 +72,8 @@ internal static class Tokenizer
     }
 
     /// <summary>A term with its bytes 00 and 01 as they came.</summary>
-    public static byte[] Show(byte[] term) => term.ToText().Replace("\u0001\u0001", "\0", StringComparison.Ordinal).Replace("\u0001\u0002", "\u0001", StringComparison.Ordinal).ToBytes();
+    public static byte[] Show(byte[] term) =>
+        term.ToText().Replace("\u0001\u0001", "\0", StringComparison.Ordinal).Replace("\u0001\u0002", "\u0001", StringComparison.Ordinal).ToBytes();
 
     private static bool IsEscape(ReadOnlySpan<byte> text, int at) => text[at] == '\\' && at + 1 < text.Length;
 }

@@ -80,7 +80,8 @@ internal static class Founder
 
     private static FoundingStep GoOn(Charter? charter, IReadOnlyList<Report> list, bool isFirst, bool mayForget)
     {
-        var holders = list.Select(static report => report.Standing).Where(node => charter is not null && node?.Stored?.Cluster == charter.Cluster).Select(static node => node!.Node);
+        var holders = list.Select(static report => report.Standing)
+            .Where(node => charter is not null && node?.Stored?.Cluster == charter.Cluster).Select(static node => node!.Node);
         var isStored = charter is not null && !charter.Members.Voters.Except(holders).Any();
 #if PLANTED_BUGS
         isStored |= Planted.Is(Bug.BeginsBeforeAllHaveStored) && charter is not null;

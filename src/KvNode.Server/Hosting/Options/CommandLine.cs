@@ -316,7 +316,8 @@ internal sealed class CommandLine
             "Secret that all nodes of a cluster know. Other users can see it on a command line: use the variable or a file instead.",
             static (security, value) => security with { Secret = value });
         Row("--cluster-secret-file", "FILE",
-            "File that holds the cluster's secret, or two on two lines; SIGHUP reads it again. Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
+            "File that holds the cluster's secret, or two on two lines; SIGHUP reads it again. "
+            + "Without a secret and TLS nodes deal only with nodes of the same user on the same machine.",
             static (security, value) => security with { SecretFile = value });
         Row("--tls-cert", "FILE", "This node's certificate, PEM; then the port serves TLS, to clients too.",
             static (security, value) => security with { CertificateFile = value });
@@ -370,7 +371,8 @@ internal sealed class CommandLine
         AddSwitch("--rejoin", "false", "A node that starts as a removed member deletes its data, and joins as a new member.",
             static (options, value) => options with { Rejoins = value });
         _ = Add<string[]>("--meet", "HOST:PORT,...", "",
-            "One node of each shard, the same list on all nodes. An empty cluster serves no keys until it has met them, which it does by itself. With `wait` it waits for `CLUSTER MEET`, as a new node of Redis Cluster does. It implies `--cluster-mode`.",
+            "One node of each shard, the same list on all nodes. An empty cluster serves no keys until it has met them, which it does by itself. "
+            + "With `wait` it waits for `CLUSTER MEET`, as a new node of Redis Cluster does. It implies `--cluster-mode`.",
             ValueParsers.MeetTargets, static (options, value) => options with { Meet = string.Join(',', value) });
     }
 

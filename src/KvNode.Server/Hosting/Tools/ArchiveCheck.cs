@@ -99,7 +99,8 @@ internal sealed class ArchiveCheck : IDisposable
         var first = ulong.Parse(numbers[0], CultureInfo.InvariantCulture);
         var last = name.EndsWith(Segment.Ending, StringComparison.Ordinal) ? ulong.Parse(numbers[1], CultureInfo.InvariantCulture) : first;
         _ = _objectsByKey.AddOrUpdate(
-            ArchiveKey.Describe(key), static (_, own) => own, static (_, seen, own) => (Math.Min(seen.First, own.First), Math.Max(seen.Last, own.Last)), (First: first, Last: last));
+            ArchiveKey.Describe(key), static (_, own) => own,
+            static (_, seen, own) => (Math.Min(seen.First, own.First), Math.Max(seen.Last, own.Last)), (First: first, Last: last));
     }
 
     private void CheckNames(History history, Inventory? inventory)

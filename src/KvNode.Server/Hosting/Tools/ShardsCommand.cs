@@ -5,7 +5,8 @@ internal static class ShardsCommand
 {
     public const string Name = "shards";
 
-    private const string Usage = "write kvnode shards [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS]; the address is HOST:PORT or a URL, and REDISCLI_AUTH is the password";
+    private const string Usage =
+        "write kvnode shards [--config FILE] [--user NAME] [--wait SECONDS] [ADDRESS]; the address is HOST:PORT or a URL, and REDISCLI_AUTH is the password";
 
     /// <param name="words">The words behind <see cref="Name"/>.</param>
     public static Invocation Parse(CommandLine line, string[] words) => line.Parse([CliArguments.Name, .. words, "CLUSTER", "OVERVIEW"]) switch
@@ -19,6 +20,7 @@ internal static class ShardsCommand
     private static int Run(Invocation.Cli cli)
     {
         var reply = CliTool.AskAsync(cli).GetAwaiter().GetResult()!;
-        return reply.IsError ? throw new IOException($"{cli.Server} does not show its shards: {reply}{(reply.Text.AsSpan().StartsWith("NOAUTH"u8) ? " Set REDISCLI_AUTH." : "")}") : TransferFeatures.PrintShards(reply);
+        return reply.IsError ? throw new IOException($"{cli.Server} does not show its shards: {reply}{(reply.Text.AsSpan().StartsWith("NOAUTH"u8) ? " Set REDISCLI_AUTH." : "")}")
+            : TransferFeatures.PrintShards(reply);
     }
 }

@@ -85,7 +85,8 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     private static async Task<byte[]> AnswerMetAsync(ShardRequest request)
     {
         await request.Host.CatchUpAsync();
-        return IsFounded(request.Host) ? CommandArgs.Encode([ShardWords.Of(request.Host.State.Shards.HasOthers ? 1UL : 0)]) : throw new IOException("its cluster is still being founded");
+        return IsFounded(request.Host) ? CommandArgs.Encode([ShardWords.Of(request.Host.State.Shards.HasOthers ? 1UL : 0)])
+            : throw new IOException("its cluster is still being founded");
     }
 
     /// <summary>An empty node that shares the archive of shards is a new node for them, or has lost its disk.</summary>

@@ -130,7 +130,8 @@ internal sealed class LeadersFeature : IFeature, IShardService, IChosenLeaders, 
 
     /// <summary>The own host, and those of the successors.</summary>
     private string[] HostsOf(IFeatureHost host) =>
-        [LeaderSpread.HostOf(host.LeaderAddress ?? throw new IOException("there is no leader")), .. SuccessorsOf(host).Select(static member => LeaderSpread.HostOf(member.Address))];
+        [LeaderSpread.HostOf(host.LeaderAddress ?? throw new IOException("there is no leader")),
+            .. SuccessorsOf(host).Select(static member => LeaderSpread.HostOf(member.Address))];
 
     /// <summary>A move's copy would begin anew under another leader.</summary>
     private RaftMember[] SuccessorsOf(IFeatureHost host)

@@ -36,7 +36,8 @@ internal static class SlotPlan
     [
         new(Add, 2, AddAsync) { Caller = ShardCaller.OwnMember },
         new(Meet, 2, MeetAsync) { Caller = ShardCaller.OwnMember },
-        new(Wish, 1, static request => Task.FromResult(CommandArgs.Encode([Read(request.Host), ShardWords.Of((ulong)request.Host.Store.CountKeys())]))) { Caller = ShardCaller.AnyNode },
+        new(Wish, 1,
+            static request => Task.FromResult(CommandArgs.Encode([Read(request.Host), ShardWords.Of((ulong)request.Host.Store.CountKeys())]))) { Caller = ShardCaller.AnyNode },
         new(Give, 3, static request => request.RunAsync(MoveWords.Add, request.Text(1), request.Text(2))) { Caller = ShardCaller.AnyNode },
         new(End, 1, static request => ForgetAsync(request.Host, request.Gone)) { Caller = ShardCaller.AnyNode },
     ];

@@ -12,7 +12,8 @@ using KvNode.Transfer.Shards.Records;
 namespace KvNode.Transfer.Shards.Overview;
 
 /// <summary>CLUSTER OVERVIEW: any node asks the leaders of all shards for their status. The web page and <c>kvnode shards</c> only print its reply.</summary>
-/// <remarks>ON THE WIRE: <c>STATUS</c>, and <c>OWNSTATUS</c> from a member, return a <see cref="ShardStatus"/> without slots. The asked node's table has those of all shards at one moment.</remarks>
+/// <remarks>ON THE WIRE: <c>STATUS</c>, and <c>OWNSTATUS</c> from a member, return a <see cref="ShardStatus"/> without slots. The asked node's table
+/// has those of all shards at one moment.</remarks>
 internal sealed class OverviewFeature : IFeature, IShardService
 {
     private const string Status = "STATUS";
@@ -74,7 +75,8 @@ internal sealed class OverviewFeature : IFeature, IShardService
         await Task.Yield();
         var map = host.State.Shards.Shown;
         var own = ShardRecord.Draft(host, map.Own?.Id ?? host.ClusterId, digest: "");
-        var found = await Task.WhenAll(map.Others.Values.Prepend(own).Select(async record => (record.Id, Status: await AskAsync(host, record, ReferenceEquals(record, own), gone))));
+        var found = await Task.WhenAll(
+            map.Others.Values.Prepend(own).Select(async record => (record.Id, Status: await AskAsync(host, record, ReferenceEquals(record, own), gone))));
         var table = SlotTable.Of(host.Store) ?? SlotTable.AllServed;
         var slots = Enumerable.Range(0, ClusterSlots.Count).ToLookup(slot => table[slot] == SlotState.Served ? own.Id : table.OwnerOf(slot));
         return
@@ -160,7 +162,8 @@ internal sealed class OverviewFeature : IFeature, IShardService
         return !figures.FreeDiskBytes.TryGetValue(member.Id, out var free) ? new MemberStatus(member.Address, "unreachable", lag)
             : member.Id == raft.NodeId ? new MemberStatus(member.Address, MemberStatus.Leads, Lag: 0, free)
             : new MemberStatus(
-                member.Address, member.Voter ? "follower" : "learner", await MemberProgress.AskAsync(host, member.Id) is { } applied ? Behind(raft.AppliedIndex, applied) : lag, free);
+                member.Address, member.Voter ? "follower" : "learner",
+                await MemberProgress.AskAsync(host, member.Id) is { } applied ? Behind(raft.AppliedIndex, applied) : lag, free);
 
         static long Behind(ulong leader, ulong other) => (long)(leader - Math.Min(other, leader));
     }

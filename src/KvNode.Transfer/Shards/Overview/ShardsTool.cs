@@ -31,7 +31,8 @@ internal static class ShardsTool
             output.WriteLine();
             WriteTable(output, "FROM TO STATE DONE KEYS-SENT TIME-LEFT RANGES MESSAGE", shards.SelectMany(static shard => shard.Moves.Select(move => (string[])
             [
-                shard.Id, move.Target, move.State, move.Percent < 0 ? Unknown : $"{move.Percent}%", Number(move.KeysSent), Time(move.SecondsLeft * 1000), Ranges(move.Slots), move.Message,
+                shard.Id, move.Target, move.State, move.Percent < 0 ? Unknown : $"{move.Percent}%",
+                Number(move.KeysSent), Time(move.SecondsLeft * 1000), Ranges(move.Slots), move.Message,
             ])));
         }
 

@@ -49,5 +49,6 @@ internal static class MembershipCommands
 
     private static async Task AtLeaderAsync(AsyncContext cx, byte[][] words) =>
         cx.Reply.Raw(cx.Node.Level >= ClusterLevel.Second ? await ShardConnection.AtLeaderAsync(cx.Node, words, cx.Gone)
-            : throw new IOException(!cx.Node.Members.Any() ? "this node is in no cluster yet" : $"shards need cluster level {ClusterLevel.Second}, and this cluster is at {cx.Node.Level}: upgrade all its nodes"));
+            : throw new IOException(!cx.Node.Members.Any() ? "this node is in no cluster yet"
+                : $"shards need cluster level {ClusterLevel.Second}, and this cluster is at {cx.Node.Level}: upgrade all its nodes"));
 }

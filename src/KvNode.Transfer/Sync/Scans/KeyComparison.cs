@@ -79,7 +79,8 @@ internal sealed class KeyComparison(ScannedServer first, ScannedServer second, s
 
     /// <summary>Servers write one score with more or fewer digits.</summary>
     private static bool IsSameScore(ServerReply one, ServerReply other) => AreEqual(one, other)
-        || (double.TryParse(one.Text, CultureInfo.InvariantCulture, out var score) && double.TryParse(other.Text, CultureInfo.InvariantCulture, out var otherScore) && score == otherScore);
+        || (double.TryParse(one.Text, CultureInfo.InvariantCulture, out var score)
+            && double.TryParse(other.Text, CultureInfo.InvariantCulture, out var otherScore) && score == otherScore);
 
     private async Task<(ServerReply One, ServerReply Other)> TryAskBothAsync(params string[] words)
     {

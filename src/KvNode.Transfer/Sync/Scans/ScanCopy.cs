@@ -119,7 +119,8 @@ internal sealed class ScanCopy(ScannedServer source, ISyncTarget target, SyncCop
                 else if (words.Length > 0)
                 {
                     // ZSCAN gives a member before its score, and ZADD takes it behind.
-                    Write(place, type switch { "string" => "APPEND", "list" => "RPUSH", "set" => "SADD", _ => "ZADD" }, type == "zset" ? [.. words.Select((_, i) => words[i ^ 1])] : words);
+                    Write(place, type switch { "string" => "APPEND", "list" => "RPUSH", "set" => "SADD", _ => "ZADD" },
+                        type == "zset" ? [.. words.Select((_, i) => words[i ^ 1])] : words);
                 }
             }
 
@@ -152,7 +153,8 @@ internal sealed class ScanCopy(ScannedServer source, ISyncTarget target, SyncCop
             Write(place, "HSET", living);
         }
 
-        foreach (var fields in words.Where((_, i) => i % 2 == 0).Zip(times).Where(static field => field.Second >= 0).GroupBy(static field => field.Second, static field => field.First))
+        foreach (var fields in words.Where((_, i) => i % 2 == 0).Zip(times).Where(static field => field.Second >= 0)
+            .GroupBy(static field => field.Second, static field => field.First))
         {
             Write(place, "HPEXPIREAT", [$"{fields.Key}", "FIELDS", $"{fields.Count()}", .. fields]);
         }

@@ -35,7 +35,8 @@ internal sealed class ScannedServer(ServerAddress address, Pipeline pipeline) : 
     private static bool IsMissing(ServerReply reply) =>
         IsUnknown(reply) || (reply.IsForbidden && reply.Text.AsSpan().IndexOf(" to run "u8) >= 0);
 
-    public static bool IsUnknown(ServerReply reply) => reply.IsError && Array.Exists(UnknownErrors, start => reply.ToString().StartsWith(start, StringComparison.OrdinalIgnoreCase));
+    public static bool IsUnknown(ServerReply reply) =>
+        reply.IsError && Array.Exists(UnknownErrors, start => reply.ToString().StartsWith(start, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>An error without the arguments that it quotes.</summary>
     public static string TextOf(ServerReply error) => error.ToString().Split(", with args")[0];

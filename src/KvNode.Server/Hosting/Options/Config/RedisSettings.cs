@@ -116,7 +116,8 @@ internal sealed class RedisSettings(ConfigLines lines, bool hasTls, List<string>
         ("tls-protocols", not "" and var versions) when !versions.Contains("tlsv1.2", StringComparison.Ordinal) || !versions.Contains("tlsv1.3", StringComparison.Ordinal) =>
             "KvNode allows both TLSv1.2 and TLSv1.3",
         ("tls-key-file-pass" or "tls-client-key-file-pass", not "") => "KvNode reads only a key without a passphrase",
-        ("tls-client-cert-file" or "tls-client-key-file", not "") => "a node shows the certificate of tls-cert-file to other nodes too. For the Redis that it follows, replicaof-tls can name another one",
+        ("tls-client-cert-file" or "tls-client-key-file", not "") =>
+            "a node shows the certificate of tls-cert-file to other nodes too. For the Redis that it follows, replicaof-tls can name another one",
         ("tls-ca-cert-dir", not "") => "put the certificates of the authorities into the file of tls-ca-cert-file",
         ("tls-auth-clients-user", not "off") => "a certificate does not log a client in, so the client would be the user default",
         ("bind-source-addr" or "socket-mark-id", not ("" or "0")) => "a firewall or route that depends on it would not apply",

@@ -92,7 +92,8 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
                 if (_absent.Contains(id) || histories.Of(id) is not { } history || !TryReplay(history, id, histories.TimeMs, problems))
                 {
                     _ = _shards[i].Table.SlotsOf(id) is not { IsEmpty: false } slots ? _absent.Add(id) : throw new MomentNotFoundException(
-                        $"shard {id:x16} had the slots {slots} at {Moment.Text(histories.TimeMs)}, and {problems.FirstOrDefault() ?? $"{options.From} has no history of it at that time"}");
+                        $"shard {id:x16} had the slots {slots} at {Moment.Text(histories.TimeMs)}, and "
+                        + $"{problems.FirstOrDefault() ?? $"{options.From} has no history of it at that time"}");
                 }
             }
         }
@@ -110,7 +111,8 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     {
         var name = $"shard-{shard ?? history.Shard!.Id:x16}";
         var restored = new RestoredShard(
-            options with { History = $"{history.Id}", ToTimeMs = timeMs, DataDirectory = Path.Combine(options.DataDirectory, name), LogDirectory = Path.Combine(options.LogDirectory, name) },
+            options with { History = $"{history.Id}", ToTimeMs = timeMs, DataDirectory = Path.Combine(options.DataDirectory, name),
+                LogDirectory = Path.Combine(options.LogDirectory, name) },
             output);
         _shards.Add(restored);
         try
@@ -208,7 +210,8 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
                 isAnyLeftOut = true;
                 output.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"WARNING: the history {latest.Id} of shard {restored?.Standing!.Id ?? latest.Shard!.Id:x16} ends {(latest.ActiveUntilMs - histories.TimeMs) / 1000.0:f1} s later. "
+                    $"WARNING: the history {latest.Id} of shard {restored?.Standing!.Id ?? latest.Shard!.Id:x16} ends "
+                    + $"{(latest.ActiveUntilMs - histories.TimeMs) / 1000.0:f1} s later. "
                     + $"Entries that are left out: {(restored is null ? "all" : $"{restored.LaterEntries}")}"));
             }
         }
