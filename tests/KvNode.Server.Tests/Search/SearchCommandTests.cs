@@ -46,6 +46,49 @@ public sealed class SearchCommandTests : IDisposable
         """);
 
     [Fact]
+    public void AnApostropheWithinAWordOpensNoPhrase() => Expect("""
+        HSET p:4 w `Ann's old cat's bed` -> 1
+        FT.SEARCH i `ann's cat's` NOCONTENT DIALECT 2 ; FT.SEARCH i `ann 's cat'` NOCONTENT DIALECT 2 -> [1 p:4] [0]
+        """);
+
+    [Fact]
+    public void SlopCountsTheWordsBetweenAndInOrderTheirOrder() => Expect("""
+        HSET p:4 n 4 w `red and old shoe` ; HSET p:5 n 5 w `shoe red` ; HSET p:6 n 6 w `red x y z red old worn shoes` -> 2 2 2
+        FT.SEARCH i `red shoe` SLOP 0 NOCONTENT SORTBY n ; FT.SEARCH i `red shoe` SLOP 0 INORDER NOCONTENT -> [2 p:1 p:5] [1 p:1]
+        FT.SEARCH i `red shoe` SLOP 1 INORDER NOCONTENT SORTBY n ; FT.SEARCH i `red shoe` INORDER NOCONTENT SORTBY n -> [2 p:1 p:4] [3 p:1 p:4 p:6]
+        FT.SEARCH i `(red old sho*)=>{$slop:1;$inorder:true}` SLOP 0 NOCONTENT SORTBY n DIALECT 2 -> [2 p:4 p:6]
+        FT.SEARCH i `(blue|worn) shoe -none ~x @n:[0 9]` SLOP 0 NOCONTENT SORTBY n DIALECT 2 -> [2 p:2 p:6]
+        FT.SEARCH i `red red` INORDER NOCONTENT ; FT.SEARCH i `(old|@t:{a}) shoe` SLOP 0 NOCONTENT SORTBY n DIALECT 2 -> [1 p:6] [3 p:1 p:2 p:4]
+        JSON.SET j $ {"w":["red","shoe"]} ; FT.CREATE j ON JSON SCHEMA $.w AS w TEXT -> OK OK
+        FT.SEARCH j `red shoe` SLOP 99 NOCONTENT ; FT.SEARCH j `red shoe` SLOP 100 NOCONTENT -> [0] [1 j]
+        """);
+
+    [Fact]
+    public void InKeysLimitsTheDocuments() => Expect($"""
+        FT.SEARCH i * NOCONTENT INKEYS 4 p:3 none p:1 p:3 ; FT.SEARCH i shoe NOCONTENT INKEYS 2 p:2 p:3 -> [2 p:1 p:3] [1 p:2]
+        FT.SEARCH i * INKEYS 0 ; FT.SEARCH i * INKEYS 1 {new string('k', 70_000)} -> [0] [0]
+        """);
+
+    [Fact]
+    public void HighlightPutsTagsAroundTheWordsThatMatch() => Expect("""
+        FT.ALTER i SCHEMA ADD v AS u TEXT NOSTEM ; HSET p:4 t shoe v `Shoe, shoes` w `(The SHOES!)` -> OK 3
+        FT.SEARCH i `shoe @t:{shoe}` HIGHLIGHT -> [1 p:4 [t shoe v <b>Shoe</b>, shoes w (The <b>SHOES</b>!)]]
+        FT.SEARCH i `@u:sh* ~th*` HIGHLIGHT TAGS < > RETURN 2 u w DIALECT 2 -> [1 p:4 [u <Shoe>, <shoes> w (The SHOES!)]]
+        FT.SEARCH i shoe INKEYS 1 p:4 HIGHLIGHT FIELDS 1 w RETURN 2 u w -> [1 p:4 [u Shoe, shoes w (The <b>SHOES</b>!)]]
+        FT.SEARCH i shoe HIGHLIGHT FIELDS 1 x -> -Property `x` is not in schema
+        JSON.SET j $ {"w":"red"} ; FT.CREATE j ON JSON SCHEMA $.w AS w TEXT ; FT.SEARCH j red HIGHLIGHT RETURN 1 w -> OK OK [1 j [w <b>red</b>]]
+        FT.SEARCH j red HIGHLIGHT -> -ERR HIGHLIGHT and SUMMARIZE on JSON need RETURN with the text fields
+        """);
+
+    [Fact]
+    public void SummarizeKeepsTheFragmentsWithMostWordsOfTheQuery() => Expect("""
+        HSET p:4 t z w `1 2 cat   3 4 5 cat dog 6 7 8 dog.` -> 2
+        FT.SEARCH i `cat dog` SUMMARIZE LEN 3 -> [1 p:4 [t z w 2 cat 3... 5 cat dog... 7 8 dog.... ]]
+        FT.SEARCH i `cat dog` SUMMARIZE FIELDS 1 w FRAGS 1 LEN 3 SEPARATOR / HIGHLIGHT TAGS < > RETURN 1 w -> [1 p:4 [w 5 <cat> <dog>/]]
+        FT.SEARCH i @t:{z} SUMMARIZE LEN 2 FRAGS 2 -> [1 p:4 [t z w 1 2 cat 3]]
+        """);
+
+    [Fact]
     public void Resp3HasMaps()
     {
         _ = Ask("HELLO 3");
@@ -77,9 +120,9 @@ public sealed class SearchCommandTests : IDisposable
     [InlineData("FT.CREATE x SCHEMA t #", "GEOSHAPE")]
     [InlineData("FT.CREATE x SCHEMA t TEXT # dm:en", "PHONETIC")]
     [InlineData("FT.CREATE x SCHEMA t VECTOR # 0", "SVS-VAMANA")]
-    [InlineData("FT.SEARCH i * #", "HIGHLIGHT SUMMARIZE SLOP INORDER INKEYS NOSTOPWORDS EXPLAINSCORE WITHPAYLOADS")]
+    [InlineData("FT.SEARCH i * #", "NOSTOPWORDS EXPLAINSCORE WITHPAYLOADS")]
     [InlineData("FT.SEARCH i * SCORER #", "DISMAX")]
-    [InlineData("FT.SEARCH i red=>{$#:1}", "slop inorder phonetic")]
+    [InlineData("FT.SEARCH i red=>{$#:1}", "phonetic")]
     [InlineData("FT.AGGREGATE i * GROUPBY 0 REDUCE # 0", "HLL")]
     [InlineData("FT.AGGREGATE i * APPLY #()", "matched_terms")]
     public void AMissingFeatureIsRefusedByName(string line, string names) =>

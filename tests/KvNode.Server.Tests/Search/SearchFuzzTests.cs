@@ -33,6 +33,7 @@ public sealed class SearchFuzzTests
     private static readonly string[] Options =
     [
         "WITHSCORES WITHSORTKEYS RETURN 4 $.t AS x n SORTBY n DESC LIMIT 0 1 INFIELDS 1 w FILTER n 0 9 GEOFILTER g 13 52 99 km VERBATIM SCORER BM25 DIALECT 2",
+        "RETURN 1 w SLOP 1 INORDER INKEYS 3 h1 h2 j1 HIGHLIGHT FIELDS 1 w TAGS < > SUMMARIZE FRAGS 2 LEN 1 SEPARATOR / DIALECT 2",
         "ADDSCORES LOAD 2 @__key @w APPLY split(@t) AS s GROUPBY 1 @s REDUCE QUANTILE 2 @n 0.5 AS a REDUCE FIRST_VALUE 4 @w BY @n DESC REDUCE RANDOM_SAMPLE 2 @s 2 "
             + "REDUCE STDDEV 1 @n SORTBY 2 @a DESC MAX 3 LIMIT 0 2 WITHCURSOR COUNT 1 MAXIDLE 5",
     ];
@@ -52,8 +53,8 @@ public sealed class SearchFuzzTests
             {
                 0 => ["FT.SEARCH", index, string.Join(' ', Damage(random, Queries)), .. Words($"{Parameters} WITHSCORES DIALECT {random.Next(1, 3)}")],
                 1 => ["FT.AGGREGATE", index, "*", "APPLY", string.Join(' ', Damage(random, Expressions)), .. Words($"AS a SORTBY 1 @a GROUPBY 1 @a {Parameters}")],
-                2 => ["FT.SEARCH", index, Queries[random.Next(Queries.Length)], .. Words(Parameters), .. Damage(random, Options[..1])],
-                _ => ["FT.AGGREGATE", index, "~red", .. Damage(random, Options[1..])],
+                2 => ["FT.SEARCH", index, Queries[random.Next(Queries.Length)], .. Words(Parameters), .. Damage(random, Options[..^1])],
+                _ => ["FT.AGGREGATE", index, "~red", .. Damage(random, Options[^1..])],
             }) is JsonArray ? 1 : 0;
         }
 

@@ -11,6 +11,9 @@ internal abstract class Clause
     /// <summary>The parts whose words count for the ranking.</summary>
     public virtual IReadOnlyList<Clause> Ranked => [];
 
+    /// <summary>Those words, of all depths.</summary>
+    public IEnumerable<PostingRange> Words => this is PostingRange { TextFields: not null } word ? [word] : Ranked.SelectMany(static part => part.Words);
+
     /// <summary>Finds all matches.</summary>
     /// <param name="until">It may give up when <see cref="QueryBudget.Steps"/> is beyond this.</param>
     /// <returns>Null: it has given up.</returns>
@@ -75,6 +78,8 @@ internal sealed class Intersection(List<Clause> parts) : Clause
     private const long FirstSteps = 128;
     private const int Growth = 8;
 
+    public Proximity Proximity { get; set; }
+
     public override IReadOnlyList<Clause> Ranked => parts;
 
     public override List<long>? Select(IndexView index, long until)
@@ -110,8 +115,19 @@ internal sealed class Intersection(List<Clause> parts) : Clause
             index.Budget.Hold(-heldBytes);
         }
 
-        return candidates;
+        return Proximity.Narrow(index, parts, candidates);
     }
+}
+
+/// <summary>The documents of INKEYS.</summary>
+internal sealed class KeyList(byte[][] keys) : Clause
+{
+    private List<long>? _numbers;
+
+    public override List<long> Select(IndexView index, long until) =>
+        _numbers ??= SortDistinct([.. keys.Select(index.NumberOf).Where(static number => number != 0)]);
+
+    public override List<long> Narrow(IndexView index, List<long> candidates) => Filter(index, candidates, Select(index, long.MaxValue), areWanted: true);
 }
 
 /// <summary>Without parts it matches nothing.</summary>

@@ -150,12 +150,20 @@ internal sealed class FieldParser(Query query, Scanner text)
 
     private void SetAttribute(Clause? clause, string name)
     {
-        var value = ReadValue();
+        var (value, words) = (ReadValue(), clause as Intersection);
         switch (name.ToUpperInvariant())
         {
             case "WEIGHT":
                 var weight = NumberOf(value) is >= 0 and < double.PositiveInfinity and var number ? number : throw text.Error();
                 clause?.Weight *= weight;
+                break;
+            case "SLOP":
+                var slop = CommandNumbers.TryParse(value, out var gaps) && gaps is >= -1 and <= int.MaxValue ? gaps : throw text.Error();
+                words?.Proximity = words.Proximity.WithSlop(slop);
+                break;
+            case "INORDER":
+                var isInOrder = value.ToText().ToUpperInvariant() switch { "TRUE" or "1" => true, "FALSE" or "0" => false, _ => throw text.Error() };
+                words?.Proximity = words.Proximity with { IsInOrder = isInOrder };
                 break;
             case "YIELD_DISTANCE_AS" when clause is VectorSearch vector:
                 vector.Alias = query.Index.Find(value.ToText()) is null ? value.ToText()

@@ -58,6 +58,9 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public ReadOnlySpan<byte> KeyOf(long number) => new Packed(Get([Items.Row], number)).String();
 
+    /// <summary>0: the key is no document of the index.</summary>
+    public long NumberOf(byte[] key) => Get(_name.OfKey(key)) is [_, ..] record ? new Packed(record).Number() : 0;
+
     /// <summary>The names and values of a document's postings.</summary>
     public Packed PostingsOf(long number)
     {
@@ -90,7 +93,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
         var due = times.FindDue(view, view.ClockMs, CommandLimits.FollowStepKeysMax);
         return due.Count == CommandLimits.FollowStepKeysMax || due.Sum(static key => key.Length) >= CommandLimits.FollowStepBytesMax || _items.NextOfSweep is not null
-            ? null : [.. due.Select(key => new Packed(Get(_name.OfKey(key))).Number()).Where(static number => number != 0)];
+            ? null : [.. due.Select(NumberOf).Where(static number => number != 0)];
     }
 
     public bool IsAlive(long number) => Open(KeyOf(number)).Exists;
@@ -118,6 +121,25 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         {
             _paths.Stop();
             budget.Spend(_paths.Work / WorkMeter.VisitPrice);
+        }
+    }
+
+    /// <summary>Calls back with each value of these fields.</summary>
+    public void ReadTexts(long number, Field[] fields, Action<Field, ReadOnlySpan<byte>> take)
+    {
+        var document = Open(KeyOf(number));
+        foreach (var field in document.Exists ? fields : [])
+        {
+            if (!schema.IsJson)
+            {
+                take(field, document.Hash.TryGet(field.Source, out var value) ? value : default);
+                continue;
+            }
+
+            foreach (var value in Match(document, field, flattens: true))
+            {
+                take(field, document.TextOf(value));
+            }
         }
     }
 

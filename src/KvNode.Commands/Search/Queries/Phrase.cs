@@ -20,22 +20,8 @@ internal sealed class Phrase(Field[] fields, List<byte[]> words) : Clause
 
     private bool IsIn(IndexView index, long number)
     {
-        var document = index.Open(index.KeyOf(number));
         _text.Clear();
-        foreach (var field in document.Exists ? fields : [])
-        {
-            if (!index.Schema.IsJson)
-            {
-                Add(index, document.Hash.TryGet(field.Source, out var value) ? value : default);
-                continue;
-            }
-
-            foreach (var value in index.Match(document, field, flattens: true))
-            {
-                Add(index, document.TextOf(value));
-            }
-        }
-
+        index.ReadTexts(number, fields, (_, value) => Add(index, value));
         index.Budget.Spend((long)_text.Count * (1 + (_joined.Length / 256)) / 8);
         return _text.AsSpan().IndexOf(_joined) >= 0;
     }

@@ -128,6 +128,14 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
         return frequency;
     }
 
+    /// <summary>Whether this word of the query stands for a word of a document's field.</summary>
+    public bool Matches(IndexView index, Field field, scoped in TextWords word)
+    {
+        index.Budget.Spend(1);
+        return word.Name.StartsWith(start) && TextFields!.Contains(field) && !index.Schema.IsStopWord(word.Term)
+            && (Unstemmed is null || field.IsStemmed ? Test(index, word.Name) == 0 : word.Term.SequenceEqual(Unstemmed));
+    }
+
     private int Test(IndexView index, ReadOnlySpan<byte> name)
     {
         index.Budget.Spend(name.Length);

@@ -32,6 +32,12 @@ internal sealed class Query(IndexView index, byte[] text)
 
     public IEnumerable<string> DistanceNames => Vectors.Select(static vector => vector.Alias).OfType<string>();
 
+    /// <summary>Of each intersection that has no attributes of its own.</summary>
+    public Proximity Proximity { get; private set; }
+
+    /// <summary>The words that a result may have; negated ones are not among them.</summary>
+    public IEnumerable<PostingRange> Words => _filter.Words;
+
     public bool IsRanked { get; private set; }
 
     /// <returns>False: it is no option of both commands.</returns>
@@ -41,6 +47,12 @@ internal sealed class Query(IndexView index, byte[] text)
         {
             case "VERBATIM":
                 IsVerbatim = true;
+                return true;
+            case "SLOP":
+                Proximity = Proximity.WithSlop(args.Integer(-1, int.MaxValue));
+                return true;
+            case "INORDER":
+                Proximity = Proximity with { IsInOrder = true };
                 return true;
             case "DIALECT":
                 Dialect = args.Integer(1, 4) is var dialect && (dialect < 3 || !index.Schema.IsJson) ? (int)dialect : throw SearchException.Lacks($"DIALECT {dialect} on JSON");
@@ -81,7 +93,7 @@ internal sealed class Query(IndexView index, byte[] text)
     {
         _filter = new QueryParser(this, new Scanner(text, index.Budget)).Read();
         _filter = Conditions.Count == 0 ? _filter : new Intersection([.. Conditions, _filter]);
-        IsRanked = Ranking.HasWords(_filter);
+        IsRanked = Words.Any();
     }
 
     /// <param name="needsScores">Otherwise the scorer does not matter. redis-py names TFIDF in each FT.AGGREGATE.</param>

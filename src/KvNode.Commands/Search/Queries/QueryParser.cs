@@ -26,8 +26,12 @@ internal sealed class QueryParser(Query query, Scanner text)
         return Peek() < 0 ? filter ?? new Union([]) : throw text.Error();
     }
 
-    private static Clause? Join(List<Clause?> read, bool isUnion) =>
-        read.OfType<Clause>().ToList() switch { [] => null, [var only] => only, var parts => isUnion ? new Union(parts) : new Intersection(parts) };
+    private Clause? Join(List<Clause?> read, bool isUnion) => read.OfType<Clause>().ToList() switch
+    {
+        [] => null,
+        [var only] => only,
+        var parts => isUnion ? new Union(parts) : new Intersection(parts) { Proximity = query.Proximity },
+    };
 
     private Clause? ReadExpression(Field[] fields) =>
         query.Dialect > 1 ? ReadAny(() => ReadAll(() => ReadOperand(fields))) : ReadAll(() => ReadAny(() => ReadOperand(fields)));
@@ -60,7 +64,7 @@ internal sealed class QueryParser(Query query, Scanner text)
     private int Peek()
     {
         while (text.Peek() is '#' or '.' or ',' or '&' or '!' or '^' or '+' or '<' or '>' or '?' or '/' or '`' || (text.Here == '=' && !text.Rest.StartsWith("=>"u8))
-            || (text.Here == '\'' && (query.Dialect == 1 || !text.Rest[1..].Contains((byte)'\''))))
+            || (query.Dialect == 1 ? text.Here == '\'' : text.IsAtApostrophe))
         {
             text.At++;
         }

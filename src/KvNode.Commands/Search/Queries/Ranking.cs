@@ -8,8 +8,6 @@ internal static class Ranking
     private const double Saturation = 1.2;
     private const double LengthWeight = 0.75;
 
-    public static bool HasWords(Clause clause) => clause is PostingRange { TextFields: not null } || clause.Ranked.Any(HasWords);
-
     /// <returns>The score of each of the documents.</returns>
     public static double[] Score(IndexView index, Clause query, List<long> numbers)
     {

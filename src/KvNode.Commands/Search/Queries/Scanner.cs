@@ -18,7 +18,10 @@ internal sealed class Scanner(byte[] text, QueryBudget budget)
     /// <summary>The next character; -1 at the end.</summary>
     public int Here => At < text.Length ? text[At] : -1;
 
-    /// <summary>The same behind blanks.</summary>
+    /// <summary>The next character is an apostrophe of a word, and opens no quote.</summary>
+    public bool IsAtApostrophe => Here == '\'' && ((At > 0 && Tokenizer.IsLetter(text[At - 1])) || !Rest[1..].Contains((byte)'\''));
+
+    /// <summary>The next character behind blanks.</summary>
     public int Peek()
     {
         while (Here is >= 0 and <= ' ')

@@ -10,6 +10,7 @@ internal sealed class SearchRequest(Query query)
 {
     private readonly IndexView _index = query.Index;
     private List<(string Name, string Source, Field? Field)>? _returned;
+    private Snippets? _snippets;
     private string? _sortBy;
     private int _offset;
     private int _count = 10;
@@ -23,6 +24,11 @@ internal sealed class SearchRequest(Query query)
         while (args.HasMore)
         {
             ReadOption(args);
+        }
+
+        if (_snippets is not null && _index.Schema.IsJson && _returned is null && !_hasNoContent)
+        {
+            throw new SearchException("ERR HIGHLIGHT and SUMMARIZE on JSON need RETURN with the text fields");
         }
 
         query.Parse();
@@ -81,6 +87,15 @@ internal sealed class SearchRequest(Query query)
             case "INFIELDS":
                 query.TextFields = args.Counted().Rest() is [_, ..] fields ? [.. fields.Select(name => FieldOf(name.ToText(), FieldKind.Text)).Distinct()] : query.TextFields;
                 break;
+            case "INKEYS":
+                query.Conditions.Add(new KeyList(args.Counted().Rest()));
+                break;
+            case "HIGHLIGHT":
+                (_snippets ??= new Snippets(query)).ReadHighlight(args);
+                break;
+            case "SUMMARIZE":
+                (_snippets ??= new Snippets(query)).ReadSummarize(args);
+                break;
             case "FILTER":
                 query.Conditions.Add(FieldParser.RangeOf(FieldOf(args.Next(), FieldKind.Numeric), args.Bytes(), args.Bytes()));
                 break;
@@ -88,7 +103,7 @@ internal sealed class SearchRequest(Query query)
                 query.Conditions.Add(FieldParser.AreaOf(FieldOf(args.Next(), FieldKind.Geo), args.Bytes));
                 break;
             case var option when !query.TryReadOption(option, args):
-                throw args.Unknown("HIGHLIGHT", "SUMMARIZE", "SLOP", "INORDER", "INKEYS", "NOSTOPWORDS", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "EXPLAINSCORE", "FORMAT");
+                throw args.Unknown("NOSTOPWORDS", "WITHPAYLOADS", "PAYLOAD", "EXPANDER", "EXPLAINSCORE", "FORMAT");
         }
 
         Field FieldOf(string name, FieldKind kind) => _index.Find(name) is { IsIndexed: true } field && field.Kind == kind ? field
@@ -166,11 +181,22 @@ internal sealed class SearchRequest(Query query)
 
         foreach (var (name, source, field) in _returned ?? [])
         {
-            fields.Add((name, field is null || query.DistanceNamed(source) is not null ? default : _index.Read(document, field)));
-            _index.Budget.Fit(bytes += fields[^1].Value.Bytes);
+            fields.Add((name, field is null || query.DistanceNamed(source) is not null ? default : Shown(field.Source, _index.Read(document, field))));
+        }
+
+        foreach (var (name, value) in _returned is null ? _index.ReadAll(document) : [])
+        {
+            fields.Add((name, _snippets is null ? value : Shown(name.ToBytes(), value)));
         }
 
         _ = fields.RemoveAll(static field => field.Value.IsNull);
-        return _returned is null ? [.. fields, .. _index.ReadAll(document)] : [.. fields.DistinctBy(static field => field.Name, StringComparer.Ordinal)];
+        return _returned is null ? fields : [.. fields.DistinctBy(static field => field.Name, StringComparer.Ordinal)];
+
+        Value Shown(byte[] source, Value value)
+        {
+            value = _snippets?.Of(source, value) ?? value;
+            _index.Budget.Fit(bytes += value.Bytes);
+            return value;
+        }
     }
 }
