@@ -70,6 +70,15 @@ public sealed class FirstDayTests : IDisposable
         Assert.Matches($"^rp{{{4 * LoadEntries}}}rp$", string.Concat(initials));
     }
 
+    /// <summary>A restored index finds an old document and a new one, by their stems and in the order of their vectors.</summary>
+    private static void RequireIndexGoesOn(Machine restored)
+    {
+        using var client = restored.Connect();
+        Assert.Equal("+OK", client.Text("JSON.SET", "item:2", "$", """{"name":"it runs","v":[90,90]}"""));
+        var found = client.Call("FT.SEARCH", "shop", "run=>[KNN 5 @v $q]", "NOCONTENT", "PARAMS", 2, "q", "ZZ", "DIALECT", 2);
+        Assert.Equal(["item:2", "item:1"], found.Items!.Skip(1).Select(static key => key.Text));
+    }
+
     private Machine AddMachine()
     {
         var machine = _stage.AddMachine();
@@ -85,6 +94,9 @@ public sealed class FirstDayTests : IDisposable
         Assert.Equal($"{256 << 20}", machine.Info("memory", "memory_limit"));
         using var client = machine.Connect();
         Assert.Equal("+OK", client.Text("FEED", "CREATE", "changes", "load:"));
+        Assert.Equal("+OK", client.Text("JSON.SET", "item:1", "$", """{"name":"running shoes","v":[1,2]}"""));
+        const string Index = "FT.CREATE shop ON JSON PREFIX 1 item: SCHEMA $.name TEXT $.v AS v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2";
+        Assert.Equal("+OK", client.Text([.. Index.Split(' ').Select(static word => (RespArgument)word)]));
         for (var i = 0; i < LoadEntries; i++)
         {
             var pairs = Enumerable.Range(0, 4).Select(part => (Key: $"load:{i}:{part}", Value: RandomNumberGenerator.GetBytes(5000))).ToList();
@@ -146,6 +158,7 @@ public sealed class FirstDayTests : IDisposable
         _ = machine.Run("kvnode", "restore", file, "--data", Machine.Data, "--advertise", machine.Address);
         RequireEveryKey(machine.Start());
         RequireFeedGoesOn(machine);
+        RequireIndexGoesOn(machine);
         machine.Stop();
     }
 
@@ -161,6 +174,7 @@ public sealed class FirstDayTests : IDisposable
         machine.DropPageCache();
         RequireEveryKey(machine.Start());
         RequireFeedGoesOn(machine);
+        RequireIndexGoesOn(machine);
 
         // Its first full backup has several parts.
         WaitUntilArchived(machine);
