@@ -37,7 +37,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
     /// <summary>CLIENT PAUSE holds it up. Redis holds up scripts and messages too: they may reach its replicas.</summary>
     public bool IsPaused(CommandSpec spec, CommandArgs args) => services.Node.Pause.IsOn && !services.IsSentinelPort && services.Node.Pause.Holds(
-        writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write)
+        writes: (spec.Flags & ~spec.HiddenFlags).HasFlag(CommandFlags.Write) || spec.Acl.HasFlag(AclCategories.Write)
         || (spec is WriteCommand && spec.Acl.HasFlag(AclCategories.Scripting) && spec.KeyRules.CountAt > 0 && !DeclaresNoWrites(spec, args))
         || (spec is TransactionCommand { Step: TransactionStep.Execute } && client.Queued.HasWrites));
 

@@ -51,6 +51,19 @@ public sealed class SupervisionTests : IAsyncLifetime
         Assert.Equal("\"1\"", writer.Read().ToString());
     }
 
+    [Fact]
+    public void APauseHoldsUpChangesOfIndexes()
+    {
+        using var admin = Connect();
+        using var writer = Connect();
+        Assert.Equal("+OK", admin.Text("CLIENT", "PAUSE", "1000000", "WRITE"));
+        writer.Send("FT.DROPINDEX", "none", "DD");
+        writer.Flush();
+        Assert.False(writer.Socket.Poll(TimeSpan.FromMilliseconds(500), SelectMode.SelectRead));
+        Assert.Equal("+OK", admin.Text("CLIENT", "UNPAUSE"));
+        Assert.True(writer.Read().IsError);
+    }
+
     /// <summary>As <c>nc -N</c> does.</summary>
     [Fact]
     public void AClientThatSendsNothingMoreGetsTheReplyThatItWaitsFor()
