@@ -128,6 +128,11 @@ internal static class CommandLimits
     /// <summary>Errors of its commands that a script can pass on without being counted twice.</summary>
     public const int ScriptErrorsKept = 16;
 
+    /// <summary>Of <c>redis.log</c> in one run. No budget pays for them.</summary>
+    public const int ScriptLogLinesMax = 1000;
+
+    public const int ScriptLogLineBytesMax = 1024;
+
     /// <summary>A call with up to so many keys and arguments reuses the arrays of the last call.</summary>
     public const int ScriptWordsKept = 32;
 

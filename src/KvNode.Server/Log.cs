@@ -102,6 +102,9 @@ internal static partial class Log
     [LoggerMessage(5151, LogLevel.Warning, "User {User} at {Client} ran {Command}: log entry {Index}")]
     public static partial void MassDeleted(ILogger logger, string user, string client, string command, ulong index);
 
+    [LoggerMessage(EventId = 5154, Message = "A script of user {User} says: {Line}")]
+    public static partial void ScriptLine(ILogger logger, LogLevel level, string user, string line);
+
     [LoggerMessage(5152, LogLevel.Information, "Secrets in --cluster-secret-file: {Count}. New connections between nodes use them")]
     public static partial void SecretsRenewed(ILogger logger, int count);
 

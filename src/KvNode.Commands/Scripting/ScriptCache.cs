@@ -3,7 +3,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Scripting;
 
-/// <summary>Compiled scripts or libraries of this node, by the SHA-1 of their source: its digits in lower case. Any thread; a search takes no lock.</summary>
+/// <summary>Scripts or libraries of this node, by the SHA-1 of their source: its digits in lower case. Any thread; a search takes no lock.</summary>
 /// <param name="sourceBytesMax">With more, it forgets all.</param>
 internal sealed class ScriptCache<T>(long sourceBytesMax)
     where T : class
@@ -15,6 +15,15 @@ internal sealed class ScriptCache<T>(long sourceBytesMax)
     private long _sourceBytes;
 
     public T? Find(ReadOnlySpan<byte> name) => _compiled.TryGetValue(name, out var compiled) ? compiled : null;
+
+    public void Clear()
+    {
+        lock (_adding)
+        {
+            _compiled.Dictionary.Clear();
+            _sourceBytes = 0;
+        }
+    }
 
     public void Add(ReadOnlySpan<byte> name, T compiled, int sourceBytes)
     {

@@ -165,8 +165,14 @@ internal static class ScriptCommands
 
     private static void Run(ref ReadContext cx, bool isNamed)
     {
-        if (Find(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Reads, cx.Reply, isNamed) is { Script: { } script })
+        var local = cx.State.Scripts.ReadSources;
+        if (Find(cx.Args, cx.Db, cx.State.Scripts, cx.ScriptBudget?.Reads, cx.Reply, isNamed, local) is { Script: { } script, Name: var name })
         {
+            if (!isNamed && local.Find(name.Digits) is null)
+            {
+                local.Add(name.Digits, cx.Args[1].ToArray(), cx.Args[1].Length + ScriptStore.RecordBytes);
+            }
+
             if (script.HasHeader && !script.Flags.HasFlag(ScriptFlags.NoWrites))
             {
                 cx.Reply.Error(MayWrite);
@@ -178,7 +184,9 @@ internal static class ScriptCommands
     }
 
     /// <summary>Null after the error has been written.</summary>
-    private static CompiledScript? Find(CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply, bool isNamed)
+    /// <param name="local">Further sources, for a script that no other node runs.</param>
+    private static CompiledScript? Find(
+        CommandArgs args, KeyspaceView view, ScriptRunner scripts, ScriptUse? used, RespWriter reply, bool isNamed, ScriptCache<byte[]>? local = null)
     {
         if (!isNamed)
         {
@@ -192,7 +200,8 @@ internal static class ScriptCommands
 
         // The store decides whether the script exists, and is asked for each call: other nodes have compiled other scripts.
         var known = scripts.FindScript(args[1]);
-        if ((known?.Name ?? ScriptName.Parse(args[1])) is not { } name || !ScriptStore.TryFind(view, name, out var source))
+        if ((known?.Name ?? ScriptName.Parse(args[1])) is not { } name
+            || (!ScriptStore.TryFind(view, name, out var source) && (source = local?.Find(name.Digits)).IsEmpty))
         {
             reply.Error("NOSCRIPT No matching script. Please use EVAL."u8);
             return null;
@@ -281,6 +290,7 @@ internal static class ScriptCommands
         if (FlushOptionsFit(cx.Args, cx.Reply))
         {
             ScriptStore.Clear(cx.Db);
+            cx.State.Scripts.ReadSources.Clear();
             cx.Reply.Ok();
         }
     }

@@ -151,10 +151,7 @@ internal sealed class ScriptHost(CommandTable table, ClusterState state) : IScri
 
     public void Dispose() => _reply.Dispose();
 
-    public void Log(ScriptLogLevel level, ReadOnlySpan<byte> message)
-    {
-        // The same line would come from every node, and again at every start.
-    }
+    public void Log(ScriptLogLevel level, ReadOnlySpan<byte> message) => Watch.Log(level, message);
 
     private CommandArgs ArgumentsOf(ScriptCommand command)
     {

@@ -38,6 +38,14 @@ internal sealed class ScriptRunner : IFeature
     /// <summary>This node has compiled a script that is flagged as only reading.</summary>
     public bool KnowsReaders => _knowsReaders;
 
+    /// <summary>Takes the lines of <c>redis.log</c> of this node's clients from <see cref="LogLevel"/> on, each behind its user's name.</summary>
+    public Action<ScriptLogLevel, string, string>? Logged { get; set; }
+
+    public ScriptLogLevel LogLevel { get; set; }
+
+    /// <summary>The sources that EVAL_RO has brought to this node. Other nodes do not know them, so no write may use them.</summary>
+    public ScriptCache<byte[]> ReadSources { get; } = new(CommandLimits.CompiledSourceBytesMax);
+
     public ScriptTotals Totals { get; } = new();
 
     public WalkingScripts Walkers { get; } = new();

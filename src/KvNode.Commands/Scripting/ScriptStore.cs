@@ -15,11 +15,11 @@ internal static class ScriptStore
 {
     public const int NameBytes = 20;
 
+    /// <summary>A short script costs so much beside its source.</summary>
+    public const int RecordBytes = 128;
+
     private const byte ByEval = 0;
     private const byte ByLoad = 1;
-
-    // A short script costs so much beside its source.
-    private const int RecordBytes = 128;
 
     private static ReadOnlySpan<byte> TotalsKey => "b"u8;
 

@@ -1,14 +1,16 @@
 using System.Diagnostics;
+using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Scripts;
 
 namespace KvNode.Commands.Scripting;
 
-/// <summary>Reports the commands of a script to the statistics, MONITOR and ACL LOG. One thread at a time.</summary>
+/// <summary>Reports the commands of a script to the statistics, MONITOR and ACL LOG, and its lines to the log. One thread at a time.</summary>
 /// <remarks>Only the node of the script's client reports. So nothing here may change a reply, the state or the meter.</remarks>
 internal sealed class ScriptWatch(ClusterState state)
 {
@@ -19,6 +21,7 @@ internal sealed class ScriptWatch(ClusterState state)
     private ClientInfo? _client;
     private string _user = "";
     private string? _description;
+    private long _lines;
 
     /// <summary>Null: the script is not of a client of this node.</summary>
     public ClientInfo? Client => _client;
@@ -26,7 +29,7 @@ internal sealed class ScriptWatch(ClusterState state)
     /// <param name="client">Null: the script is not of a client of this node.</param>
     public void Begin(ClientInfo? client, string user)
     {
-        (_client, _user) = (client, user);
+        (_client, _user, _lines) = (client, user, 0);
         if (client?.Unshown is { IsScript: true })
         {
             client.Monitors?.ShowLate(client);
@@ -91,6 +94,19 @@ internal sealed class ScriptWatch(ClusterState state)
         {
             state.Users.Refusals.Add(denial, Origin, AccessLog.SubjectOf(denial, command, args, at), _user, _client, _description ??= _client.Describe());
         }
+    }
+
+    public void Log(ScriptLogLevel level, ReadOnlySpan<byte> message)
+    {
+        if (_client is null || level < state.Scripts.LogLevel || _lines++ > CommandLimits.ScriptLogLinesMax)
+        {
+            return;
+        }
+
+        var line = _lines > CommandLimits.ScriptLogLinesMax ? "(further lines of this run are dropped)"
+            : message.Length > CommandLimits.ScriptLogLineBytesMax ? Encoding.UTF8.GetString(message[..CommandLimits.ScriptLogLineBytesMax]) + "..."
+            : Encoding.UTF8.GetString(message);
+        state.Scripts.Logged?.Invoke(level, _user, line);
     }
 
     /// <summary>Counts the errors in the script's own reply.</summary>

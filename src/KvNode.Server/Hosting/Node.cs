@@ -93,7 +93,7 @@ internal sealed class Node : IAsyncDisposable
             _store, (long)options.WriteBufferBytes * Limits.StreamKeptBuffersMax, _stats, log, TimeProvider.System, options.Memory.StreamsMax);
         _executor = new Executor(CommandTable.Default, _stats, () => _engine!.TimeMs);
         _executor.State.OwnMemory = new MemoryBound(options.Memory.WriteMiB);
-        _executor.State.Scripts.DefectFound += defect => Log.ScriptDefect(log, defect);
+        ScriptLog.Connect(_executor.State.Scripts, log);
         _nodeFeatures = [.. _executor.State.Features.OfType<INodeFeature>()];
         _nodeFeatures.ForEach(feature => feature.Configure(options, _executor.State, _store, log));
         _machine = new KvStateMachine(_store, _executor) { SkippedEntry = options.SkippedEntry };
