@@ -260,7 +260,7 @@ internal sealed class SyncJob(SyncOptions options, string directory, SyncProgres
 
     /// <summary>Tells the source each second how far the target is. Until all keys are copied, it only hears that somebody is there.</summary>
     /// <remarks>FAILOVER hands over to the first replica that confirms the whole stream, so a Redis hears of one byte less. WAIT asks by
-    /// itself, and gets the exact offset. KvNode has no FAILOVER, and its WAIT does not ask.</remarks>
+    /// itself, and gets the exact offset. KvNode's FAILOVER chooses a member, and its WAIT does not ask.</remarks>
     private void Acknowledge(PsyncConnection connection)
     {
         try

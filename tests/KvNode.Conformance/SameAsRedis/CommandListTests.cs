@@ -5,9 +5,9 @@ namespace KvNode.Conformance.SameAsRedis;
 /// <summary>KvNode has the commands of a live redis-server, and some of its own.</summary>
 public sealed class CommandListTests(NodeFixture fixture) : IClassFixture<NodeFixture>
 {
-    // Redis's failover and modules, and tests of Redis itself.
+    // Redis's modules, and tests of Redis itself.
     private const string Missing =
-        "failover module|load module|loadex module|unload pfdebug pfselftest "
+        "module|load module|loadex module|unload pfdebug pfselftest "
         + "script|debug";
 
     // The commands of Codis.

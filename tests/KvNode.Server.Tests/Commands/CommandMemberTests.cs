@@ -170,6 +170,24 @@ public class CommandMemberTests
     }
 
     [Fact]
+    public void RedisFailoverCommandsTransferLeadership()
+    {
+        using var runner = new CommandRunner();
+        Assert.StartsWith("-NOGOODSLAVE", runner.Run("SENTINEL FAILOVER mymaster"), StringComparison.Ordinal);
+        runner.Node.Status = runner.Node.Status with
+        {
+            Members = [new RaftMember(1, "b:1", true, RaftRole.Leader), new RaftMember(2, "[::1]:2", true, RaftRole.Follower)],
+        };
+        Assert.Equal("+OK\r\n", runner.Run("FAILOVER"));
+        Assert.Equal("+OK\r\n", runner.Run("failover to ::1 2 force timeout 5"));
+        Assert.Equal("-ERR FAILOVER target HOST and PORT is not a replica.\r\n", runner.Run("FAILOVER TO b 1"));
+        runner.Node.Status = runner.Node.Status with { Role = RaftRole.Follower };
+        Assert.Equal("-ERR FAILOVER is not valid when server is a replica.\r\n", runner.Run("FAILOVER"));
+        Assert.Equal("+OK\r\n", runner.Run("SENTINEL FAILOVER mymaster"));
+        Assert.Equal(["Transfer any", "Transfer 0000000000000002", "Transfer any"], runner.Node.Asked);
+    }
+
+    [Fact]
     public void ANodeThatCannotBeReachedIsNoReplicaToReadFrom()
     {
         using var runner = InClusterMode();

@@ -27,6 +27,7 @@ internal static class MemberCommands
         {
             Syntax = "address",
         },
+        FailoverCommand.Row,
         new ContainerCommand("RAFT", "raft", "The cluster and its members.")
         {
             Subcommands = Subcommands(),

@@ -18,7 +18,7 @@ internal static class SentinelCommands
 
     public static CommandSpec[] Table { get; } = [Container(mayChange: true)];
 
-    /// <param name="mayChange">False: MONITOR and REMOVE refuse too.</param>
+    /// <param name="mayChange">False: FAILOVER, MONITOR and REMOVE refuse too.</param>
     public static ContainerCommand Container(bool mayChange) => new("SENTINEL", "sentinel", "The cluster as Redis Sentinel's clients see one.")
     {
         Since = "2.8.4",
@@ -26,7 +26,7 @@ internal static class SentinelCommands
         [
             .. OfLeader("MASTER", "MASTERS", "2.8.4", ClusterLevel.First),
             .. OfOthers(),
-            Refuse("FAILOVER", 3, "master-name", "RAFT TRANSFER makes another node the leader."),
+            Change("FAILOVER", 3, "master-name", "Transfers leadership to another member.", mayChange ? FailOverAsync : null),
             Change("MONITOR", 6, "name ip port quorum", "Adds a name to SENTINEL MASTERS on all nodes. The address is that of any member.",
                 mayChange ? SentinelNames.MonitorAsync : null),
             Change("REMOVE", 3, "master-name", "Removes a name that SENTINEL MONITOR has added.", mayChange ? SentinelNames.RemoveAsync : null),
@@ -136,6 +136,17 @@ internal static class SentinelCommands
             Syntax = syntax,
             Since = "2.8.4",
         };
+    }
+
+    private static async ValueTask FailOverAsync(AsyncContext cx)
+    {
+        if (cx.Control.Status.Members.Count(static member => member.Voter) < 2)
+        {
+            cx.Reply.Error("NOGOODSLAVE No suitable replica to promote"u8);
+            return;
+        }
+
+        MemberCommands.Answer(cx.Reply, await cx.Control.TransferLeadershipAsync(target: null));
     }
 
     private static void IsDown(ref LocalContext cx)
