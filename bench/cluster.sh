@@ -108,6 +108,7 @@ dotnext_load() { # requests args...
 workload() { # label leader|follower set|get connections pipeline requests
     local label=$1 role=$2 op=$3 connections=$4 pipeline=$5 requests=$(($6 / scale)) rep args
     [[ " $OPERATIONS " = *" $op "* ]] || return 0
+    [ "$pipeline" = 1 ] || [ "$SERVERS" != "kvnode etcd" ] || return 0 # etcd has no pipelines
     args=("$requests" -t "$op" -c "$connections" -P "$pipeline" "${random[@]}")
     for rep in $(seq "$REPS"); do
         has kvnode && measure kvnode "$label" kvnode_load "$role" "${args[@]}"
@@ -270,9 +271,9 @@ leader_memory() {
 # ---- the run ----
 
 machine() {
-    printf '%s, %s processors (%s), Linux %s. redis-server %s' "$(date -u +%F)" "$(nproc)" \
-        "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)" "$(uname -r)" \
-        "$(redis-server --version | sed 's/.*v=\([^ ]*\).*/\1/')"
+    printf '%s, %s processors (%s), Linux %s' "$(date -u +%F)" "$(nproc)" \
+        "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1)" "$(uname -r)"
+    ! has redis-always || printf ', redis-server %s' "$(redis-server --version | sed 's/.*v=\([^ ]*\).*/\1/')"
     ! has etcd || printf ', etcd %s' "$(etcd_version)"
     printf '. %s keys of %s B, median of %s%s.\n\n' "$KEYS" "$VALUE_BYTES" "$REPS" "${quick:+, QUICK: too short to quote}"
 }
@@ -287,14 +288,14 @@ footnotes() {
     echo
 }
 
-require redis-server redis-server
+! has redis-always || require redis-server redis-server
 require redis-benchmark redis-tools
 require gcc gcc
 if has etcd; then
     require "$ETCD" etcd-server
     [ -z "${SYNC_DELAYS_US//[0 ]/}" ] || require strace strace
 fi
-./build.sh >&2
+[ -n "${KVNODE:-}" ] || ./build.sh >&2
 c_tools
 gcc -O2 -o "$work/etcdload" bench/native/etcdload.c
 build_slowsync

@@ -28,7 +28,7 @@ start_node() { # name
     local name=$1 other command
     case $name in
         kvnode-*)
-            command=(artifacts/kvnode/kvnode --addr "127.0.0.1:${port[$name]}" --data "$work/$name")
+            command=("${KVNODE:-artifacts/kvnode/kvnode}" --addr "127.0.0.1:${port[$name]}" --data "$work/$name")
             [ "$name" = kvnode-1 ] || command+=(--join "127.0.0.1:${port[kvnode-1]}")
             ;;
         dotnext-*)

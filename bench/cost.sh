@@ -87,7 +87,7 @@ tables() {
                 printf " %s |", n[key] && base ? sprintf("%.2f", mean(values, key) / base) : "" }
             print "" }
         function ratios(   l, who) {
-            printf "| |"; for (l = 1; l <= count; l++) printf " %s |", labels[l]
+            printf "| server |"; for (l = 1; l <= count; l++) printf " %s |", labels[l]
             printf "\n|---|"; for (l = 1; l <= count; l++) printf "---|"; print ""
             if (chosen ~ / node /) { row("one node, one loop", cpu, "kvnode", few, "peer"); row("one node, baseline", cpu, "old", few, "peer") }
             if (chosen ~ / leader /) { row("the leader of three", cpu, "cluster", few, "peer"); row("the leader of three, baseline", cpu, "old-cluster", few, "peer") }

@@ -101,7 +101,7 @@ make_cold() {
     evict "$data"
     : >"$work/pages"
     [ "$MEMORY_MB" = 0 ] || awk -v wanted="$MEMORY_MB" '/^MemAvailable:/ && ($2 / 1024 > wanted * 1.2 || $2 / 1024 < wanted * 0.8) {
-        printf "bench: %d MiB are available, not %d: the next figures are rough\n", $2 / 1024, wanted }' /proc/meminfo >&2
+        printf "bench: %d MiB are available, not %d: the next figures are noisy\n", $2 / 1024, wanted }' /proc/meminfo >&2
 }
 
 start_cold() {

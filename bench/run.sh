@@ -6,7 +6,7 @@
 #   cluster   three nodes beside etcd x3, DotNext.Net.Cluster x3 and one redis-server, about ten minutes: throughput, p99 and
 #             server CPU of SET and GET, the same with a millisecond added to every sync, a follower that catches up, the
 #             leader's memory while a follower stands still
-#   values    one node and three beside the faster of Redis and Valkey, about five minutes: strings, small collections and a
+#   values    one node and three beside the faster of Redis and Valkey, about eight minutes: strings, collections and a
 #             script. bench/README.md says how to install and name these peers
 #   cost      processor time for one request as a ratio to the cheaper of Redis and Valkey, with one loop and with several,
 #             about ten minutes. The first lines of cost.sh list its variables
@@ -17,13 +17,14 @@
 # the cluster etcd-server, for delays strace (installed when run as root). garnet-server comes from NuGet and is left
 # out, with a line that says so, where it cannot be had.
 #
+#   KVNODE=...        cluster, values: the program; without it, that of ./build.sh
 #   REPS=3            repetitions; the median is printed
 #   SERVERS="..."     node: kvnode redis-always redis-none garnet-aof garnet; cluster: kvnode etcd dotnext redis-always;
 #                     values: kvnode cluster redis valkey
 #   GATE_NS=150       a repetition counts only between two cache-line round trips below this (0 = no gate)
 #   GATE_SECONDS=...  time the gate may cost in all; then repetitions are taken as they come (cluster, values: 60)
 #   KEYS=...          keys that are read and written (node, values: 1000000, cluster: 100000)
-#   OPERATIONS="set get"   rows of the table (node: also those from incr to publish_50; values: from hset to evalsha); empty:
+#   OPERATIONS="set get"   rows of the table (node: also those from incr to publish_50; values: from hset to publish); empty:
 #                     only what comes after the throughput
 #   node only:
 #   SYNC_DELAY_US=0   adds this to every fsync of every server

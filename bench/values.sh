@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Strings and small collections on one node and on three, beside the faster of Redis and Valkey; bench/run.sh says what can be set.
+# Strings, collections and a script on one node and on three, beside the faster of Redis and Valkey; bench/run.sh says what can be set.
 set -euo pipefail
 GATE_SECONDS=${GATE_SECONDS:-60}
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
@@ -9,14 +9,26 @@ COLLECTIONS=${COLLECTIONS:-100000}
 . bench/workloads.sh
 
 SERVERS=${SERVERS:-kvnode cluster redis valkey}
-known="set get hset hgetall zadd zrange lpush evalsha"
+
+# A word behind an underscore names a variant. "large" is one sorted set of KEYS members.
+rows+="
+MGET_10      100000 16 $KEYS MGET $(printf 'key:__rand_int__ %.0s' {1..10})
+XADD         200000 16 1 XADD stream * field $value
+ZADD_large   100000 16 $KEYS ZADD large __rand_int__ __rand_int__
+ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
+SCAN         200000 16 1 SCAN 0
+PUBLISH      400000 16 1 PUBLISH channel $value
+SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
+GET_-c_1      15000  1 $KEYS -c 1 GET key:__rand_int__
+"
+known="set get hset hgetall zadd zrange lpush evalsha mget xadd scan publish"
 OPERATIONS=${OPERATIONS:-$known}
 
 workload() { # name requests pipeline keys command...
     local server
     for _ in $(seq "$REPS"); do
         for server in $SERVERS; do
-            measure "$server" "$1 -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
+            measure "$server" "${1//_/ } -P $3" checked_load "$server" $(($2 / scale)) -c 50 -P "$3" -r "$4" "${@:5}"
         done
     done
     say "  $1 -P $3 done"
@@ -26,7 +38,8 @@ table() {
     awk -F, -v servers="$SERVERS" "$awk_results"'
         END {
             m = split(servers, list, " ")
-            printf "| workload |"; for (i = 1; i <= m; i++) printf " %s |", list[i]; print " one node / peer | three nodes / peer |"
+            title["kvnode"] = "one node"; title["cluster"] = "three nodes"; title["redis"] = "Redis"; title["valkey"] = "Valkey"
+            printf "| workload |"; for (i = 1; i <= m; i++) printf " %s |", title[list[i]]; print " one node / peer | three nodes / peer |"
             printf "|---|"; for (i = 1; i <= m; i++) printf "---|"; print "---|---|"
             for (l = 1; l <= count; l++) {
                 redis = "redis" SUBSEP labels[l]; valkey = "valkey" SUBSEP labels[l]
@@ -44,14 +57,16 @@ set_up holdcache
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"
+    awk -v keys="$KEYS" 'BEGIN {for (i = 0; i < keys; i++) printf "ZADD large %d %012d\r\n", i, i}' | ask "$leader" --pipe >/dev/null
     flush "$server"
 done
 hold_stores
 
 : >"$results"
+set -f # the star of XADD is no pattern
 while read -r name row; do
     # shellcheck disable=SC2086
-    [ -z "$name" ] || ! has "${OPERATIONS^^}" "$name" || workload "$name" $row
+    [ -z "$name" ] || ! has "${OPERATIONS^^}" "${name%%_*}" || workload "$name" $row
 done <<<"$rows"
 
 echo "## $KEYS strings of $VALUE_BYTES B or $COLLECTIONS small collections, -c 50, median of $REPS (req/s, p99, server CPU seconds per million)"

@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Measures the release program, and writes all tables and the picture of docs/performance.md: bench/figures.sh
+#
+# It takes about an hour, and needs an idle machine, root, 16 GB of memory and 50 GB of disk. The whole output of each part stays in
+# artifacts/figures, under the program's checksum. A second run measures only the parts that are missing there.
+#
+#   KVNODE=                          the program; without it, that of ./build.sh release
+#   REDIS= VALKEY= KVROCKS= ETCD=    the peers; without them, micromamba installs conda-forge's
+set -euo pipefail
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../tests/tools.sh"
+cd "$root"
+
+measure() { # part [variable=value...] command...
+    [ ! -f "$outputs/$1.md" ] || return 0
+    say "measuring $1, $((SECONDS / 60)) minutes from the start"
+    env "${@:2}" >"$outputs/$1.new" || die 70 "the part $1 failed"
+    mv "$outputs/$1.new" "$outputs/$1.md"
+}
+
+measure_all() {
+    measure values bench/run.sh values
+    measure cost REPS=2 bench/run.sh cost
+    measure feed REPS=5 ROW_SECONDS=1 bench/feed.sh
+    measure search bench/search.sh
+    measure latency SERVERS="redis valkey kvnode cluster" RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
+    measure large ZIPF_SECONDS=40 bench/large.sh get mget append zipf restart
+    measure etcd SERVERS="kvnode etcd" SYNC_DELAYS_US=0 CATCH_UP=0 bench/run.sh cluster
+    measure cache REPS=1 SETS=500000 bench/cache.sh
+    measure shards bench/shards.sh move
+    measure failover KVNODE_BIN="$KVNODE" bench/failover.sh 5
+}
+
+# table part number [columns [pattern]]: one table of a part's output, without the rows that match the pattern. Columns count from 1.
+table() {
+    awk -F ' *[|] *' -v wanted="$2" -v columns=" ${3:-} " -v unwanted="${4:-^$}" '
+        !/^[|]/ { row = 0; next }
+        { number += !row++ }
+        number != wanted || (row > 2 && $0 ~ unwanted) { next }
+        { for (i = 1; i < NF - 1; i++) if (columns == "  " || index(columns, " " i " ")) printf "| %s ", row == 2 ? "---" : $(i + 1)
+          print "|" }' "$outputs/$1.md" | sed 's/kvnode/KvNode/g; s/kvrocks/Kvrocks/g; s/valkey/Valkey/g; s/redis/Redis/g; s/| cluster |/| three nodes |/'
+}
+
+# Puts standard input between the page's two marks of this name.
+place() { # name
+    cat >"$outputs/table"
+    [ "$(wc -l <"$outputs/table")" -gt 2 ] || die 70 "the table $1 has no rows"
+    grep -qxF "<!-- table: $1 -->" "$page" || die 70 "docs/performance.md has no mark for the table $1"
+    sed -i -e "/^<!-- table: $1 -->/r $outputs/table" -e "/^<!-- table: $1 -->/,/^<!-- end -->/{/^|/d}" "$page"
+}
+
+setup() {
+    local peer
+    printf '| part | version |\n| --- | --- |\n| KvNode | %s, the native program |\n' "$("$KVNODE" --version | cut -d ' ' -f 2)"
+    for peer in Redis Valkey Kvrocks etcd; do
+        printf '| %s | %s |\n' $peer "$("$(printenv "${peer^^}")" --version | grep -oE '[0-9]+(\.[0-9]+){2}' | sed -n 1p)"
+    done
+    printf '| machine | %s CPUs (%s), %s |\n' "$(nproc)" "$(lscpu | sed -n 's/^Model name: *//p')" "$(findmnt -no FSTYPE --target "${TMPDIR:-/tmp}")"
+}
+
+write_page() {
+    cp docs/performance.md "$page"
+    setup | place setup
+    table values 1 | sed -E 's/, [0-9.]+ s\/M//g; s/p99 //g' | place throughput
+    table cost 1 | place cpu
+    table etcd 1 "1 7" | place etcd
+    table latency 2 "1 2 3 5" | place latency
+    table failover 1 "1 2 3 5" | place failover
+    table large 1 "1 2 3" "flushes|failed requests . 0 . 0 |worst|(GET|100|APPEND|-9): peak|(100|APPEND): KiB" | place large
+    table cache 1 "1 2 4 6" | place eviction
+    table cache 2 "1 2 3 4 6" | place hits
+    table feed 1 "1 3 4" "no feed" | place feed
+    table feed 2 "1 2 4 5" XADD | place delay
+    table search 1 | place search
+    table shards 1 "1 2 4 7" | place resharding
+    table values 1 | awk -f bench/ratios.awk >docs/ratios.svg
+    cp "$page" docs/performance.md
+}
+
+need_test_tools
+need_oracle KVROCKS kvrocks 2.14 || true
+need_oracle ETCD etcd 3.4 || true
+for peer in REDIS VALKEY KVROCKS ETCD; do [ -n "${!peer:-}" ] || die 69 "set $peer to that server's program, or install micromamba"; done
+[ -n "${KVNODE:-}" ] || ./build.sh release
+export KVNODE=${KVNODE:-$root/artifacts/release/kvnode} GATE_NS=${GATE_NS:-0}
+outputs=artifacts/figures/$(sha256sum "$KVNODE" | cut -c 1-12)
+page=$outputs/page
+mkdir -p "$outputs"
+measure_all
+write_page
+say "docs/performance.md is written; ./test.sh quick Tidy names the README's figures that differ from it"
