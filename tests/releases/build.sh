@@ -7,7 +7,8 @@ case ${1:-} in
     0.1.0) commit=a8b2df2 ;;
     1.0.0) commit=12b3f78e ;;
     1.1.0) commit=3571d27f ;;
-    *) echo "usage: tests/releases/build.sh 0.1.0|1.0.0|1.1.0" >&2 && exit 64 ;;
+    [1-9]*.*.*) commit=v$1 ;;
+    *) echo "usage: tests/releases/build.sh VERSION" >&2 && exit 64 ;;
 esac
 
 # Outside the checkout, because MSBuild takes settings from all folders above a project.

@@ -129,8 +129,37 @@ second_level_reads() {
         "EVAL_RO \"return {unpack(redis.call('XINFO', 'STREAM', KEYS[1]), 15, 18)}\" 1 released"
 }
 
+# The forms of cluster level 3: JSON in one record and in chunks, both kinds of index, and a feed with a group.
+third_level_writes() {
+    local vector='VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2'
+    echo 'FEED CREATE changes item: VALUES'
+    echo 'XGROUP CREATE changes group 0'
+    echo 'HSET item:1 name "Running shoes" color red,Blue price 80 place 13.4,52.5 v ab'
+    echo "FT.CREATE hashes PREFIX 1 item: SCHEMA name TEXT color TAG SORTABLE price NUMERIC INDEXMISSING place GEO v $vector"
+    echo "FT.CREATE documents ON JSON PREFIX 1 item: SCHEMA \$.name AS name TEXT \$.tags[*] AS tags TAG \$.v AS v $vector"
+    echo 'FT.ALIASADD shop hashes'
+    echo 'HSET item:2 name shoe color green v xy'
+    echo 'PEXPIREAT item:2 32503680000000'
+    echo 'HSET item:3 price none'
+    echo "JSON.SET item:4 \$ '{\"name\":\"Ärmel\",\"tags\":[\"a\",true],\"v\":[1,-2],\"n\":0.1}'"
+    echo 'JSON.NUMINCRBY item:4 $.n 0.2'
+    echo "JSON.SET long-json \$ '[\"$(repeat j 300000)\",1]'"
+    echo 'XREADGROUP GROUP group reader COUNT 2 STREAMS changes >'
+}
+
+# The ids of a feed are revisions, which differ between the directories.
+third_level_reads() {
+    echo "EVAL_RO \"local all = redis.call('XRANGE', KEYS[1], '-', '+', 'COUNT', 7) for i = 1, 7 do all[i] = all[i][2] end return all\" 1 changes"
+    echo "EVAL_RO \"return redis.call('XPENDING', KEYS[1], 'group')[4]\" 1 changes"
+    printf '%s\n' 'JSON.GET item:4' 'JSON.STRLEN long-json $[*]' 'FT._LIST' \
+        'FT.SEARCH shop shoe WITHSCORES' 'FT.SEARCH hashes "@color:{blue} @price:[1 99] @place:[13.4 52.5 1 km]" NOCONTENT' \
+        'FT.SEARCH hashes ismissing(@price) NOCONTENT DIALECT 2' 'FT.SEARCH hashes * SORTBY color NOCONTENT' \
+        'FT.SEARCH documents "(ärmel @tags:{true})=>[KNN 1 @v $q]" PARAMS 2 q ab DIALECT 2'
+}
+
 later_writes() {
     second_writes
+    ! is_since 1.2.0 || third_level_writes
     ! is_since 1.1.0 || second_level_writes
     ! is_since 1.0.0 || typed_writes
 }
@@ -178,14 +207,14 @@ record_cluster() {
 }
 
 # The full backup has the first writes, and the segments have the later ones. The last entry deletes them all.
-record_archive() {
-    start 1 archived
+record_archive() { # node archive flags...
+    start 1 "$1"
     write first_writes
     stop 1 TERM
-    start 1 archived --backup-to archive --backup-keep-days 0
+    start 1 "$1" --backup-keep-days 0 --backup-to "${@:2}"
     await shows '^archive_last_backup_time:[1-9]' 1 INFO persistence
     write later_writes
-    await sh -c '"$0" log archive --key other | grep -q SET' "$earlier"
+    await sh -c '"$0" log "$@" --key other | grep -q SET' "$earlier" "${@:2}"
     write echo FLUSHALL
     stop 1 TERM
 }
@@ -224,14 +253,21 @@ record_shards() {
 {
     echo 'KEYS * WITHVALUES'
     echo DBSIZE
+    ! is_since 1.2.0 || third_level_reads
     ! is_since 1.1.0 || second_level_reads
     ! is_since 1.0.0 || typed_reads
 } >reads
 record_single_nodes
 record_cluster
 if is_since 1.1.0; then
-    record_archive
+    record_archive archived archive
     record_shards
 fi
+if is_since 1.2.0; then
+    repeat 7 64 >backup.key
+    record_archive "$work/encrypting" encrypted --backup-key-file backup.key
+fi
 find . -name lock.mdb -delete
+# Their random bytes only hold disk space, and do not compress.
+find . -name move.reserve -exec shred --iterations=0 --zero --exact {} +
 tar --sort=name --owner=0 --group=0 --numeric-owner --sparse -c . | gzip -9n >"$here/$version.tar.gz"

@@ -20,6 +20,8 @@ public sealed class EarlierProgramTests
         using var second = new NodeSlot(release.StartMember(2, ProgramOf(version)));
         using var third = new NodeSlot(release.StartMember(3, ProgramOf(version)));
         Write(first.Current, "none");
+        using var load = new NumberedLoad(first, second, third);
+        load.WaitForMore();
 
         first.Current.Kill9();
         first.Replace(release.StartMember(1));
@@ -36,11 +38,13 @@ public sealed class EarlierProgramTests
         third.Current.Kill9();
         third.Replace(release.StartMember(3));
         Write(third.Current, "three");
+        load.WaitForMore();
         WaitForTodaysLevel(first.Current, second.Current, third.Current);
         foreach (var node in (NodeProcess[])[first.Current, second.Current, third.Current])
         {
             using var client = node.Connect(TimeSpan.FromSeconds(60));
             Assert.Equal(":5", client.Text("EXISTS", "none", "one", "two", "three", "user:1"));
+            load.AssertAllAt(node);
         }
 
         RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
@@ -56,6 +60,60 @@ public sealed class EarlierProgramTests
         WaitForTodaysLevel(target);
         RecordedShardTests.FinishMove(source);
         release.AssertShardsHaveAll(source);
+    }
+
+    /// <summary>The recorded move is under way all the time.</summary>
+    [Theory(Explicit = true)]
+    [InlineData(Third)]
+    public void ShardsAreUpgradedUnderLoad(string version)
+    {
+        using var release = new RecordedRelease(version);
+        using var source = new NodeSlot(release.StartShard(1, ProgramOf(version)));
+        using var target = new NodeSlot(release.StartShard(2, ProgramOf(version)));
+        using var load = new NumberedLoad(source, target);
+        foreach (var (shard, number) in ((NodeSlot, int)[])[(target, 2), (source, 1)])
+        {
+            load.WaitForMore();
+            shard.Current.Kill9();
+            shard.Replace(release.StartShard(number));
+            WaitForTodaysLevel(shard.Current);
+        }
+
+        RecordedShardTests.FinishMove(source.Current);
+        load.WaitForMore();
+        load.AssertAllAt(target.Current);
+        release.AssertShardsHaveAll(source.Current);
+    }
+
+    /// <summary>Leaders of both versions write to one archive, the earlier one also after today's.</summary>
+    [Theory(Explicit = true)]
+    [InlineData(Third)]
+    public void ArchiveHasEveryWriteOfAnUpgradeUnderLoad(string version)
+    {
+        using var release = new RecordedRelease(version);
+        Directory.Delete(release["archive"], recursive: true);
+        string[] flags = ["--backup-to", release["archive"]];
+        using var first = new NodeSlot(release.StartMember(1, ProgramOf(version), flags));
+        using var second = new NodeSlot(release.StartMember(2, ProgramOf(version), flags));
+        using var third = new NodeSlot(release.StartMember(3, ProgramOf(version), flags));
+        NodeSlot[] slots = [first, second, third];
+        using var load = new NumberedLoad(slots);
+        for (var i = 0; i < slots.Length; i++)
+        {
+            LeadAndArchive(slots[i].Current, load);
+            slots[i].Current.Kill9();
+            slots[i].Replace(release.StartMember(i + 1, program: null, flags));
+            LeadAndArchive(slots[i].Current, load);
+        }
+
+        WaitForTodaysLevel(first.Current, second.Current, third.Current);
+        load.Dispose();
+        Write(third.Current, "last");
+        Waiting.Until(() => RecordedArchiveTests.Log(release, "--key", "last").Contains("\tSET", StringComparison.Ordinal), "the last write is not archived");
+        _ = Assert.Single(Directory.GetDirectories(release["archive"]));
+        _ = Tool.RunOk(Repository.NodeBinary, ["check", release["archive"]]);
+        using var restored = RecordedArchiveTests.Restore(release, "restored");
+        load.AssertAllAt(restored);
     }
 
     /// <summary>A Redis gets the same commands for one database. In another one a cache is written all the time, and evicted.</summary>
@@ -175,6 +233,21 @@ public sealed class EarlierProgramTests
                 || (mayRefuse && found.Text.StartsWith("ERR", StringComparison.Ordinal) && found.Text.Contains(" bytes", StringComparison.Ordinal)));
             Assert.Equal(isRefused ? $"{found}" : $"{ThresholdLoad.Call(redis, ThresholdLoad.ForRedis(command))}", $"{found}");
         }
+    }
+
+    private static void LeadAndArchive(NodeProcess node, NumberedLoad load)
+    {
+        Waiting.Until(
+            () =>
+            {
+                using var client = node.Connect(TimeSpan.FromSeconds(60));
+                _ = client.Call("RAFT", "TRANSFER", $"{node.Options.Address}:{node.Port}");
+                return client.Call("RAFTSTATE").Text == "Leader";
+            },
+            "the node does not become the leader");
+        load.WaitForMore();
+        var index = Info(node, "raft_applied_index");
+        Waiting.Until(() => Info(node, "archive_index") >= index && Info(node, "archive_last_backup_time") > 0, "the leader does not archive");
     }
 
     private static void WaitForTodaysLevel(params NodeProcess[] nodes) =>

@@ -8,6 +8,7 @@ public sealed class RecordedArchiveTests
 {
     [Theory]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ArchiveIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -17,6 +18,7 @@ public sealed class RecordedArchiveTests
 
     [Theory]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void UpgradedNodeGoesOnInItsHistoryAndEarlierMomentsStay(string version)
     {
         using var release = new RecordedRelease(version);
@@ -34,14 +36,30 @@ public sealed class RecordedArchiveTests
         release.AssertHasAll(earlier);
         using var newest = Restore(release, "newest");
         using var client = newest.Connect(TimeSpan.FromSeconds(60));
-        Assert.Equal((":1", "1"), (client.Text("DBSIZE"), client.Call("GET", "upgraded").Text));
+        Assert.Equal("1", client.Call("GET", "upgraded").Text);
+
+        // A feed outlasts a flush.
+        Assert.Equal(version == Third ? "upgraded" : "changes upgraded", string.Join(' ', client.Call("KEYS", "*").Texts()));
     }
 
-    private static string Log(RecordedRelease release, params string[] flags) => Tool.RunOk(Repository.NodeBinary, ["log", release["archive"], .. flags]).Text;
+    [Theory]
+    [InlineData(Fourth)]
+    public void EncryptedArchiveIsRestoredWhole(string version)
+    {
+        using var release = new RecordedRelease(version);
+        Directory.Delete(release["archive"], recursive: true);
+        Directory.Move(release["encrypted"], release["archive"]);
+        string[] key = ["--backup-key-file", release["backup.key"]];
+        using var node = Restore(release, "new", ["--before-entry", LastFlushIn(release, key), .. key]);
+        release.AssertHasAll(node);
+    }
 
-    private static string LastFlushIn(RecordedRelease release) => Log(release, "--command", "FLUSHALL").TrimEnd().Split('\n')[^1].Split('\t')[0];
+    private static string LastFlushIn(RecordedRelease release, params string[] flags) =>
+        Log(release, ["--command", "FLUSHALL", .. flags]).TrimEnd().Split('\n')[^1].Split('\t')[0];
 
-    private static NodeProcess Restore(RecordedRelease release, string name, params string[] flags)
+    internal static string Log(RecordedRelease release, params string[] flags) => Tool.RunOk(Repository.NodeBinary, ["log", release["archive"], .. flags]).Text;
+
+    internal static NodeProcess Restore(RecordedRelease release, string name, params string[] flags)
     {
         _ = Tool.RunOk(Repository.NodeBinary, ["restore", release["archive"], "--data", release[name], .. flags]);
         release.AssertSound(name);

@@ -12,6 +12,7 @@ public sealed class RecordedClusterTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void MembersEndWithOneStateAndWithoutTheUncommittedWrite(string version)
     {
         using var release = new RecordedRelease(version);

@@ -19,6 +19,10 @@ public sealed class RecordedNodeTests
     [InlineData(Third, "killed")]
     [InlineData(Third, "unflushed")]
     [InlineData(Third, "apart")]
+    [InlineData(Fourth, "stopped")]
+    [InlineData(Fourth, "killed")]
+    [InlineData(Fourth, "unflushed")]
+    [InlineData(Fourth, "apart")]
     public void DirectoryIsSoundAndOpensWhole(string version, string name)
     {
         using var release = new RecordedRelease(version);
@@ -43,6 +47,7 @@ public sealed class RecordedNodeTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void NodeThatWaitedToBeAddedCanBeAdded(string version)
     {
         using var release = new RecordedRelease(version);
@@ -58,6 +63,7 @@ public sealed class RecordedNodeTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void BackupLoadsWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -72,6 +78,7 @@ public sealed class RecordedNodeTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void BackupIsRestoredWhole(string version)
     {
         using var release = new RecordedRelease(version);
@@ -88,6 +95,7 @@ public sealed class RecordedNodeTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void BothDirectoriesLeadToEarlierAndNewBackups(string version)
     {
         using var release = new RecordedRelease(version);

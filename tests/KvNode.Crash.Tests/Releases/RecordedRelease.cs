@@ -9,6 +9,7 @@ internal sealed class RecordedRelease : IDisposable
     public const string First = "0.1.0";
     public const string Second = "1.0.0";
     public const string Third = "1.1.0";
+    public const string Fourth = "1.2.0";
 
     // The recorded cluster names its members by this port and the addresses 127.27.0.1 to 3.
     private const int MemberPort = 14927;
@@ -63,12 +64,13 @@ internal sealed class RecordedRelease : IDisposable
     }
 
     /// <summary>The shards answer the recorded reads as the release did, to a client that follows them from this one.</summary>
-    public void AssertShardsHaveAll(NodeProcess shard)
-    {
-        string[] arguments = ["-c", "-h", shard.Options.Address.ToString(), "-p", shard.Port.ToString(), "--csv"];
-        var lines = Tool.RunOk("redis-cli", arguments, File.ReadAllBytes(this["shard-reads"])).Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        Assert.Equal(File.ReadAllLines(this["shard-expected"]), lines.Where(static line => !line.StartsWith("-> Redirected", StringComparison.Ordinal)), StringComparer.Ordinal);
-    }
+    public void AssertShardsHaveAll(NodeProcess shard) =>
+        Assert.Equal(File.ReadAllLines(this["shard-expected"]), AskAllShards(shard, File.ReadAllBytes(this["shard-reads"])), StringComparer.Ordinal);
+
+    /// <returns>A line of CSV for each command.</returns>
+    public static IEnumerable<string> AskAllShards(NodeProcess shard, byte[] commands) =>
+        Tool.RunOk("redis-cli", ["-c", "-h", shard.Options.Address.ToString(), "-p", shard.Port.ToString(), "--csv"], commands).Text
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries).Where(static line => !line.StartsWith("-> Redirected", StringComparison.Ordinal));
 
     /// <summary>Names and contents of all files but the locks.</summary>
     public string[] Listing(string name) =>

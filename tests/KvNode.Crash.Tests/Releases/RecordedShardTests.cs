@@ -8,6 +8,7 @@ public sealed class RecordedShardTests
 {
     [Theory]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ShardsKeepTheirSlotsAndFinishTheirMove(string version)
     {
         using var release = new RecordedRelease(version);
@@ -23,7 +24,7 @@ public sealed class RecordedShardTests
         FinishMove(source);
         Assert.Contains(" connected 0-12287\n", client.Call("CLUSTER", "NODES").Text, StringComparison.Ordinal);
         release.AssertShardsHaveAll(target);
-        AssertScriptsKeepTheirRule(target, client);
+        AssertScriptsKeepTheirRule(target, client, isLoose: version == Third);
     }
 
     /// <summary>Lifts the rate that holds up the second move, and waits for its success.</summary>
@@ -37,13 +38,17 @@ public sealed class RecordedShardTests
     }
 
     /// <summary>The shard serves the slots of <c>b</c> and <c>c</c>.</summary>
-    private static void AssertScriptsKeepTheirRule(NodeProcess shard, RespClient client)
+    private static void AssertScriptsKeepTheirRule(NodeProcess shard, RespClient client, bool isLoose)
     {
         const string TwoSlots = "#!lua\nredis.call('DEL', '{b}none') return redis.call('DEL', '{c}none')";
-        _ = shard.LogWith("CONFIG SET script-slots strict gives it Redis's rule");
-        Assert.Equal(":0", client.Text("EVAL", TwoSlots, "0"));
-        _ = shard.LogWith($"The script {client.Call("SCRIPT", "LOAD", TwoSlots).Text} has used a second slot");
-        Assert.Equal("+OK", client.Text("CONFIG", "SET", "script-slots", "strict"));
+        if (isLoose)
+        {
+            _ = shard.LogWith("CONFIG SET script-slots strict gives it Redis's rule");
+            Assert.Equal(":0", client.Text("EVAL", TwoSlots, "0"));
+            _ = shard.LogWith($"The script {client.Call("SCRIPT", "LOAD", TwoSlots).Text} has used a second slot");
+            Assert.Equal("+OK", client.Text("CONFIG", "SET", "script-slots", "strict"));
+        }
+
         Assert.StartsWith("-ERR Script attempted to access keys that do not hash", client.Text("EVAL", TwoSlots, "0"), StringComparison.Ordinal);
     }
 }

@@ -89,7 +89,8 @@ public sealed class ReferenceTests : IDisposable
     {
         var released = File.ReadAllLines(Path.Combine(ReferenceFiles.Folder, "commands.txt"));
         string[] rows = [.. CommandTable.Default.All.Where(static row => row.Level <= ReferenceFiles.ReleasedLevel).Select(static row => $"{row.Level} {row.Name}")];
-        Assert.Empty(rows.Except(released, StringComparer.Ordinal));
+        string[] added = [.. rows.Except(released, StringComparer.Ordinal).Order(StringComparer.Ordinal)];
+        Assert.True(added.Length == 0, $"these commands need a later level, or at a release their lines in commands.txt:\n{string.Join('\n', added)}");
         Assert.Empty(released.Except(rows, StringComparer.Ordinal));
     }
 

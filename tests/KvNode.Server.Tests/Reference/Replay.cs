@@ -34,6 +34,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
     private (long History, long End) _stream;
     private long _clockMs = FirstMs;
     private ulong _index;
+    private WriteMemory _memory;
     private bool _isExpiryWatched;
 
     public Replay(string directory, int level)
@@ -111,9 +112,10 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         _clockMs += long.Parse(words[1], CultureInfo.InvariantCulture);
         Database = int.Parse(words[2], CultureInfo.InvariantCulture);
         var commands = CommandsOf(string.Join(' ', words[3..]));
+        _memory = words[0] == "memory" ? new WriteMemory(uint.Parse(words[3], CultureInfo.InvariantCulture)) : _memory;
         Apply(words[0] switch
         {
-            "tick" => null,
+            "tick" or "memory" => null,
             "write" => Wire.Encode(commands[0]).Raw,
             "multi" => Transaction(commands),
             "script" => Transaction([[.. Call, .. commands[0]]]),
@@ -151,7 +153,7 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         _replies.SetLength(0);
         var batch = write is null ? null : new CommandBatch(new Proposer(null!, new FailureReplies(CommandTable.Default, moved: false)));
         batch?.AddWrite(this, write);
-        var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs));
+        var entry = new CommittedEntry(new EntryId(1, ++_index), EntryKind.Normal, batch?.Close() ?? default, batch, new EntryStamp(_level, _clockMs, _memory));
         _node.Store.Size.CountsWrites = CountsWrites;
         _node.Machine.Apply([entry], "reference"u8);
         batch?.Complete(new ProposalOutcome(ProposalStatus.Committed));
