@@ -123,11 +123,29 @@ public sealed partial class ReadmeTests
             Assert.Equal(Performance, link.Groups["target"].Value);
             var row = Assert.Single(Markdown.Rows(sections[link.Groups["anchor"].Value].Single()), row => row[0] == headline[1]);
 
-            // The row has the rates of one node and of three, the peer's rate, and the two ratios.
+            // The row has the rates of one node and of three, the peers' rates, and the two ratios.
             var (rate, ratio) = headline[0].StartsWith("[one]", StringComparison.Ordinal) ? (row[1], row[^2]) : (row[2], row[^1]);
             Assert.Equal(rate.Split(',')[0], headline[2]);
             Assert.Equal(ratio.Trim('*'), headline[3]);
         }
+    }
+
+    /// <summary>The text of such a link has the cells of one row, in their order.</summary>
+    [Fact]
+    public void FiguresInLinksToThePerformancePageAreItsCells()
+    {
+        var sections = Markdown.Sections(SourceTree.Read(Performance));
+        var links = LinkWithFigures().Matches(SourceTree.Read(Readme));
+        Assert.NotEmpty(links);
+        foreach (Match link in links)
+        {
+            string[] figures = [.. link.Groups["figure"].Captures.Select(static figure => WithoutCommas(figure.Value))];
+            Assert.Contains(
+                Markdown.Rows(sections[link.Groups["anchor"].Value].Single()),
+                row => row.Skip(1).Take(figures.Length).Select(WithoutCommas).SequenceEqual(figures, StringComparer.Ordinal));
+        }
+
+        static string WithoutCommas(string figure) => figure.Replace(",", "", StringComparison.Ordinal);
     }
 
     [Theory]
@@ -184,6 +202,9 @@ public sealed partial class ReadmeTests
 
     [GeneratedRegex(@"\]\((?<target>[^)#\s]*)(\#(?<anchor>[^)\s]+))?\)", RegexOptions.ExplicitCapture)]
     private static partial Regex Link();
+
+    [GeneratedRegex(@"\[(?>[^\]0-9]*(?<figure>[0-9]+([,.][0-9]+)*))+[^\]0-9]*\]\(docs/performance\.md\#(?<anchor>[^)]+)\)", RegexOptions.ExplicitCapture)]
+    private static partial Regex LinkWithFigures();
 
     [GeneratedRegex(@"[0-9] times\b|[0-9]\.[0-9]+ of\b|[0-9] ?[kM]/s\b")]
     private static partial Regex RatioOrRate();
