@@ -11,7 +11,7 @@ internal abstract class Clause
     /// <summary>The parts whose words count for the ranking.</summary>
     public virtual IReadOnlyList<Clause> Ranked => [];
 
-    /// <summary>Those words, of all depths.</summary>
+    /// <summary>The words of these parts, at any depth.</summary>
     public IEnumerable<PostingRange> Words => this is PostingRange { TextFields: not null } word ? [word] : Ranked.SelectMany(static part => part.Words);
 
     /// <summary>Finds all matches.</summary>
