@@ -4,9 +4,20 @@ using Xunit;
 namespace KvNode.Tidy;
 
 /// <summary>A sentence in a page or in a comment of the program begins with its actor, so that everybody understands it at the
-/// first reading.</summary>
+/// first reading. The manual uses the words that its readers search for.</summary>
 public sealed partial class LanguageTests
 {
+    private static readonly (string Pattern, string Instead)[] RetiredWords =
+    [
+        ("end(s|ed)? with (exit )?code", "exits with code"),
+        ("processors?", "CPU"),
+        ("control groups?", "cgroup"),
+        ("system-call filter", "seccomp filter"),
+        ("in clear", "in plaintext"),
+        ("for ever", "forever"),
+        ("(its|their) relatives", "related commands"),
+    ];
+
     [Fact]
     public void SentencesBeginWithTheirActor()
     {
@@ -54,6 +65,25 @@ public sealed partial class LanguageTests
     [InlineData("/// <code>\n/// What = 1\n/// </code>")]
     public void PlainCommentsPass(string code) => Assert.DoesNotContain(SentencesOf(CommentsOf(code)), IsRiddle);
 
+    [Fact]
+    public void ManualUsesTheWordsOfTheField() =>
+        SourceTree.ExpectNone(SourceTree.Under(["docs"], ".md").Concat(["README.md", "CHANGELOG.md", "SECURITY.md"])
+            .SelectMany(static file => Rewordings(SourceTree.Read(file)).Select(advice => $"{file}: {advice}")));
+
+    [Theory]
+    [InlineData("The node ends with\nexit code 65.", true)]
+    [InlineData("| Processor time | 3 |", true)]
+    [InlineData("A password ends with a space.", false)]
+    [InlineData("It logs `in clear`, as [this page](a.md#processors) says.", false)]
+    public void RetiredWordsAreFoundInProseOnly(string markdown, bool isFound) => Assert.Equal(isFound, Rewordings(markdown).Any());
+
+    private static IEnumerable<string> Rewordings(string markdown) =>
+        from sentence in SentencesOf(markdown)
+        let prose = CodeOrLinkTarget().Replace(sentence, "")
+        from word in RetiredWords
+        where Regex.IsMatch(prose, $@"\b({word.Pattern})\b", RegexOptions.IgnoreCase | RegexOptions.ExplicitCapture, Regex.InfiniteMatchTimeout)
+        select $"write '{word.Instead}' in: {sentence}";
+
     private static IEnumerable<string> Riddles(string file, string prose) =>
         SentencesOf(prose).Where(IsRiddle).Select(sentence => $"{file}: {sentence}");
 
@@ -80,6 +110,9 @@ public sealed partial class LanguageTests
     [GeneratedRegex(
         @"^[*_""'(\[]*(Who|Whom|Whose|Whoever|What|Whatever|Which|Whichever|Where|Wherever|Nor|Those)\b", RegexOptions.ExplicitCapture)]
     private static partial Regex Riddle();
+
+    [GeneratedRegex(@"`[^`]*`|\]\([^)]*\)")]
+    private static partial Regex CodeOrLinkTarget();
 
     [GeneratedRegex(@"<!--.*?-->|^```.*?^```$|^\#[^\n]*$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex NotProse();
