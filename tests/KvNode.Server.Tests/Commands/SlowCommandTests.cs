@@ -116,7 +116,8 @@ public sealed class SlowCommandTests
         }
 
         var fuzz = new CommandFuzz(random,
-            static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyRules.CountAt: > 0 }) { IsSmall = true, Keys = keys };
+            static row => row is ReadCommand { Wait: null, Keys.First: > 0 } or ReadCommand { Wait: null, KeyRules.CountAt: > 0 })
+        { IsSmall = true, Keys = keys };
         foreach (var row in fuzz.Rows)
         {
             RequireShort(node, [fuzz.Next(row)]);

@@ -111,8 +111,13 @@ internal sealed class ShardsRestoreTool(RestoreOptions options, TimeProvider tim
     {
         var name = $"shard-{shard ?? history.Shard!.Id:x16}";
         var restored = new RestoredShard(
-            options with { History = $"{history.Id}", ToTimeMs = timeMs, DataDirectory = Path.Combine(options.DataDirectory, name),
-                LogDirectory = Path.Combine(options.LogDirectory, name) },
+            options with
+            {
+                History = $"{history.Id}",
+                ToTimeMs = timeMs,
+                DataDirectory = Path.Combine(options.DataDirectory, name),
+                LogDirectory = Path.Combine(options.LogDirectory, name),
+            },
             output);
         _shards.Add(restored);
         try
