@@ -18,8 +18,11 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
 
     [Theory]
     [MemberData(nameof(Questions))]
-    public void TheAnswerIsThatOfASentinel(string question) => Assert.All([2, 3], protocol =>
-        Assert.Equal(Ask(pair.RealPort, question, protocol).ToString(), Ask(pair.Port, question, protocol).ToString()));
+    public void TheAnswerIsThatOfASentinel(string question)
+    {
+        var real = pair.RealPort;
+        Assert.All([2, 3], protocol => Assert.Equal(Ask(real, question, protocol).ToString(), Ask(pair.Port, question, protocol).ToString()));
+    }
 
     [Theory]
     [InlineData("SENTINEL MASTERS")]
@@ -29,7 +32,8 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
     [InlineData("HELLO")]
     public void ADescriptionHasTheFieldsOfASentinel(string question)
     {
-        Assert.All([2, 3], protocol => Assert.Equal(Describe(Ask(pair.RealPort, question, protocol)), Describe(Ask(pair.Port, question, protocol))));
+        var real = pair.RealPort;
+        Assert.All([2, 3], protocol => Assert.Equal(Describe(Ask(real, question, protocol)), Describe(Ask(pair.Port, question, protocol))));
 
         static string Describe(RespValue reply) => reply.Count == 1 ? Describe(reply[0]) : reply.Type + string.Join(' ', reply.Texts().Chunk(2)
             .Select(static field => field[0] is "name" or "ip" or "port" or "flags" or "quorum" or "num-slaves" or "num-other-sentinels" or "mode" ? $"{field[0]}={field[1]}" : field[0]));
@@ -114,9 +118,10 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
         Assert.All(["orders", "orders", "mymaster", "gone"], name => Assert.Equal("+OK", Do($"MONITOR {name} 127.0.0.1 {node.Port} 2")));
         Assert.Equal("+OK", Do($"MONITOR carts localhost {node.Port} 2"));
         Assert.Equal("+OK", Do("REMOVE gone"));
+        var real = pair.RealPort;
         Assert.All(
             ["MONITOR x 127.0.0.1 1 0", "MONITOR x 127.0.0.1 y 1", "MONITOR x 127.0.0.1 1 y", "MONITOR x 127.0.0.1 70000 1", "REMOVE gone"],
-            command => Assert.Equal(Ask(pair.RealPort, $"SENTINEL {command}").ToString(), Do(command)));
+            command => Assert.Equal(Ask(real, $"SENTINEL {command}").ToString(), Do(command)));
         Assert.All(["127.0.0.1 1", $"127.0.0.2 {node.Port}"], address => Assert.Contains("is no member's", Do($"MONITOR x {address} 1"), StringComparison.Ordinal));
         Assert.Contains("--sentinel-name", Do("REMOVE a"), StringComparison.Ordinal);
         Assert.Contains("cannot be removed", Do("REMOVE mymaster"), StringComparison.Ordinal);
@@ -154,7 +159,7 @@ public sealed class SentinelPortTests(SentinelPortTests.Pair pair) : IClassFixtu
 
         public int Port { get; } = Ports.Free();
 
-        /// <summary>Starts the Sentinel at its first use. Skips the test when it is not installed.</summary>
+        /// <summary>Starts the Sentinel at its first use. Skips the test when it is not installed, which <c>Assert.All</c> would take for a failure.</summary>
         public int RealPort
         {
             get
