@@ -13,7 +13,9 @@ stamp=$root/artifacts/kvnode.stamp
 
 # Nothing of a build stays running after it, except a compiler process that the caller names and will end.
 no_servers=(-nodeReuse:false -p:UseSharedCompilation=false)
-[ -z "${KVNODE_COMPILER:-}" ] || no_servers=(-nodeReuse:false -p:SharedCompilationId="$KVNODE_COMPILER")
+# Such a build may have the lowest priority, at which a further MSBuild process could time out while it starts.
+share_compiler() { no_servers=(-nodeReuse:false -maxCpuCount:1 -p:SharedCompilationId="$1"); }
+[ -z "${KVNODE_COMPILER:-}" ] || share_compiler "$KVNODE_COMPILER"
 
 say() { printf 'build: %s\n' "$*" >&2; }
 
@@ -145,14 +147,14 @@ build() {
     # Two builds at once take turns; the second finds nothing to do.
     exec 9>"$root/artifacts/build.lock"
     flock 9
-    is_current || publish
+    is_current || publish 9>&-
     exec 9>&-
 }
 
-# The program as its next version might be, for upgrades from one to the other. The other build looks at the same sources.
+# The program as its next version might be, for upgrades from one to the other.
 build_next() {
     dotnet publish src/KvNode.Server --configuration Release -p:NextClusterLevel=true -p:RunAnalyzers=false \
-        -p:ArtifactsPath="$root/artifacts/next" --output "$root/artifacts/kvnode-next" "${no_servers[@]}"
+        --output "$root/artifacts/kvnode-next" "${no_servers[@]}"
 }
 
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then

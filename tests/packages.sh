@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, and the .NET tool.
+# Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, the tarball, and the .NET tool.
 # Debian is made by debootstrap in a temporary directory, which takes root and a minute.
 #   tests/packages.sh prepare DIR   only makes that Debian, in DIR
 #   tests/packages.sh [DIR]         takes the one in DIR, if there is one
@@ -7,7 +7,8 @@ set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
 
-port=$((20000 + RANDOM % 10000))
+# Above the ports of the tests that run at the same time, and below the kernel's ephemeral ports.
+port=$((32000 + RANDOM % 768))
 work=$(mktemp -d)
 debian=$work/debian
 node=
@@ -25,6 +26,16 @@ skip() {
 
 expect() { # what expected found
     [ "$2" = "$3" ] || die 1 "$1: '$3' instead of '$2'"
+}
+
+expect_no_dead_link() { # package directory
+    local page target dead=
+    [ -s "$2/README.md" ] || die 1 "$1 has no README"
+    while IFS=: read -r page target; do
+        target=${target:2:-1}
+        [ -e "$2/$(dirname "$page")/${target%%#*}" ] || dead+=" $page: $target"
+    done < <(cd "$2" && grep -roE --include='*.md' '\]\([^): ]+\)' .)
+    expect "dead links in $1" "" "$dead"
 }
 
 inside() { chroot "$debian" env PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
@@ -76,6 +87,7 @@ try_deb() {
     expect "rights of the settings, which hold the password" "root:root 640" "$(inside stat -c '%U:%G %a' /etc/default/kvnode)"
     expect "the service" enabled "$(systemctl --root="$debian" is-enabled kvnode)"
     expect "the pages" 0 "$(inside sh -c 'test -s /usr/share/doc/kvnode/docs/operation.md; echo $?')"
+    expect_no_dead_link "the .deb" "$debian/usr/share/doc/kvnode"
     expect "the chart" "" "$(diff -r "$root/deploy/chart" "$debian/usr/share/doc/kvnode/deploy/chart" 2>&1)"
     expect "the program for the image" "program: /usr/bin" "$(grep -o 'program: .*' "$debian/usr/share/doc/kvnode/deploy/compose.yaml")"
     start_node
@@ -103,10 +115,17 @@ verify_unit() {
 }
 
 try_tool() {
-    quietly dotnet tool install kvnode --tool-path "$work/tool" --add-source "$root/artifacts/release" ||
+    quietly dotnet tool install kvnode --tool-path "$work/tool" --source "$root/artifacts/release" ||
         die 1 "dotnet tool install failed (see above)"
     export_dotnet_root
     expect "the tool's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tool/kvnode" --version)"
+    expect_no_dead_link "the .NET tool" "$work"/tool/.store/kvnode/*/kvnode/*
+}
+
+try_tarball() {
+    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=tarball --strip-components=1
+    expect "the tarball's version" "$("$root/artifacts/release/kvnode" --version)" "$("$work/tarball/kvnode" --version)"
+    expect_no_dead_link "the tarball" "$work/tarball"
 }
 
 make_debian() {
@@ -124,6 +143,7 @@ fi
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_dotnet
 try_tool
+try_tarball
 if [ -d "${1:-$work}/debian" ]; then
     mv "$1/debian" "$debian"
 else

@@ -29,17 +29,28 @@ need_tools() {
     need_archive libssl.a libssl-dev
 }
 
-# Compiled apart from the program of every day, so that neither build disturbs the other.
 options=(--configuration Release --output "$new" -p:RunAnalyzers=false "${no_servers[@]}")
 
 make_program() {
-    quietly dotnet publish "$root/src/KvNode.Server" "${options[@]}" --use-current-runtime \
-        -p:ReleaseKind=native -p:ArtifactsPath="$root/artifacts/native" -p:RestoreLockedMode=false
+    quietly dotnet publish "$root/src/KvNode.Server" "${options[@]}" -p:ReleaseKind=native
 }
 
+# A link to a file that the package lacks becomes text, with the file's path in the sources.
+unlink_sources() ( # directory
+    cd "$1"
+    local page target path
+    { grep -roE --include='*.md' '\]\([^):# ]+[)#]' . || true; } | sed 's/:](/ /; s/.$//' | sort -u | while read -r page target; do
+        path=$(realpath --canonicalize-missing --no-symlinks --relative-to=. "$(dirname "$page")/$target")
+        [ -e "$path" ] || [ ! -e "$root/$path" ] ||
+            sed -zEi "s|!?\[([^][]*)\]\(${target//./\\.}(#[^)]*)?\)|\1 (\`$path\` in the sources)|g" "$page"
+    done
+)
+
 make_tool() {
-    quietly dotnet pack "$root/src/KvNode.Server" "${options[@]}" \
-        -p:ReleaseKind=tool -p:ArtifactsPath="$root/artifacts/tool"
+    install -D -m 644 --target-directory "$new/tool" "$root/README.md" &&
+        unlink_sources "$new/tool" &&
+        quietly dotnet pack "$root/src/KvNode.Server" "${options[@]}" -p:ReleaseKind=tool -p:PackagedReadme="$new/tool/README.md" &&
+        rm -r "$new/tool"
 }
 
 # The licences of everything that is inside the program.
@@ -76,6 +87,7 @@ make_tarball() { # version
     copy_pages "$tree"
     copy_deploy "$tree" ..
     write_licences >"$tree/LICENSE"
+    unlink_sources "$tree"
     tar --create --gzip --file "$new/$name.tar.gz" --directory "$new" --sort=name --owner=0 --group=0 "$name"
     rm -r "$tree"
 }
@@ -92,6 +104,8 @@ make_deb() { # version
     copy_pages "$tree/usr/share/doc/kvnode"
     copy_deploy "$tree/usr/share/doc/kvnode" /usr/bin
     write_licences >"$tree/usr/share/doc/kvnode/copyright"
+    ln -s copyright "$tree/usr/share/doc/kvnode/LICENSE"
+    unlink_sources "$tree/usr/share/doc/kvnode"
     install -d "$tree/DEBIAN"
     install -m 755 "$packaging"/deb/{postinst,prerm,postrm} "$tree/DEBIAN"
     install -m 644 "$packaging/deb/conffiles" "$tree/DEBIAN"
@@ -124,11 +138,12 @@ contents() {
 is_released() { [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
 
 mkdir -p "$root/artifacts"
-# Two at once take turns; the second finds nothing to do.
-exec 9>"$root/artifacts/release.lock"
+# The lock of ./build.sh, whose assemblies this build shares.
+exec 9>"$root/artifacts/build.lock"
 flock 9
 is_released && exit 0
 need_tools
 picture=$(contents)
-make_release
+# A shared compiler process outlives this script, and must not inherit the lock.
+make_release 9>&-
 printf '%s\n' "$picture" >"$release_stamp"
