@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Everything the tests need, then all tests. Last line: "N passed, N failed" (and ", N skipped" where some were).
 #   ./test.sh                       everything
-#   ./test.sh lint                  one stage: the format check, the analyzers, and the tests of the pages
+#   ./test.sh lint                  one stage: the format check, the analyzers, the workflows, and the tests of the pages
 #   ./test.sh unit                  one stage: each project from inside, and the simulation
 #   ./test.sh cluster               one stage: processes under faults, and client libraries
 #   ./test.sh rehearsal             one stage: the packaged program as production runs it, and the conformance suite on it
@@ -13,91 +13,10 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tests/tools.sh"
 cd "$root"
 [ "${1:-}" != quick ] || exec tests/quick.sh "${@:2}"
+source tests/report.sh
 
-results=$root/artifacts/test
-project_seconds_max=2400
 wanted=("$@")
-
-# note passed failed skipped: in a file, because some steps run beside others.
-note() { printf '%s %s %s\n' "$@" >>"$results/sums"; }
-
-print_slowest() {
-    compgen -G "$results/*.xml" >/dev/null || return 0
-    printf 'slowest tests:\n'
-    sed 's/<test /\n&/g' "$results"/*.xml | sed -n 's/^<test [^>]* time="\([0-9.]*\)"[^>]* type="\([^"]*\)" method="\([^"]*\)".*/\1 \2.\3/p' |
-        sort -rn | awk 'NR <= 10 { printf "%6.1f s  %s\n", $1, $2 }'
-}
-
-# At the end, because a long output may be cut at its front.
-print_failed() {
-    compgen -G "$results/*.log" >/dev/null || return 0
-    grep -h -A 4 -F '[FAIL]' "$results"/*.log | cut -c 1-400 | head -n 60 || true
-}
-
-finish() {
-    local passed failed skipped line
-    wait
-    rm -rf --one-file-system "$debian"
-    print_slowest
-    print_failed
-    read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$results/sums")
-    line="$passed passed, $failed failed"
-    [ "$skipped" = 0 ] || line="$line, $skipped skipped"
-    printf '%s\n' "$line"
-    [ "$failed" = 0 ] && [ "$passed" != 0 ]
-    exit
-}
-
-# step name command...: quiet when it succeeds; otherwise its output, and one failure more.
-step() {
-    local name=$1 log=$results/$1.log started=$SECONDS
-    shift
-    if "$@" >"$log" 2>&1; then
-        printf '%s: ok (%s s)\n' "$name" $((SECONDS - started))
-        grep -F ' skipped: ' "$log" || true
-    else
-        cat "$log"
-        printf '%s: FAILED (%s s)\n' "$name" $((SECONDS - started))
-        note 0 1 0
-        return 1
-    fi
-}
-
-# count report attribute: one number of an xunit XML report.
-count() { sed -n "s/^.*<assembly [^>]* $2=\"\([0-9]*\)\".*$/\1/p" "$1" | head -n 1; }
-
-# run_project name: runs one test project, prints its line, adds to the sums.
-run_project() {
-    local name=$1 started=$SECONDS code=0
-    local log=$results/$name.log report=$results/$name.xml
-    timeout --kill-after=20 "$project_seconds_max" dotnet exec "artifacts/bin/$name/release/$name.dll" \
-        -noLogo -noColor -xml "$report" >"$log" 2>&1 </dev/null || code=$?
-    local ok=0 bad=0 left=0 broken=0
-    if [ -f "$report" ]; then
-        ok=$(count "$report" passed)
-        bad=$(count "$report" failed)
-        left=$(count "$report" skipped)
-        broken=$(count "$report" errors)
-    fi
-    ok=${ok:-0} bad=${bad:-0} left=${left:-0} broken=${broken:-0}
-    local trouble=""
-    if [ "$code" = 124 ] || [ "$code" = 137 ]; then
-        trouble="stopped after $project_seconds_max s"
-    elif [ "$broken" != 0 ]; then
-        trouble="$broken errors outside the tests"
-    elif [ $((ok + bad)) = 0 ]; then
-        trouble="no test ran"
-    elif [ "$code" != 0 ] && [ "$bad" = 0 ]; then
-        trouble="exit code $code"
-    fi
-    # Trouble that no failed test stands for counts as one failure.
-    [ -z "$trouble" ] || bad=$((bad + 1))
-    [ "$bad" = 0 ] || cat "$log"
-    grep -A 1 -F '[SKIP]' "$log" || true
-    printf '%s: %s passed, %s failed, %s skipped (%s s)%s\n' \
-        "$name" "$ok" "$bad" "$left" $((SECONDS - started)) "${trouble:+: $trouble}"
-    note "$ok" "$bad" "$left"
-}
+compiler=kvnode-$$
 
 stage_of() { # project
     case $1 in
@@ -119,89 +38,142 @@ is_wanted() { # project
     return 1
 }
 
-# with_compiler command...: its builds share one compiler process, which saves half of their time and ends with them.
-with_compiler() {
-    local code=0 name=kvnode-$BASHPID
-    local no_servers=(-nodeReuse:false -p:SharedCompilationId="$name")
-    KVNODE_COMPILER=$name "$@" || code=$?
-    dotnet exec "$DOTNET_ROOT/sdk/$(dotnet --version)/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$name" >/dev/null 2>&1 || true
-    return "$code"
-}
+# await job: a job that dies before its last step must not pass for a success.
+await() { wait "$1" || step build "job-$1" false || true; }
 
-build_all() {
-    step restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" &&
-        step build dotnet build KvNode.sln --no-restore --configuration Release -p:RunAnalyzers=false "${no_servers[@]}" &&
-        step program ./build.sh || return
-    ! is_wanted KvNode.Cluster.Tests || step next-program build_next || return
-    ! { has_stage cluster || has_stage release || is_wanted KvNode.Rehearsal; } || step release ./build.sh release
-}
-
-# These wait for the network most of the time, so they run beside the build.
-fetch_all() {
-    # Without the libraries their tests fail in continuous integration, and are skipped elsewhere.
-    ! is_wanted KvNode.Clients.Tests || quietly tests/clients.sh || true
-    ! is_wanted KvNode.Clients.Tests || need_python_applications
-    ! is_wanted KvNode.Cluster.Tests || need_container_tools
-    ! has_stage release || tests/packages.sh prepare "$debian" >/dev/null 2>&1 || true
-}
-
-analyze() {
-    local options=(--configuration Release -p:ArtifactsPath="$root/artifacts/lint" "${no_servers[@]}")
-    step analyzers dotnet build KvNode.sln "${options[@]}" &&
-        step without-transfer dotnet build src/KvNode.Server "${options[@]}" -p:WithoutTransfer=true
-}
-
-lint() {
-    step format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
-    with_compiler analyze || true
-}
-
-# in_idle_time command...: it has no deadline, so it takes only the processor time that the builds and the other tests leave.
+# in_idle_time command...: it has no deadline, so it takes only the CPU time that the tests leave.
 in_idle_time() {
     renice -n 19 -p "$BASHPID" >/dev/null || true
     "$@"
 }
 
+need_tools() {
+    need_test_tools
+    ! has_stage lint || need_actionlint
+    ! is_wanted KvNode.Clients.Tests || need_client_interpreters
+    ! is_wanted KvNode.Cluster.Tests || need_container_tools
+}
+
+# Without the client libraries their tests fail in continuous integration, and are skipped elsewhere.
+fetch_packages() {
+    ! is_wanted KvNode.Clients.Tests || quietly tests/clients.sh || true
+    ! has_stage release || tests/packages.sh prepare "$debian" >/dev/null 2>&1 || true
+    note downloads $SECONDS 0 0 0
+}
+
+# with_compiler command...: all builds share one compiler process, which saves half of their time.
+with_compiler() {
+    share_compiler "$compiler"
+    DOTNET_TieredPGO=0 KVNODE_COMPILER=$compiler "$@"
+}
+
+stop_compiler() {
+    dotnet exec "$DOTNET_ROOT/sdk/$(dotnet --version)/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$compiler" >/dev/null 2>&1 || true
+}
+
+compile() { dotnet build --configuration Release "${no_servers[@]}" "$@"; }
+
+# The program, the packages and the variants take their assemblies from this build.
+build_solution() {
+    step build restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" &&
+        step build build compile KvNode.sln --no-restore -maxCpuCount -p:RunAnalyzers=false &&
+        step build program ./build.sh
+}
+
+build_variants() {
+    ! { has_stage cluster || has_stage release || is_wanted KvNode.Rehearsal; } || step build release ./build.sh release || return
+    ! is_wanted KvNode.Cluster.Tests || step build next-program build_next || return
+    ! has_stage lint || step lint without-transfer compile src/KvNode.Server -p:WithoutTransfer=true -p:RunAnalyzers=false || true
+}
+
+check_workflows() {
+    [ -n "${ACTIONLINT:-}" ] || { echo "skipped: actionlint missing: ./test.sh installs it if micromamba is there" && return; }
+    PATH=$PATH:$(dirname "$ACTIONLINT") "$ACTIONLINT" .github/workflows/*.yml
+}
+
+# The analyzers take several times as long as the compiler, so they have a build of their own, which no test waits for.
+lint() {
+    step lint format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
+    step lint workflows check_workflows || true
+    step lint analyzers with_compiler compile KvNode.sln -p:ArtifactsPath="$root/artifacts/lint" || true
+    stop_compiler
+}
+
+# run project [suffix filter...]: a stage that starts processes tests the program that people install, which also starts ten times as fast.
 # Where no process can be confined, the tests of KvNode.Rehearsal say why. They fail in continuous integration, and are skipped elsewhere.
-run_conformance() {
-    if tests/confine.sh --share "$results" true 2>/dev/null; then
-        with_confined_program run_project KvNode.Conformance || note 0 1 0
+run() {
+    is_wanted "$1" || return 0
+    local stage command
+    stage=$(stage_of "$1")
+    command=(run_tests "$stage" "$1${2:-}" "$1" "${@:3}")
+    if ! has_stage "$stage" || [[ $stage != cluster && $1 != KvNode.Conformance ]]; then
+        "${command[@]}"
+    elif [ "$1" = KvNode.Conformance ] && tests/confine.sh --share "$results" true 2>/dev/null; then
+        with_confined_program "${command[@]}" || step "$stage" confinement false || true
     else
-        KVNODE_BIN=$root/artifacts/release/kvnode run_project KvNode.Conformance
+        KVNODE_BIN=$root/artifacts/release/kvnode "${command[@]}"
     fi
 }
 
-# A stage that starts processes tests the program that people install. It also starts ten times as fast.
-run_in_its_stage() { # project
-    if [ "$1" = KvNode.Conformance ] && has_stage rehearsal; then
-        run_conformance
-    elif [ "$(stage_of "$1")" = cluster ] && has_stage cluster; then
-        KVNODE_BIN=$root/artifacts/release/kvnode run_project "$1"
-    else
-        run_project "$1"
-    fi
+run_unit_tests() {
+    local project
+    for project in $(test_projects | cut -d / -f 2); do
+        [[ $(stage_of "$project") != @(unit|lint) || $project == KvNode.Simulation ]] || run "$project"
+    done
 }
 
-rm -rf "$results"
-mkdir -p "$results"
-note 0 0 0
-need_test_tools
+# These tests wait for most of their time, so two projects share the machine. Their collections Timing follow, one at a time.
+run_process_tests() {
+    local cluster project
+    run KvNode.Cluster.Tests "" -trait- Kind=Timing &
+    cluster=$!
+    run KvNode.Conformance "" -trait- Kind=Timing
+    run KvNode.Crash.Tests "" -trait- Kind=Timing
+    ! has_stage release || { step release packages tests/packages.sh "$debian" && note release 0 1 0 0; } || true
+    await "$cluster"
+    for project in KvNode.Cluster.Tests KvNode.Conformance KvNode.Crash.Tests; do
+        ! grep -rqF --include='*.cs' '[Collection<Timing>' "tests/$project" || run "$project" .Timing -trait Kind=Timing
+    done
+    run KvNode.Clients.Tests
+    run KvNode.Rehearsal
+}
+
+run_without_deadline() {
+    ! has_stage lint || lint
+    run KvNode.Simulation
+}
+
+finish() {
+    wait
+    print_report
+    exit
+}
+
+need_dotnet
+export_dotnet_root
+begin_report
 debian=$(mktemp -d)
-fetch_all &
+trap 'stop_compiler; rm -rf --one-file-system "$debian"' EXIT
+
+# Downloads run during the build. They keep the terminal, where sudo may ask for a password.
+need_tools <&0 &
+installing=$!
+fetch_packages <&0 &
 fetching=$!
-! has_stage lint || in_idle_time lint &
-with_compiler build_all || finish
-wait "$fetching"
+with_compiler build_solution || finish
+wait "$installing"
 # They are installed by now. This sets their variables.
-! is_wanted KvNode.Clients.Tests || need_python_applications
-! is_wanted KvNode.Cluster.Tests || need_container_tools
+need_tools
 
-! is_wanted KvNode.Simulation || in_idle_time run_project KvNode.Simulation &
-for project in tests/*/*.csproj; do
-    name=$(basename "$project" .csproj)
-    grep -q '<IsTestProject>true' "$project" && is_wanted "$name" || continue
-    [ "$name" = KvNode.Simulation ] || run_in_its_stage "$name"
-done
+in_idle_time with_compiler build_variants <&0 &
+building=$!
+run_unit_tests
+wait "$building" || step build variants false || finish
+stop_compiler
+await "$fetching"
 
-! has_stage release || step packages tests/packages.sh "$debian" || true
+in_idle_time run_without_deadline &
+idle=$!
+run_process_tests
+await "$idle"
 finish

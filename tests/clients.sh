@@ -4,14 +4,13 @@
 # Debian has Sidekiq for Ruby, and not Resque.
 set -euo pipefail
 
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 scripts=$root/tests/KvNode.Clients.Tests/scripts
 target=$root/artifacts/clients
 
 rm -f "$target/installed"
 need_command redis-cli redis-tools
-need_command node nodejs
-need_command npm npm
+need_node || die 69 "the client libraries need Node.js 20.19 or later: install it with its npm, or install micromamba"
 need_command chromium chromium
 /usr/bin/python3 -c 'import redis, celery, rq' 2>/dev/null ||
     install_packages "redis-py, Celery or RQ" python3-redis python3-celery python3-rq

@@ -16,9 +16,9 @@ without_analyzers=(-p:RunAnalyzers=false -p:GenerateDocumentationFile=false)
 
 project_of() { # word
     local found
-    found=$(grep -l '<IsTestProject>true' tests/*/*.csproj | grep -i "KvNode\.[^/]*$1[^/]*/" || true)
+    found=$(test_projects | grep -i "KvNode\.[^/]*$1[^/]*/" || true)
     [ "$(wc -w <<<"$found")" = 1 ] ||
-        die 64 "'$1' must name one test project: $(grep -l '<IsTestProject>true' tests/*/*.csproj | cut -d / -f 2 | cut -d . -f 2 | xargs)"
+        die 64 "'$1' must name one test project: $(test_projects | cut -d / -f 2 | cut -d . -f 2 | xargs)"
     printf '%s\n' "$found"
 }
 
@@ -63,11 +63,11 @@ esac
 export KVNODE_BIN=${KVNODE_BIN:-$quick/bin/KvNode.Server/release/kvnode}
 if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis|DataType ]]; then
     compile "$server" "$quick/next" "${without_analyzers[@]}" -p:NextClusterLevel=true
-    export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server/release/kvnode
+    export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server.next/release/kvnode
 fi
 [ "$name" != KvNode.Cluster.Tests ] || need_container_tools
-[ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh
-[ "$name" != KvNode.Clients.Tests ] || need_python_applications
+[ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh || true
+[ "$name" != KvNode.Clients.Tests ] || need_client_interpreters
 
 filters=()
 for class in "${@:2}"; do

@@ -38,13 +38,24 @@
 #   Image             tests/image.sh: the Dockerfile, built and run; takes its own time
 #   Parsers           damaged input for every parser: no crash, no hang, no memory without limit; all at the same time,
 #                     each in a process of its own, with its log in artifacts/soak
+#   Upgrades          EarlierProgramTests and Containers.KubernetesTests
+#   Soaks             all others
 # All of them without it. The first two run the program of ./build.sh release, the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
-classes=${2:-KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests FeedCopyTests FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests EarlierProgramTests Containers.KubernetesTests Image Parsers}
+upgrades="EarlierProgramTests Containers.KubernetesTests"
+soaks="KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests
+    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests
+    ThresholdTests CodisMoveTests FeedCopyTests FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests
+    ShardNemesisTests Image Parsers"
+case ${2:-} in
+    Upgrades) classes=$upgrades ;;
+    Soaks) classes=$soaks ;;
+    *) classes=${2:-$soaks $upgrades} ;;
+esac
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -101,7 +112,7 @@ for class in $classes; do
             export KVNODE_RELEASE_1_1_0
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
-        LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh ;;
+        LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
         SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
         HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;

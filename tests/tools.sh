@@ -4,6 +4,8 @@ set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
 
+test_projects() { (cd "$root" && grep -l '<IsTestProject>true' tests/*/*.csproj); }
+
 # The servers that we compare with run from artifacts/tools: their Debian packages would start services.
 need_peers() {
     local tools=$root/artifacts/tools
@@ -30,16 +32,32 @@ need_oracle() {
     export "$1=$folder/bin/${4:-$2}"
 }
 
+need_actionlint() { need_oracle ACTIONLINT actionlint 1.7 actionlint shellcheck || true; }
+
+need_helm() { need_oracle HELM kubernetes-helm 4.2 helm; }
+
 # For the tests of deploy/. Without these they fail in continuous integration, and are skipped elsewhere.
 need_container_tools() {
-    need_oracle HELM kubernetes-helm 4.2 helm || true
+    need_helm || true
     need_oracle COMPOSE docker-compose 5.5 || true
     need_oracle ETCD etcd 3.4 || true
     need_oracle KUBE_APISERVER kubernetes-server 1.34 kube-apiserver || true
 }
 
-# Debian lacks these libraries, so each gets a Python of its own. Without them their tests fail in continuous integration, and are skipped elsewhere.
-need_python_applications() {
+# The npm packages need Node.js 20.19, and Debian 12 has 18. Only node and npm of conda-forge's come onto the PATH.
+need_node() {
+    local links=$root/artifacts/tools/nodejs
+    command -v npm >/dev/null && printf 'v20.19\n%s\n' "$(node --version)" | sort --version-sort --check=quiet && return 0
+    need_oracle NODEJS nodejs 20 node || return
+    mkdir -p "$links"
+    ln -sf "$(dirname "$NODEJS")"/{node,npm} "$links"
+    export PATH=$links:$PATH
+}
+
+# Without these their tests fail in continuous integration, and are skipped elsewhere.
+need_client_interpreters() {
+    need_node || true
+    # Debian lacks these libraries, so each gets a Python of its own.
     need_oracle REDISVL_PYTHON redisvl 0.16.0 python || true
     # This version fails with the newest Python and Pydantic.
     need_oracle REDIS_OM_PYTHON redis-om 0.3.5 python 'python<3.14' 'pydantic<2.10' || true
@@ -73,6 +91,7 @@ need_test_tools() {
     need_dotnet
     need_command redis-cli redis-tools
     need_command lz4 lz4
+    need_command ip iproute2
     need_command curl curl
     need_command openssl openssl
     need_command gcc gcc libc6-dev

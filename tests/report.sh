@@ -1,0 +1,110 @@
+#!/usr/bin/env bash
+# Runs the steps of ./test.sh and sums them up. Each leaves its log in artifacts/test, and each test project an xunit report.
+set -euo pipefail
+
+results=$root/artifacts/test
+project_seconds_max=2400
+
+begin_report() {
+    rm -rf "$results"
+    mkdir -p "$results"
+    touch "$results/sums" "$results/skips"
+}
+
+# note stage seconds passed failed skipped: in a file, because steps run concurrently.
+note() { printf '%s\n' "$*" >>"$results/sums"; }
+
+# step stage name command...: quiet when it succeeds; otherwise its output, and one failure more. A line with "skipped: REASON" counts as a skip.
+step() {
+    local stage=$1 name=$2 log=$results/$2.log started=$SECONDS
+    if "${@:3}" >"$log" 2>&1; then
+        printf '%s: ok (%s s)\n' "$name" $((SECONDS - started))
+        note "$stage" $((SECONDS - started)) 0 0 "$(sed -n 's/^.*skipped: //p' "$log" | tee -a "$results/skips" | wc -l)"
+    else
+        cat "$log"
+        printf '%s: FAILED (%s s)\n' "$name" $((SECONDS - started)) | tee -a "$results/failures"
+        note "$stage" $((SECONDS - started)) 0 1 0
+        return 1
+    fi
+}
+
+# count report attribute: one number of an xunit XML report.
+count() { sed -n "s/^.*<assembly [^>]* $2=\"\([0-9]*\)\".*$/\1/p" "$1" | head -n 1; }
+
+# run_tests stage name project [filter...]: runs one test project, prints its line, adds to the sums.
+run_tests() {
+    local stage=$1 name=$2 started=$SECONDS code=0
+    local log=$results/$name.log report=$results/$name.xml
+    timeout --kill-after=20 "$project_seconds_max" dotnet exec "artifacts/bin/$3/release/$3.dll" \
+        -noLogo -noColor -xml "$report" "${@:4}" >"$log" 2>&1 </dev/null || code=$?
+    local ok=0 bad=0 left=0 broken=0
+    if [ -f "$report" ]; then
+        ok=$(count "$report" passed)
+        bad=$(count "$report" failed)
+        left=$(count "$report" skipped)
+        broken=$(count "$report" errors)
+    fi
+    ok=${ok:-0} bad=${bad:-0} left=${left:-0} broken=${broken:-0}
+    local trouble=""
+    if [ "$code" = 124 ] || [ "$code" = 137 ]; then
+        trouble="stopped after $project_seconds_max s"
+    elif [ "$broken" != 0 ]; then
+        trouble="$broken errors outside the tests"
+    elif [ $((ok + bad + left)) = 0 ]; then
+        trouble="no test ran"
+    elif [ "$code" != 0 ] && [ "$bad" = 0 ]; then
+        trouble="exit code $code"
+    fi
+    # Trouble that no failed test stands for counts as one failure.
+    [ -z "$trouble" ] || { bad=$((bad + 1)) && printf '%s: %s\n' "$name" "$trouble" >>"$results/failures"; }
+    [ "$bad" = 0 ] || cat "$log"
+    grep '^stalls: ' "$log" || true
+    sed -n '/\[SKIP\]$/ { n; s/^ *\(skipped: \)\?//p }' "$log" >>"$results/skips"
+    printf '%s: %s passed, %s failed, %s skipped (%s s)%s\n' \
+        "$name" "$ok" "$bad" "$left" $((SECONDS - started)) "${trouble:+: $trouble}"
+    note "$stage" $((SECONDS - started)) "$ok" "$bad" "$left"
+}
+
+print_slowest() {
+    compgen -G "$results/*.xml" >/dev/null || return 0
+    printf 'slowest tests:\n'
+    sed 's/<test /\n&/g' "$results"/*.xml | sed -n 's/^<test [^>]* time="\([0-9.]*\)"[^>]* type="\([^"]*\)" method="\([^"]*\)".*/\1 \2.\3/p' |
+        sort -rn | awk 'NR <= 10 { printf "%6.1f s  %s\n", $1, $2 }'
+}
+
+print_times() {
+    printf 'time of each stage, in minutes (stages overlap):\n'
+    awk -v total=$SECONDS '
+        !($1 in seconds) { stages[++count] = $1 }
+        { seconds[$1] += $2 }
+        END {
+            for (i = 1; i <= count; i++) printf "%7.1f %s\n", seconds[stages[i]] / 60, stages[i]
+            printf "%7.1f from start to finish\n", total / 60
+        }' "$results/sums"
+}
+
+print_skipped() {
+    [ -s "$results/skips" ] || return 0
+    printf 'skipped, by reason (the logs in artifacts/test name each test):\n'
+    sort "$results/skips" | uniq -c | sort -rn
+}
+
+# At the end, because a long output may be cut at its front.
+print_failed() {
+    grep -sh -A 4 -F '[FAIL]' "$results"/*.log | cut -c 1-400 | head -n 60 || true
+    [ ! -f "$results/failures" ] || cat "$results/failures"
+}
+
+# Fails unless a test has passed and nothing has failed.
+print_report() {
+    local passed failed skipped line
+    print_slowest
+    print_times
+    print_skipped
+    print_failed
+    read -r passed failed skipped < <(awk '{ p += $3; f += $4; s += $5 } END { print p + 0, f + 0, s + 0 }' "$results/sums")
+    line="$passed passed, $failed failed"
+    [ "$skipped" = 0 ] || line="$line, $skipped skipped"
+    printf '%s\n' "$line"
+    [ "$failed" = 0 ] && [ "$passed" != 0 ]
+}
