@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Builds the image from the tarball of ./build.sh release, and runs it. It needs root and a few minutes, and no container engine:
 # buildah works in a chroot, and a Debian by debootstrap stands for the base image.
+#   --pull        builds on the real base image, from its registry
+#   --save FILE   writes the tested image as an archive for "docker load"
 set -euo pipefail
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
@@ -45,21 +47,34 @@ stop_node() {
     node=
 }
 
-make_image() {
+make_base() {
     local base
     quietly debootstrap --variant=minbase bookworm "$work/debian"
     base=$(buildah from scratch)
     quietly buildah add "$base" "$work/debian" /
     quietly buildah commit --rm "$base" docker.io/library/debian:bookworm-slim
-    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=package --strip-components=1
-    quietly buildah build --pull-never --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
 }
 
+make_image() {
+    tar --extract --file "$root"/artifacts/release/kvnode-*.tar.gz --directory "$work" --one-top-level=package --strip-components=1
+    quietly buildah build "$pull" --tag kvnode --build-context "program=$work/package" "$work/package/deploy"
+}
+
+pull=--pull-never archive=
+while [ $# != 0 ]; do
+    case $1 in
+        --pull) pull=--pull-always ;;
+        --save) archive=${2:?--save needs a file} && shift ;;
+        *) die 64 "usage: tests/image.sh [--pull] [--save FILE]" ;;
+    esac
+    shift
+done
 [ "$(id -u)" = 0 ] || die 77 "only root can build the image without a container engine"
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_command debootstrap debootstrap
 need_command redis-cli redis-tools
 type -P buildah >/dev/null || install_packages buildah buildah
+[ "$pull" = --pull-always ] || make_base
 make_image
 container=$(buildah from --pull-never kvnode)
 check=$(buildah inspect --type image --format '{{index .Docker.Config.Healthcheck.Test 1}}' kvnode)
@@ -73,4 +88,5 @@ start_node valkey-server --bind 127.0.0.1 --port "$port" --maxmemory 64mb
 expect "the command of Valkey's image" "maxmemory 67108864" "$(inside valkey-cli -p "$port" --no-auth-warning -a password CONFIG GET maxmemory | xargs)"
 expect "a node with flags" healthy "$(health)"
 stop_node
+[ -z "$archive" ] || quietly buildah push kvnode "docker-archive:$archive:$(inside kvnode --version | tr ' ' :)"
 printf 'image: built and used\n'

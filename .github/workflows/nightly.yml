@@ -1,0 +1,25 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [seeds, simulation, stalls, soaks, upgrades]
+    uses: ./.github/workflows/job.yml
+    with:
+      name: ${{ matrix.job }}
+      command: .ci/nightly.sh ${{ matrix.job }}
+      minutes: 330
+      keep: |
+        artifacts/nightly.log
+        artifacts/soak
+        artifacts/test
