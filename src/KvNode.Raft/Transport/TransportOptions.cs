@@ -67,7 +67,7 @@ internal sealed record TransportOptions
     /// nothing moved.</summary>
     public int SilentIntervalsMax { get; init; } = 20;
 
-    public TimeProvider Time { get; init; } = TimeProvider.System;
+    public TimeProvider Time { get; init; } = RunningTime.Shared;
 
     /// <summary>Told what people should know; any thread, must not block.</summary>
     public Action<PeerNotice> Notice { get; init; } = static _ => { };

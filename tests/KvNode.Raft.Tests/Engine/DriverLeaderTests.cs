@@ -383,6 +383,47 @@ public sealed class DriverLeaderTests : IDisposable
         Assert.Contains(_sent, static message => message.Type == MessageType.TimeoutNow);
     }
 
+    [Fact]
+    public void APauseEndsTheLeaseAndDoesNotCountAgainstTheDisk()
+    {
+        Lead();
+        _writes = false;
+        Assert.True(_mailbox.TryPropose(new TestBatch(7)));
+        Turn(20);
+        AckAll();
+        Hold(100);
+        Turn(2000);
+        Assert.True(_now >= _driver.View.LeaseEnd);
+        Hold(700);
+        Assert.DoesNotContain(_sent, static message => message.Type == MessageType.TimeoutNow);
+        Hold(300);
+        Assert.Contains(_sent, static message => message.Type == MessageType.TimeoutNow);
+    }
+
+    [Fact]
+    public void APauseDoesNotSetTheTimeBack()
+    {
+        Lead();
+        var offset = _driver.View.ClockOffsetMs;
+        Echo(2, _round);
+        Echo(3, _round);
+        Turn(2000);
+        Assert.Equal(offset, _driver.View.ClockOffsetMs);
+    }
+
+    [Fact]
+    public void APauseDoesNotCountAgainstThePort()
+    {
+        Lead();
+        _links.IsCalled = false;
+        Hold(100);
+        Turn(2000);
+        Hold(1700);
+        Assert.DoesNotContain(_sent, static message => message.Type == MessageType.TimeoutNow);
+        Hold(300);
+        Assert.Contains(_sent, static message => message.Type == MessageType.TimeoutNow);
+    }
+
     /// <summary>It refuses all writes, and another node may have space. But where no node has, the lead must not go round quickly.</summary>
     [Fact]
     public void ALeaderWithAFullStoreHandsOverWhenItHasLedForAWhile()

@@ -378,6 +378,8 @@ internal sealed class NoPeers : IPeerTransport
     /// <summary>What comes of a snapshot; without it none gets through.</summary>
     public Func<SnapshotOffer, SnapshotVerdict>? OnSnapshot { get; init; }
 
+    public bool IsCalled { get; set; } = true;
+
     public void Start(IPeerSink sink)
     {
     }

@@ -28,7 +28,7 @@ internal sealed class HostQuestions
             }
 
             links.Flush();
-            return await answer.Task.WaitAsync(Timeout);
+            return await answer.Task.WaitAsync(Timeout, RunningTime.Shared);
         }
         catch (TimeoutException)
         {

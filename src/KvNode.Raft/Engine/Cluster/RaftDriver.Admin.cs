@@ -143,7 +143,7 @@ internal sealed partial class RaftDriver
     private void WatchPort()
     {
         // A first learner calls nobody until its snapshot has told it the members.
-        if (!_port.IsClosed(_membership.Voters.Count == 1 || _links.IsCalled, _now))
+        if (!_port.IsClosed(_membership.Voters.Count == 1 || _links.IsCalled, RunningNs))
         {
             return;
         }
@@ -193,7 +193,7 @@ internal sealed partial class RaftDriver
             return;
         }
 
-        var isOutpaced = _race.IsLost(_core, _now, (long)_options.ElectionTimeout.TotalNanoseconds);
+        var isOutpaced = _race.IsLost(_core, RunningNs, (long)_options.ElectionTimeout.TotalNanoseconds);
         if (!isOutpaced && _persist.Refusal is null && !IsStoreFull)
         {
             _handingOver = false;

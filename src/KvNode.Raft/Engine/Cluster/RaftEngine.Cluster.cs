@@ -111,7 +111,7 @@ public sealed partial class RaftEngine
     private async Task<T?> WhenAsync<T>(Func<RaftCore, T?> question, TimeSpan patience)
         where T : class
     {
-        var until = Now() + (long)patience.TotalNanoseconds;
+        using var time = new CancellationTokenSource(patience > TimeSpan.Zero ? patience : TimeSpan.Zero, RunningTime.Shared);
         while (true)
         {
             if (await OnRaftAsync(question) is { } answer)
@@ -119,7 +119,7 @@ public sealed partial class RaftEngine
                 return answer;
             }
 
-            if (Now() > until)
+            if (time.IsCancellationRequested)
             {
                 return null;
             }

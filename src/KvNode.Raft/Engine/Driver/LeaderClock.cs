@@ -54,6 +54,9 @@ internal sealed class LeaderClock
     /// <summary>The time now.</summary>
     public long Read(long nowNs) => (_timeNs + (nowNs - _atNs)) / NsPerMs;
 
+    /// <summary>A pause of this process earns no correction: the clocks in the messages that have waited seem to be behind by all of it.</summary>
+    public void SkipPause(long nowNs) => (_timeNs, _atNs) = (_timeNs + (nowNs - _atNs), nowNs);
+
     /// <summary>Corrects the time a little; at each tick while this node leads.</summary>
     /// <returns>Milliseconds that the time jumped ahead; 0 nearly always.</returns>
     public long Correct(Membership members, long nowNs)

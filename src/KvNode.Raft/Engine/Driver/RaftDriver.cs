@@ -36,6 +36,7 @@ internal sealed partial class RaftDriver
     private int _eventsLeft;
     private long _now;
     private long _nextTick;
+    private long _pausedNs;
     private bool _heardLeader;
     private ulong _persisted;
     private Membership _membership;
@@ -257,6 +258,9 @@ internal sealed partial class RaftDriver
 
     private long MemoryBytesMax => 8 * _options.CacheBytesMax;
 
+    /// <summary>The time without the pauses of this process, which say nothing about its disk or its port. Not for leases.</summary>
+    private long RunningNs => _now - _pausedNs;
+
     private bool IsPause(long silence) => silence > _options.ElectionTimeout.TotalNanoseconds / 2;
 
     /// <inheritdoc cref="IConsensusEngine.SinceAway"/>
@@ -286,6 +290,13 @@ internal sealed partial class RaftDriver
         // is not silent either: it counts on all the time from then on.
         var missed = (_now - _nextTick) / _tickNs;
         var isPause = IsPause(_now - _nextTick);
+        // A cluster of one sleeps while it is idle, and its time must still follow its clock.
+        if (isPause && !_alone)
+        {
+            _pausedNs += _now - _nextTick;
+            _clock.SkipPause(_now);
+        }
+
         var ticks = isPause || _heardLeader ? 1 : missed + 1;
         _heardLeader = false;
         for (var i = 0L; i < ticks; i++)

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using KvNode.Raft.Identity;
 using KvNode.Raft.Transport;
 
@@ -15,7 +14,7 @@ internal sealed class ListJoiner
     private readonly RaftOptions _options;
     private readonly Func<Standing> _own;
     private readonly ListSurvey _survey;
-    private readonly long _started = Stopwatch.GetTimestamp();
+    private readonly Task _listening = Task.Delay(ListenForMembers, RunningTime.Shared);
     private volatile string _objection = "it is starting";
     private Task _asking = Task.CompletedTask;
 
@@ -30,8 +29,7 @@ internal sealed class ListJoiner
     public async Task<FoundingStep?> NextAsync(bool isFirstVoter, CancellationToken end)
     {
         // A member that is not on the list may have the data, and it calls this address.
-        var hasListened = Stopwatch.GetElapsedTime(_started) >= ListenForMembers;
-        if (_asking.IsCompleted && _objection != "" && _own().Cluster == 0 && hasListened)
+        if (_asking.IsCompleted && _objection != "" && _own().Cluster == 0 && _listening.IsCompleted)
         {
             await _asking;
             _asking = AskHostAsync(end);

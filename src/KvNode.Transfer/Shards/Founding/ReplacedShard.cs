@@ -26,7 +26,7 @@ internal sealed class ReplacedShard(IFeatureHost host, ShardRecord own) : INewSh
     /// <summary>A node that starts asks some other shards. One that is silent does not hold it up for long.</summary>
     public static async Task AskAsync(IFeatureHost host, ShardMap map, ShardRecord own)
     {
-        using var patience = new CancellationTokenSource(TransferLimits.StrayWaitMilliseconds);
+        using var patience = new CancellationTokenSource(TimeSpan.FromMilliseconds(TransferLimits.StrayWaitMilliseconds), RunningTime.Shared);
         await Task.WhenAll(map.Others.Values.OrderBy(record => map.Silent.Contains(record.Id)).Take(TransferLimits.ShardsAskedAtStart).Select(async record =>
         {
             try

@@ -142,7 +142,8 @@ internal sealed class StrayWatch : IDisposable
 
     private async Task AwaitCallsAsync()
     {
-        await Task.Delay(TransferLimits.StrayWaitMilliseconds, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(TimeSpan.FromMilliseconds(TransferLimits.StrayWaitMilliseconds), RunningTime.Shared, _stop.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await Volatile.Read(ref _checking);
     }
 

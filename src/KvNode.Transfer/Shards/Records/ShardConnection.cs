@@ -128,8 +128,8 @@ internal sealed class ShardConnection : IDisposable
     /// <exception cref="IOException">The time is over.</exception>
     public static async Task<T> WithinAsync<T>(int milliseconds, Func<CancellationToken, Task<T>> operation, CancellationToken cancellation)
     {
-        using var time = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        time.CancelAfter(milliseconds);
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMilliseconds(milliseconds), RunningTime.Shared);
+        using var time = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         try
         {
             return await operation(time.Token);
