@@ -4,7 +4,6 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Three nodes whose processes are killed and paused, under clients that write everything down.</summary>
-[Collection<Timing>]
 public sealed class KillTests
 {
     [Fact]

@@ -4,7 +4,6 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Nodes in network namespaces, where packets are really lost.</summary>
-[Collection<Timing>]
 public sealed class NamespaceTests
 {
     [Fact]

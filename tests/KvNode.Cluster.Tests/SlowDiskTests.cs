@@ -4,7 +4,6 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Syncs that take longer than an election timeout. Five seconds each only in tests/soak.sh.</summary>
-[Collection<Timing>]
 public sealed class SlowDiskTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);

@@ -4,7 +4,6 @@ using KvNode.Testing;
 namespace KvNode.Cluster.Tests.Containers;
 
 /// <summary>deploy/compose.yaml as the real Compose reads it. The test plays the container engine.</summary>
-[Collection<Timing>]
 public sealed class ComposeTests : IDisposable
 {
     private readonly TempDirectory _volumes = new("compose");

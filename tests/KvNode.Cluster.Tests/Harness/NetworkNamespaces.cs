@@ -18,12 +18,18 @@ internal sealed class NetworkNamespaces : IDisposable
 
     private const string Nobody = "02:00:00:00:00:01";
 
-    private readonly string _name = $"kv{Environment.ProcessId:x}";
+    private const int Subnets = 250;
+
+    // Each network of a run takes the next subnet. The first is not from the seed: two runs on one machine need different addresses.
+    private static int _networks = Random.Shared.Next(Subnets);
+
+    private readonly string _name;
     private readonly int _subnet;
     private readonly int _nodes;
 
     private NetworkNamespaces(int nodes, int subnet)
     {
+        _name = $"kv{Environment.ProcessId:x}{subnet:x2}";
         _nodes = nodes;
         _subnet = subnet;
     }
@@ -34,8 +40,7 @@ internal sealed class NetworkNamespaces : IDisposable
         TestSkip.UnlessRoot("network namespaces cannot be made");
         _ = Tool.Require("ip");
 
-        // The number is not from the seed: two runs on one machine need different addresses.
-        var network = new NetworkNamespaces(nodes, Random.Shared.Next(1, 250));
+        var network = new NetworkNamespaces(nodes, 1 + (Interlocked.Increment(ref _networks) % Subnets));
         try
         {
             network.Build();
