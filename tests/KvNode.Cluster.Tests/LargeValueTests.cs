@@ -146,9 +146,10 @@ public sealed class LargeValueTests
 
         private void Measure(int index, string expected, Func<string> call)
         {
-            var clock = Stopwatch.StartNew();
+            var began = Stalls.Clock;
             var answer = call();
-            _slowest[index] = clock.Elapsed > _slowest[index] ? clock.Elapsed : _slowest[index];
+            var waited = Stalls.Clock - began;
+            _slowest[index] = waited > _slowest[index] ? waited : _slowest[index];
             _failures[index] ??= answer == expected ? null : answer;
         }
     }

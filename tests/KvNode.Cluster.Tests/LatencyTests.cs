@@ -105,7 +105,7 @@ public sealed partial class LatencyTests
         Array.ForEach(frozen, static each => each.Pause());
         client.Send(command);
         client.Flush();
-        Thread.Sleep(WaitMs);
+        Stalls.Sleep(TimeSpan.FromMilliseconds(WaitMs));
         Array.ForEach(frozen, static each => each.Resume());
         Assert.False(client.Read().IsError);
     }

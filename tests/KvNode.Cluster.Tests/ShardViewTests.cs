@@ -49,7 +49,7 @@ public sealed class ShardViewTests : IDisposable
         Assert.Equal("+OK", Ask(other[0], "CONFIG", "SET", "spread-leaders", "no").ToString());
         var host = HostOfLeader(other);
         Assert.Equal("+OK", Ask(chosen[0], "RAFT", "TRANSFER", AddressOf(chosen[host])).ToString());
-        Thread.Sleep(TimeSpan.FromSeconds(4));
+        Stalls.Sleep(TimeSpan.FromSeconds(4));
         Assert.Equal("+OK", Ask(other[0], "CONFIG", "SET", "spread-leaders", "yes").ToString());
         Until(AreSpread);
         Assert.Equal(host, HostOfLeader(chosen));

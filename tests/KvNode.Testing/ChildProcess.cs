@@ -15,6 +15,9 @@ public sealed record ChildStart
     public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>(StringComparer.Ordinal);
 
     public string? WorkingDirectory { get; init; }
+
+    /// <summary>It takes part in <see cref="Stalls"/>.</summary>
+    public bool IsNode { get; init; }
 }
 
 /// <summary>A running program whose output is gathered. Killed on dispose.</summary>
@@ -23,6 +26,11 @@ public sealed class ChildProcess : IDisposable
     private readonly Process _process;
     private readonly StringBuilder _output = new();
     private readonly StringBuilder _errors = new();
+    private readonly Lock _signals = new();
+
+    // Under the lock. The process runs only while neither its test nor a stall has stopped it.
+    private bool _isPaused;
+    private bool _isStalled;
 
     public ChildProcess(ChildStart start)
     {
@@ -46,6 +54,10 @@ public sealed class ChildProcess : IDisposable
         _process.BeginErrorReadLine();
         _process.StandardInput.Close();
         Pid = _process.Id;
+        if (start.IsNode)
+        {
+            Stalls.Add(this);
+        }
     }
 
     public int Pid { get; }
@@ -76,11 +88,30 @@ public sealed class ChildProcess : IDisposable
         return _process.ExitCode;
     }
 
+    /// <summary>A SIGCONT during a stall takes effect at the stall's end.</summary>
     public void Signal(int signal)
     {
-        if (!_process.HasExited)
+        lock (_signals)
         {
-            Posix.Signal(Pid, signal);
+            _isPaused = signal == Posix.SignalStop || (_isPaused && signal != Posix.SignalContinue);
+            if (!_process.HasExited && !(_isStalled && signal == Posix.SignalContinue))
+            {
+                Posix.Signal(Pid, signal);
+            }
+        }
+    }
+
+    /// <summary>Begins or ends a stall. A process that has got SIGSTOP by <see cref="Signal"/> stays stopped.</summary>
+    public void SetStalled(bool isStalled)
+    {
+        lock (_signals)
+        {
+            if (isStalled != _isStalled && !_isPaused && !_process.HasExited)
+            {
+                Posix.Signal(Pid, isStalled ? Posix.SignalStop : Posix.SignalContinue);
+            }
+
+            _isStalled = isStalled;
         }
     }
 
@@ -118,6 +149,7 @@ public sealed class ChildProcess : IDisposable
 
     public void Dispose()
     {
+        Stalls.Remove(this);
         if (!_process.HasExited)
         {
             // A stopped process dies of SIGKILL too.

@@ -93,7 +93,7 @@ public sealed class NodeProcess : IDisposable
         // Not the flag, which earlier releases refuse.
         var environment = new Dictionary<string, string>(options.Environment, StringComparer.Ordinal);
         _ = environment.TryAdd("KVNODE_THREADS", Environment.GetEnvironmentVariable("KVNODE_THREADS") ?? $"{options.Threads}");
-        var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment };
+        var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment, IsNode = true };
         return new NodeProcess(new ChildProcess(start), options, port);
     }
 

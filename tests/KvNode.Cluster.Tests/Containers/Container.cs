@@ -61,7 +61,7 @@ internal sealed record Container(Sandbox Sandbox, string HostName, string Progra
             "--", "PATH=/opt/program:/usr/bin:/bin", "DOTNET_ROOT=/opt/dotnet", "AWS_EC2_METADATA_DISABLED=true",
             .. Variables.Select(static variable => $"{variable.Key}={variable.Value}"), .. command,
         ];
-        return new ChildProcess(new ChildStart { Program = words[0], Arguments = words[1..] });
+        return new ChildProcess(new ChildStart { Program = words[0], Arguments = words[1..], IsNode = true });
     }
 
     /// <summary>Runs a further command in the container, to its end.</summary>

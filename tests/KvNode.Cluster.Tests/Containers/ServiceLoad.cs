@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -122,7 +121,7 @@ internal sealed class ServiceLoad : IDisposable
     {
         RespClient? client = null;
         var turn = index;
-        for (var since = Stopwatch.GetTimestamp(); !_stops; Thread.Sleep(10))
+        for (var since = Stalls.Clock; !_stops; Thread.Sleep(10))
         {
             if (!Succeeds(TrySet))
             {
@@ -134,8 +133,8 @@ internal sealed class ServiceLoad : IDisposable
             lock (_gate)
             {
                 _acknowledged[index]++;
-                _longestWait = TimeSpan.FromTicks(Math.Max(_longestWait.Ticks, Stopwatch.GetElapsedTime(since).Ticks));
-                since = Stopwatch.GetTimestamp();
+                _longestWait = TimeSpan.FromTicks(Math.Max(_longestWait.Ticks, (Stalls.Clock - since).Ticks));
+                since = Stalls.Clock;
             }
         }
 
