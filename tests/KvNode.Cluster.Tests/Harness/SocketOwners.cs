@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace KvNode.Cluster.Tests.Harness;
 
 /// <summary>
@@ -20,21 +18,14 @@ internal static class SocketOwners
 
     private static string? InodeOf(int port, int listener)
     {
-        // A dual-mode socket's IPv4 connection is in the second table. Lines: "sl local remote state queues timer retransmits uid timeout inode ...", addresses as HEX:HEX.
-        foreach (var line in File.ReadLines("/proc/net/tcp").Skip(1).Concat(File.ReadLines("/proc/net/tcp6").Skip(1)))
-        {
-            var words = line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-            if (PortOf(words[1]) == port && PortOf(words[2]) == listener)
-            {
-                return words[9];
-            }
-        }
-
-        return null;
+        // Lines: "sl local remote state queues timer retransmits uid timeout inode ...", addresses as HEX:HEX. There are thousands, so few are split.
+        // A dual-mode socket's IPv4 connection is in the second table.
+        var (local, remote) = ($":{port:X4}", $":{listener:X4}");
+        return File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
+            .Where(line => line.Contains(local, StringComparison.Ordinal))
+            .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .FirstOrDefault(words => words[1].EndsWith(local, StringComparison.Ordinal) && words[2].EndsWith(remote, StringComparison.Ordinal))?[9];
     }
-
-    private static int PortOf(string address) =>
-        int.Parse(address.AsSpan(address.IndexOf(':', StringComparison.Ordinal) + 1), NumberStyles.HexNumber, CultureInfo.InvariantCulture);
 
     private static bool Holds(int pid, string socket)
     {
