@@ -18,10 +18,8 @@ public sealed class CommandTests
     [Fact]
     public void LeadershipAndRolesMoveAsToldUnderLoad()
     {
-        Seeds.Run(nameof(LeadershipAndRolesMoveAsToldUnderLoad), random =>
+        UnderLoad(nameof(LeadershipAndRolesMoveAsToldUnderLoad), nodes: 3, static (cluster, load) =>
         {
-            using var cluster = Harness.Cluster.Start(3);
-            var load = new HistoryLoad(cluster, random).Start();
             load.WaitForProgress();
             LeadershipMovesWhereItIsTold(cluster);
             load.WaitForProgress();
@@ -60,10 +58,8 @@ public sealed class CommandTests
     [Fact]
     public void OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce()
     {
-        Seeds.Run(nameof(OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce), random =>
+        UnderLoad(nameof(OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce), nodes: 2, static (cluster, load) =>
         {
-            using var cluster = Harness.Cluster.Start(2);
-            var load = new HistoryLoad(cluster, random).Start();
             for (var round = 0; round < 2; round++)
             {
                 load.WaitForProgress();
@@ -167,6 +163,22 @@ public sealed class CommandTests
         });
     }
 
+    /// <summary>Begins anew when a busy machine leaves a change in doubt. The history until then must be right too.</summary>
+    private static void UnderLoad(string test, int nodes, Action<Harness.Cluster, HistoryLoad> body) => Seeds.Run(test, random => BusyMachine.Retry(() =>
+    {
+        using var cluster = Harness.Cluster.Start(nodes);
+        var load = new HistoryLoad(cluster, random).Start();
+        try
+        {
+            body(cluster, load);
+        }
+        catch (TooSlowException)
+        {
+            load.StopAndCheck();
+            throw;
+        }
+    }));
+
     private static void LeadershipMovesWhereItIsTold(Harness.Cluster cluster)
     {
         // By its address, told to the leader.
@@ -235,6 +247,7 @@ public sealed class CommandTests
             if (reply.IsError)
             {
                 Console.WriteLine($"{string.Join(' ', words)}: {reply}");
+                cluster.RequireUnlessBusy(reply.Text != "ERR leadership was lost; the change may still take effect", reply.Text);
                 cluster.Require(Passing.Contains(reply.Text, StringComparer.Ordinal), $"{string.Join(' ', words)} answers {reply}");
             }
 

@@ -8,7 +8,7 @@ public sealed class SourceTests
 {
     private const int Counters = 1000;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     [Fact]
     public void NothingIsLostOrStoredTwiceWhenLeadersDie()

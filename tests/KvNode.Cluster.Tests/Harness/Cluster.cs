@@ -55,6 +55,7 @@ internal sealed class Cluster : IDisposable
     // The clusters whose nodes have one numbering and one set of links; this one is among them.
     private readonly List<Cluster> _neighbors;
     private int _slots;
+    private volatile bool _isDisposed;
 
     // Each child's output keeps threads of the pool waiting, two a node; the proxies must find others at once.
     static Cluster() => ThreadPool.SetMinThreads(64, 64);
@@ -70,6 +71,9 @@ internal sealed class Cluster : IDisposable
     }
 
     public LinkRules Links { get; }
+
+    /// <summary>The clients of a failed test must stop then: other tests' nodes get these ports.</summary>
+    public bool IsDisposed => _isDisposed;
 
     public IReadOnlyList<ClusterNode> Nodes => _nodes;
 
@@ -386,7 +390,11 @@ internal sealed class Cluster : IDisposable
         return text.ToString();
     }
 
-    public void Dispose() => Array.ForEach(_nodes, static node => node.Dispose());
+    public void Dispose()
+    {
+        _isDisposed = true;
+        Array.ForEach(_nodes, static node => node.Dispose());
+    }
 
     private int? CallerOf(int port, int listener)
     {

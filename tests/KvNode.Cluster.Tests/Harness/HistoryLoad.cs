@@ -166,7 +166,7 @@ internal sealed class HistoryLoad
         var roams = client % 2 == 1;
         var depth = client % 3 == 2 ? 6 : 1;
         var home = client;
-        while (!_stop && _surprise is null)
+        while (!_stop && _surprise is null && !_cluster.IsDisposed)
         {
             var nodes = _cluster.Nodes;
             var node = nodes[home % nodes.Count];

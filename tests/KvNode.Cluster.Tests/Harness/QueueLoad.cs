@@ -90,7 +90,7 @@ internal sealed class QueueLoad(Func<Cluster> owner, Func<Random, ClusterNode> p
     private void Run(int number, Random own)
     {
         var (kind, history) = (QueueKind.All[number % _histories.Length], _histories[number % _histories.Length]);
-        while (!_stop && _surprise is null)
+        while (!_stop && _surprise is null && !owner().IsDisposed)
         {
             try
             {
