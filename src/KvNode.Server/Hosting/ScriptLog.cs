@@ -1,6 +1,5 @@
 using KvNode.Commands.Scripting;
 using KvNode.Scripts;
-using Microsoft.Extensions.Logging;
 
 namespace KvNode.Server.Hosting;
 
