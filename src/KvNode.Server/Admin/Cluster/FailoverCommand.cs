@@ -18,6 +18,12 @@ internal static class FailoverCommand
 
     private static async ValueTask RunAsync(AsyncContext cx)
     {
+        if (cx.Node.IsClusterMode)
+        {
+            cx.Reply.Error("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."u8);
+            return;
+        }
+
         var members = cx.Control.StatusForClients.Members;
         var problem = ReadOptions(cx.Args, out var address)
             ?? (!cx.Node.IsLeader ? "FAILOVER is not valid when server is a replica." : members.Count < 2 ? "FAILOVER requires connected replicas." : null);
