@@ -184,6 +184,7 @@ public class CommandMemberTests
         runner.Node.Status = runner.Node.Status with { Role = RaftRole.Follower };
         Assert.Equal("-ERR FAILOVER is not valid when server is a replica.\r\n", runner.Run("FAILOVER"));
         Assert.Equal("+OK\r\n", runner.Run("SENTINEL FAILOVER mymaster"));
+        Assert.Equal("-ERR No such master with that name\r\n", runner.Run("SENTINEL FAILOVER typo"));
         Assert.Equal(["Transfer any", "Transfer 0000000000000002", "Transfer any"], runner.Node.Asked);
     }
 

@@ -9,7 +9,7 @@ namespace KvNode.Server.Admin;
 internal static class FailoverCommand
 {
     public static AsyncCommand Row { get; } = new("FAILOVER", -1, KeySpec.None, CommandFlags.Admin | CommandFlags.NoScript | CommandFlags.Stale, "server",
-        "Transfers leadership to another member, and answers when it leads. FORCE and TIMEOUT change nothing.", RunAsync)
+        "At the leader, transfers leadership to another member, and answers when it leads. FORCE and TIMEOUT change nothing.", RunAsync)
     {
         Syntax = "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
         Since = "6.2.0",

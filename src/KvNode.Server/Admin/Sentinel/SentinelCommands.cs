@@ -140,13 +140,18 @@ internal static class SentinelCommands
 
     private static async ValueTask FailOverAsync(AsyncContext cx)
     {
-        if (cx.Control.Status.Members.Count(static member => member.Voter) < 2)
+        if (!cx.Control.Sentinel.Knows(Encoding.Latin1.GetString(cx.Args[2])))
+        {
+            cx.Reply.Error(SentinelNames.Unknown);
+        }
+        else if (cx.Control.Status.Members.Count(static member => member.Voter) < 2)
         {
             cx.Reply.Error("NOGOODSLAVE No suitable replica to promote"u8);
-            return;
         }
-
-        MemberCommands.Answer(cx.Reply, await cx.Control.TransferLeadershipAsync(target: null));
+        else
+        {
+            MemberCommands.Answer(cx.Reply, await cx.Control.TransferLeadershipAsync(target: null));
+        }
     }
 
     private static void IsDown(ref LocalContext cx)

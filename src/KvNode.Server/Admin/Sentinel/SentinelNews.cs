@@ -61,6 +61,15 @@ internal sealed class SentinelNews(Action<string, string> announce)
         }
     }
 
+    /// <summary>The name is listed, or a client of this node has used it.</summary>
+    public bool Knows(string name)
+    {
+        lock (_lock)
+        {
+            return _names.Contains(name) || Listed.All.Contains(name);
+        }
+    }
+
     /// <summary>A client calls the cluster so: messages name it too.</summary>
     /// <returns>False for a word that cannot stand in a message.</returns>
     public bool TryAddName(ReadOnlySpan<byte> name)
