@@ -5,7 +5,7 @@ const http = require('http');
 const { RedisStore } = require('connect-redis');
 const session = require('express-session');
 const { createClient } = require('redis');
-const { throughFailover } = require('./survive');
+const { throughFailover, until } = require('./survive');
 
 const [node, ...cluster] = process.argv.slice(2).map(Number);
 
@@ -86,7 +86,11 @@ async function survive() {
     [pages, unknown] = [page.pages, 0];
   };
   await throughFailover((key) => applications[0].client.get(key), (i) => open(applications[i % 2]));
-  assert(pages > 20);
+  for (const application of applications.slice(0, 2)) {
+    const wanted = pages + 10;
+    await until(() => open(application).then(() => pages >= wanted));
+  }
+
   await Promise.all(applications.map(stop));
 }
 
