@@ -59,10 +59,13 @@ public sealed partial class WebdisTests
     private static HttpAnswer Ask(HttpWire wire, JsonNode step)
     {
         var headers = string.Concat((step["headers"]?.AsObject() ?? []).Select(static header => $"{header.Key}: {header.Value}\r\n"));
-        var body = step["body"] is JsonObject repeated
-            ? new string(repeated["repeat"]!.ToString()[0], (int)repeated["times"]!)
-            : step["body"]?.ToString() ?? "";
-        var target = step["target"]!.ToString();
+        var (target, body) = (step["target"]!.ToString(), step["body"]?.ToString() ?? "");
+        if (step["body"] is JsonObject tooLong)
+        {
+            // Neither server reads such a body, so a client that sends it races with a reset of the connection.
+            wire.Send($"{step["method"]} {target} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {tooLong["times"]}\r\n\r\n");
+            return wire.Receive();
+        }
 
         // The web server refuses a zero byte in a path, but not in a body.
         return target.Contains("%00", StringComparison.Ordinal)
