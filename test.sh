@@ -125,10 +125,9 @@ run_unit_tests() {
 # These tests wait for most of their time, so two projects share the machine. Their collections Timing follow, one at a time.
 run_process_tests() {
     local cluster project
-    run KvNode.Cluster.Tests "" -trait- Kind=Timing &
+    for project in KvNode.Cluster.Tests KvNode.Crash.Tests; do run "$project" "" -trait- Kind=Timing; done &
     cluster=$!
     run KvNode.Conformance "" -trait- Kind=Timing
-    run KvNode.Crash.Tests "" -trait- Kind=Timing
     ! has_stage release || { step release packages tests/packages.sh "$debian" && note release 0 1 0 0; } || true
     await "$cluster"
     for project in KvNode.Cluster.Tests KvNode.Conformance KvNode.Crash.Tests; do
