@@ -53,6 +53,13 @@ make_tool() {
         rm -r "$new/tool"
 }
 
+# package_folder name: where NuGet keeps the version that the program has.
+package_folder() {
+    local version
+    version=$(sed -n "/\"$1\": {/,/resolved/s/.*\"resolved\": \"\(.*\)\".*/\1/p" "$root/src/KvNode.Server/packages.lock.json")
+    printf '%s/%s/%s\n' "$(dotnet nuget locals global-packages --list | sed 's/^[^/]*//')" "${1,,}" "$version"
+}
+
 # The licences of everything that is inside the program.
 write_licences() {
     local package
@@ -63,6 +70,14 @@ write_licences() {
     done
     printf '\n\n==== AWS SDK for .NET, linked in ====\n\nCopyright Amazon.com, Inc. or its affiliates. All Rights Reserved.\n'
     cat /usr/share/common-licenses/Apache-2.0
+    for package in Lucene.Net J2N; do
+        printf '\n\n==== %s, linked in ====\n\n' "$package"
+        cat "$(package_folder "$package")"/*.txt
+    done
+    for package in K4os.Compression.LZ4 K4os.Hash.xxHash System.CommandLine; do
+        printf '\n\n==== %s, linked in, under the MIT licence above ====\n\n' "$package"
+        sed -n 's|.*<copyright>\(.*\)</copyright>.*|Copyright \1|p' "$(package_folder "$package")"/*.nuspec
+    done
     printf '\n\n==== .NET, linked in ====\n\n'
     cat "$(dirname "$(readlink -f "$(command -v dotnet)")")/ThirdPartyNotices.txt"
 }
