@@ -96,6 +96,17 @@ public static partial class Posix
         return pipe;
     }
 
+    /// <summary>Sends one netlink message of sock_diag(7), and returns the kernel's reply.</summary>
+    public static byte[] AskSocketDiagnostics(ReadOnlySpan<byte> request)
+    {
+        const int Netlink = 16, Datagram = 2, SocketDiagnostics = 4;
+        using var kernel = new SafeFileHandle(socket(Netlink, Datagram | OpenCloseOnExec, SocketDiagnostics), ownsHandle: true);
+        var reply = new byte[1024];
+        return kernel.IsInvalid || write(kernel, request, (nuint)request.Length) < 0 || read(kernel, reply, (nuint)reply.Length) < 0
+            ? throw new Win32Exception(Marshal.GetLastPInvokeError(), "sock_diag failed")
+            : reply;
+    }
+
     private static SafeFileHandle Open(string path, int flags)
     {
         var file = open(path, flags, 0x1a4);
@@ -109,6 +120,12 @@ public static partial class Posix
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial nint write(SafeFileHandle file, ReadOnlySpan<byte> bytes, nuint count);
+
+    [LibraryImport("libc", SetLastError = true)]
+    private static partial nint read(SafeFileHandle file, Span<byte> bytes, nuint count);
+
+    [LibraryImport("libc", SetLastError = true)]
+    private static partial int socket(int family, int type, int protocol);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int kill(int pid, int signal);

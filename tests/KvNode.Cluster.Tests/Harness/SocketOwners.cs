@@ -1,11 +1,16 @@
+using KvNode.Testing;
+
 namespace KvNode.Cluster.Tests.Harness;
 
 /// <summary>
-/// Finds the process at the other end of a loopback connection, from /proc: a proxy sees only an ephemeral port, and has
+/// Finds the process at the other end of a loopback connection: a proxy sees only an ephemeral port, and has
 /// to know which node is calling.
 /// </summary>
 internal static class SocketOwners
 {
+    private const byte DiagByFamily = 20;
+    private const int InodeOffset = 84;
+
     /// <param name="port">The caller's own port.</param>
     /// <param name="listener">The port it called.</param>
     /// <param name="pids">Who may have been.</param>
@@ -16,15 +21,19 @@ internal static class SocketOwners
         return inode is null ? null : pids.Cast<int?>().FirstOrDefault(pid => Holds(pid!.Value, $"socket:[{inode}]"));
     }
 
-    private static string? InodeOf(int port, int listener)
+    /// <summary>Asks for the one socket by sock_diag(7). Reading /proc/net/tcp takes tens of milliseconds, and nodes redial a dead peer all the time.</summary>
+    private static uint? InodeOf(int port, int listener)
     {
-        // Lines: "sl local remote state queues timer retransmits uid timeout inode ...", addresses as HEX:HEX. There are thousands, so few are split.
-        // A dual-mode socket's IPv4 connection is in the second table.
-        var (local, remote) = ($":{port:X4}", $":{listener:X4}");
-        return File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
-            .Where(line => line.Contains(local, StringComparison.Ordinal))
-            .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .FirstOrDefault(words => words[1].EndsWith(local, StringComparison.Ordinal) && words[2].EndsWith(remote, StringComparison.Ordinal))?[9];
+        byte[] loopback = [127, 0, 0, 1, .. new byte[12]];
+        byte[] request =
+        [
+            72, 0, 0, 0, DiagByFamily, 0, 1, 0, .. new byte[8], // nlmsghdr: length, type, NLM_F_REQUEST
+            2, 6, 0, 0, .. BitConverter.GetBytes(-1), // inet_diag_req_v2: AF_INET, TCP, all states
+            (byte)(port >> 8), (byte)port, (byte)(listener >> 8), (byte)listener, .. loopback, .. loopback,
+            .. new byte[4], .. BitConverter.GetBytes(-1L), // any interface, no cookie
+        ];
+        var reply = Posix.AskSocketDiagnostics(request);
+        return reply[4] == DiagByFamily ? BitConverter.ToUInt32(reply, InodeOffset) : null;
     }
 
     private static bool Holds(int pid, string socket)
