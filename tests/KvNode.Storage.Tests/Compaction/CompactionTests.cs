@@ -264,15 +264,19 @@ public sealed class CompactionTests : IDisposable
     {
         using var store = OpenFilled();
         using var reached = new ManualResetEventSlim();
+        using var cancelled = new ManualResetEventSlim();
         At(store, step, () =>
         {
             reached.Set();
-            Until(() => store.IsInstalling);
+
+            // At() writes in the step after Prepare, and no write may run beside an install.
+            Until(() => step == nameof(CompactionStep.Prepare) ? cancelled.IsSet : store.IsInstalling);
         });
         Assert.Null(store.Compactor.Start());
         Assert.True(reached.Wait(Patience, TestContext.Current.CancellationToken));
         using (var install = StoreInstall.Begin(store, NamedState.Manifest(77)))
         {
+            cancelled.Set();
             NamedState.Feed(install, NamedState.File(77));
             install.Commit();
 
