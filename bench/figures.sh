@@ -68,7 +68,7 @@ write_page() {
     table large 1 "1 2 3" "flushes|failed requests . 0 . 0 |worst|(GET|100|APPEND|-9): peak|(100|APPEND): KiB" |
         sed -E '/requests a second/s/\.[0-9]+//g' | place large
     table cache 1 "1 2 4 6" | place eviction
-    table cache 2 "1 2 3 4 6" | place hits
+    table cache 2 "1 2 3 4 5" | place hits
     table feed 1 "1 3 4" "no feed" | place feed
     table feed 2 "1 2 4 5" XADD | place delay
     table search 1 | place search
