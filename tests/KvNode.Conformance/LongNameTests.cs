@@ -83,6 +83,10 @@ public sealed class LongNameTests : IDisposable
         RedisServers.Until(() => client.Text("EXISTS", "x") == ":1");
         Assert.Equal("+OK", copy.Text("REPLICAOF", "127.0.0.1", $"{node.Port}"));
         RedisServers.WaitForLink(replica);
+
+        // The stream follows the file as commands.
+        Send(source, Length, ["SET synced 1"]);
+        RedisServers.Until(replica, "EXISTS synced", ":1");
         Compare(copy, source, Length, Reads);
         Send(source, Length, ["FLUSHALL", .. Writes, "SET last 1"]);
         RedisServers.Until(replica, "EXISTS last", ":1");
