@@ -57,7 +57,7 @@ make_tool() {
 package_folder() {
     local version
     version=$(sed -n "/\"$1\": {/,/resolved/s/.*\"resolved\": \"\(.*\)\".*/\1/p" "$root/src/KvNode.Server/packages.lock.json")
-    printf '%s/%s/%s\n' "$(dotnet nuget locals global-packages --list | sed 's/^[^/]*//')" "${1,,}" "$version"
+    printf '%s/%s/%s\n' "$nuget_packages" "${1,,}" "$version"
 }
 
 # The licences of everything that is inside the program.
@@ -158,6 +158,7 @@ exec 9>"$root/artifacts/build.lock"
 flock 9
 is_released && exit 0
 need_tools
+nuget_packages=$(dotnet nuget locals global-packages --list | sed 's/^[^/]*//')
 picture=$(contents)
 # A shared compiler process outlives this script, and must not inherit the lock.
 make_release 9>&-
