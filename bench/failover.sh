@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # How long do clients wait when the leader dies, stops, hands over, or loses links? bench/failover.sh [rounds]
 #
-# Three nodes with the default settings reach each other through proxies, which make the partitions. A client at each node that is to serve
+# Three nodes with the default timeouts reach each other through proxies, which make the partitions. A client at each node that is to serve
 # sends SET and GET in turn. A round's time is the longest wait of any of them. The faults and their bounds are in
 # tests/KvNode.Cluster.Tests/FailoverTests.cs, and the exit code is 1 if a round misses its bound. Ten rounds take about five minutes.
 #

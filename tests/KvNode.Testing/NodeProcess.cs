@@ -94,8 +94,12 @@ public sealed class NodeProcess : IDisposable
         var environment = new Dictionary<string, string>(options.Environment, StringComparer.Ordinal);
         _ = environment.TryAdd("KVNODE_THREADS", Environment.GetEnvironmentVariable("KVNODE_THREADS") ?? $"{options.Threads}");
 
-        // With the default, each new node writes 128 MiB of zeros. The services of the rehearsal and the transcripts keep it.
-        _ = environment.TryAdd("KVNODE_WAL_SEGMENT_SIZE", "4mb");
+        // With the default, each new node writes 128 MiB of zeros. The soaks, the services of the rehearsal and the transcripts keep it.
+        if (!Soak.IsOn)
+        {
+            _ = environment.TryAdd("KVNODE_WAL_SEGMENT_SIZE", "4mb");
+        }
+
         var start = new ChildStart { Program = command[0], Arguments = command[1..], Environment = environment, IsNode = true };
         return new NodeProcess(new ChildProcess(start), options, port);
     }
