@@ -114,7 +114,7 @@ public sealed class Libraries : IAsyncLifetime
     {
         if (!AreInstalled && Environment.GetEnvironmentVariable("CI") != "true")
         {
-            TestSkip.Because("the client libraries are not installed; tests/clients.sh says why");
+            TestSkip.Because("client libraries missing: tests/clients.sh installs them if Node.js 20.19 or micromamba is there");
         }
 
         Assert.True(AreInstalled, "tests/clients.sh has not installed the client libraries");

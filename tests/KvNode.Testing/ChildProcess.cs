@@ -27,6 +27,7 @@ public sealed class ChildProcess : IDisposable
     private readonly StringBuilder _output = new();
     private readonly StringBuilder _errors = new();
     private readonly Lock _signals = new();
+    private bool _isDisposed;
 
     // Under the lock. The process runs only while neither its test nor a stall has stopped it.
     private bool _isPaused;
@@ -149,6 +150,11 @@ public sealed class ChildProcess : IDisposable
 
     public void Dispose()
     {
+        if (Interlocked.Exchange(ref _isDisposed, true))
+        {
+            return;
+        }
+
         Stalls.Remove(this);
         if (!_process.HasExited)
         {
