@@ -234,8 +234,9 @@ public sealed partial class KubernetesTests
         {
             var (code, text) = release.Pod(0).Container!.Run("kvnode", "shards");
             var tables = text.Split("\n\n");
+            var hasMoves = Array.Exists(tables, static table => table.StartsWith("FROM ", StringComparison.Ordinal));
             rows = [.. tables[0].Split('\n').Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))];
-            return code == 0 && tables.Length == 2 && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
+            return code == 0 && !hasMoves && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
         });
         return rows.Sum(static row => int.Parse(row[3]));
     }

@@ -57,7 +57,11 @@ internal sealed class Release : IDisposable
     public void RunHelm(params string[] arguments)
     {
         var result = TryHelm(arguments);
-        Assert.True(result is { ExitCode: 0, Errors: "" }, result.Errors);
+
+        // Helm cancels its own watch of a finished hook, and its client library sometimes logs that.
+        var isQuiet = result.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .All(static line => line.Contains("watch stream: context canceled", StringComparison.Ordinal));
+        Assert.True(result.ExitCode == 0 && isQuiet, result.Errors);
     }
 
     public void Install(string values, params string[] flags) => RunHelm(["install", "kvnode", Helm.Chart, "--wait", "--set", values, .. flags]);
