@@ -7,8 +7,6 @@ namespace KvNode.Raft.Engine;
 /// <remarks>One thread.</remarks>
 public sealed class LogBrowser
 {
-    private const int AttemptsMax = 10;
-
     private readonly EngineState _state = new();
 
     /// <summary>The state's clock at the last entry.</summary>
@@ -24,7 +22,7 @@ public sealed class LogBrowser
     {
         OwnLog.CheckPresent(logDirectory);
         var disk = FileDisk.OpenExisting(WalFormat.Folder(logDirectory));
-        var image = Inspect(disk);
+        var image = WalRecovery.InspectLive(disk);
         var (taken, through) = (0UL, image.Last.Index);
         while (true)
         {
@@ -43,7 +41,7 @@ public sealed class LogBrowser
             catch (Exception e) when (e is LogCorruptException or FileNotFoundException)
             {
                 var before = image.Map.BeforeFirst.Index;
-                image = Inspect(disk);
+                image = WalRecovery.InspectLive(disk);
                 if (image.Map.BeforeFirst.Index == before)
                 {
                     throw;
@@ -79,21 +77,5 @@ public sealed class LogBrowser
         }
 
         return proposals;
-    }
-
-    // A log that is being written can look damaged at its end.
-    private static WalImage Inspect(FileDisk disk)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                return WalRecovery.Inspect(disk);
-            }
-            catch (Exception e) when (e is LogCorruptException or FileNotFoundException && attempt < AttemptsMax)
-            {
-                // The next look finds the writer at another place.
-            }
-        }
     }
 }

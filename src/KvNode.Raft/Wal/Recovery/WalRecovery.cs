@@ -15,12 +15,16 @@ internal sealed class WalRecovery
 {
     public const int WindowBytes = 4 << 20;
 
+    private const int LivePassesMax = 10;
+
     private readonly IDisk _disk;
     private readonly bool _isEarlier;
     private readonly WalImage _image = new();
     private readonly List<long> _frameOffsets = [];
     private byte[] _window = [];
     private ulong _indexMax;
+    private ulong _firstSegment;
+    private ulong _lastSegment;
 
     private WalRecovery(IDisk disk, bool isEarlier) => (_disk, _isEarlier) = (disk, isEarlier);
 
@@ -32,6 +36,36 @@ internal sealed class WalRecovery
         var recovery = new WalRecovery(disk, isEarlier);
         recovery.InspectAll();
         return recovery._image;
+    }
+
+    /// <summary>Inspects a log that a node may be writing. The image has all frames written before the call, and serves only for reading entries.</summary>
+    /// <remarks>
+    /// A busy writer appends behind the end that a pass has found, which looks like damage to every pass. Real damage stays in its place,
+    /// so a pass had reached the end if the next one reads on through that place.
+    /// </remarks>
+    /// <exception cref="LogCorruptException">The log is damaged.</exception>
+    public static WalImage InspectLive(IDisk disk)
+    {
+        WalRecovery? previous = null;
+        for (var count = 1; ; count++)
+        {
+            var pass = new WalRecovery(disk, isEarlier: false);
+            try
+            {
+                pass.InspectAll();
+                return pass._image;
+            }
+            catch (Exception e) when (e is LogCorruptException or FileNotFoundException && count < LivePassesMax)
+            {
+                // A pass also stops in a segment that is being recycled. The next one then begins behind it.
+                if (previous is not null && pass._firstSegment <= previous._lastSegment && pass._image.NextSequence > previous._image.NextSequence)
+                {
+                    return previous._image;
+                }
+
+                previous = pass;
+            }
+        }
     }
 
     /// <summary>Memory for reading a segment in few steps, small for a small one.</summary>
@@ -146,6 +180,7 @@ internal sealed class WalRecovery
     {
         if (_image.Used.Count == 0)
         {
+            _firstSegment = id;
             _image.LogId = header.LogId;
             _image.State = header.Before;
             _image.Map.Restart(header.Previous);
@@ -159,9 +194,9 @@ internal sealed class WalRecovery
 
         var reader = new SegmentReader(file, header, _window);
         _indexMax = 0;
+        _lastSegment = id;
         var status = ReadFrames(reader, id);
         var end = reader.Offset;
-        _image.NextSequence = reader.NextSequence;
         _image.Chain = reader.Chain;
         _image.End = end;
         _image.UnprovenFrom = FirstUnproven(reader, header);
@@ -207,6 +242,7 @@ internal sealed class WalRecovery
                     _frameOffsets.Add(offset);
                     _image.Frames++;
                     ReadRecords(reader, id, offset);
+                    _image.NextSequence = reader.NextSequence;
                     break;
                 case FrameStatus.NeedsRefill:
                     reader.Refill();
