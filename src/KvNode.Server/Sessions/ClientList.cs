@@ -54,24 +54,18 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
-    public void Remove(Session session)
-    {
-        if (_sessions.TryRemove(session.Info.Id, out _))
-        {
-            Interlocked.Decrement(ref _count);
-        }
-    }
+    public void Remove(Session session) => _ = Take(session.Info.Id);
 
     /// <summary>Null: there is none of this number, it is cut off, or it must hear of no keys.</summary>
     public ClientState? Find(long id) => _sessions.GetValueOrDefault(id) is { Connection.Output.Closed: false, Info.IsAtSentinelPort: false } session ? session.Client : null;
 
-    /// <summary>Ends a connection at once.</summary>
+    /// <summary>Ends a connection at once. Its session ends later, but the next command neither lists nor counts it.</summary>
     /// <returns>False when there is none of this number.</returns>
     public bool Kill(long id)
     {
-        var isKnown = _sessions.TryGetValue(id, out var session);
+        var session = Take(id);
         session?.Connection.CutOff("CLIENT KILL");
-        return isKnown;
+        return session is not null;
     }
 
     /// <summary>The rights of a user have changed: its sessions look whether they may go on.</summary>
@@ -195,5 +189,15 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
             Interlocked.Increment(ref stats.ClientsEvicted);
             session.Connection.CutOff("all clients together hold too much memory, and this one much of it");
         }
+    }
+
+    private Session? Take(long id)
+    {
+        if (_sessions.TryRemove(id, out var session))
+        {
+            Interlocked.Decrement(ref _count);
+        }
+
+        return session;
     }
 }
