@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text;
 using KvNode.Testing;
 
@@ -126,23 +125,7 @@ public sealed class HostileInputTests(NodeFixture fixture) : IClassFixture<NodeF
         }
 
         Assert.Equal(":0", witness.Text("EXISTS", "half"));
-        WaitForClients(witness, 1);
-    }
-
-    private static void WaitForClients(RespClient witness, int count)
-    {
-        var clock = Stopwatch.StartNew();
-        while (true)
-        {
-            var list = witness.Call("CLIENT", "LIST").Text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-            if (list.Length == count)
-            {
-                return;
-            }
-
-            Assert.True(clock.Elapsed < TimeSpan.FromSeconds(60), $"{list.Length} clients are still listed, expected {count}");
-            Thread.Sleep(20);
-        }
+        OtherClients.WaitUntilGone(witness);
     }
 
     private void AssertUnharmed(RespClient witness)

@@ -65,9 +65,9 @@ public sealed class LimitsTests
     {
         using var directory = new TempDirectory("limits");
         using var node = NodeProcess.Start(directory.Sub("data"), "--max-clients", "20");
-        var clients = new List<RespClient>();
-        WaitForNoClients(node);
-        for (var i = 0; i < 20; i++)
+        List<RespClient> clients = [node.Connect()];
+        OtherClients.WaitUntilGone(clients[0]);
+        for (var i = 1; i < 20; i++)
         {
             clients.Add(node.Connect());
             Assert.Equal("+PONG", clients[i].Text("PING"));
@@ -134,7 +134,7 @@ public sealed class LimitsTests
             idle.ForEach(static socket => socket.Dispose());
         }
 
-        WaitUntil(() => witness.Call("CLIENT", "LIST").Text.Count(c => c == '\n') == 1, "closed connections stay listed");
+        OtherClients.WaitUntilGone(witness);
     }
 
     [Fact]
@@ -292,15 +292,6 @@ public sealed class LimitsTests
             return false;
         }
     }
-
-    private static void WaitForNoClients(NodeProcess node) =>
-        WaitUntil(
-            () =>
-            {
-                using var client = node.Connect();
-                return client.Call("CLIENT", "LIST").Text.Count(c => c == '\n') == 1;
-            },
-            "the starting client stays listed");
 
     private static void WaitUntil(Func<bool> happened, string otherwise)
     {

@@ -37,6 +37,7 @@ public sealed class NodeCommandsTests(NodeFixture fixture) : IClassFixture<NodeF
         Assert.Equal("+OK", client.Text("MSET", "a", "1", "b", "2", "c", "3"));
         _ = client.Call("GET", "a");
         _ = client.Call("GET", "nothing");
+        OtherClients.WaitUntilGone(client);
         var info = Info(client, "all");
 
         Assert.Equal($"{fixture.Node.Port}", info["tcp_port"]);
@@ -89,6 +90,7 @@ public sealed class NodeCommandsTests(NodeFixture fixture) : IClassFixture<NodeF
     public void ClientCommandsKnowTheirConnection()
     {
         using var first = fixture.Node.Connect();
+        OtherClients.WaitUntilGone(first);
         var id = first.Call("CLIENT", "ID").Integer;
         using var second = fixture.Node.Connect();
         Assert.True(second.Call("CLIENT", "ID").Integer > id);

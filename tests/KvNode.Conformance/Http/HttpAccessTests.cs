@@ -132,7 +132,7 @@ public sealed class HttpAccessTests(HttpAccessTests.Fixture fixture) : IClassFix
         }
 
         using var client = _node.Node.Connect();
-        Assert.True(SpinWait.SpinUntil(() => client.Text("CLIENT", "LIST").Count(static c => c == '\n') <= 1, TimeSpan.FromSeconds(60)));
+        OtherClients.WaitUntilGone(client);
         Assert.Equal(":0", client.Text("EXISTS", "half"));
     }
 

@@ -85,13 +85,11 @@ public sealed partial class SameAsRedisTests(NodeFixture fixture) : IClassFixtur
     private void Prepare(Oracle oracle)
     {
         using var node = fixture.Node.Connect();
+        using var redis = fixture.Server(oracle).Connect();
         Assert.Equal("+OK", node.Text("CONFIG", "SET", "xinfo-fields", oracle == Oracle.Redis8 ? "all" : "used"));
-        foreach (var client in (RespClient[])[fixture.Node.Connect(), fixture.Server(oracle).Connect()])
+        foreach (var client in (RespClient[])[node, redis])
         {
-            using (client)
-            {
-                Assert.All(client.Call("ACL", "USERS").Texts().Except(["default"]), user => Assert.Equal(":1", client.Text("ACL", "DELUSER", user)));
-            }
+            Assert.All(client.Call("ACL", "USERS").Texts().Except(["default"]), user => Assert.Equal(":1", client.Text("ACL", "DELUSER", user)));
         }
     }
 

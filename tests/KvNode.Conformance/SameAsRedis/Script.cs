@@ -17,6 +17,7 @@ internal static class Script
     public static string Run(int port, string script, int protocol = 2)
     {
         var clients = new SortedDictionary<int, Connection>();
+        var countsClients = script.Contains("CLIENT KILL", StringComparison.Ordinal);
         try
         {
             var last = 1;
@@ -31,7 +32,7 @@ internal static class Script
 
                 if (!clients.TryGetValue(number, out var client))
                 {
-                    clients.Add(number, client = new Connection(port, protocol));
+                    clients.Add(number, client = new Connection(port, protocol, isAlone: clients.Count == 0 && countsClients));
                 }
 
                 client.Send(Words(text));
@@ -91,9 +92,14 @@ internal static class Script
         private readonly StringBuilder _replies = new();
         private int _awaited;
 
-        public Connection(int port, int protocol)
+        public Connection(int port, int protocol, bool isAlone)
         {
             _client = new RespClient(port);
+            if (isAlone)
+            {
+                OtherClients.WaitUntilGone(_client);
+            }
+
             if (protocol == 3)
             {
                 Assert.Equal('%', _client.Call("HELLO", "3").Type);
