@@ -225,7 +225,7 @@ public sealed partial class KubernetesTests
         load.ExpectAllWrites();
     }
 
-    /// <summary>Waits until <c>kvnode shards</c> in a pod shows these numbers of slots, and no move.</summary>
+    /// <summary>Waits until <c>kvnode shards</c> in a pod shows these numbers of slots, no move, and no warning except the one about two voters.</summary>
     /// <returns>The keys of all shards.</returns>
     private static int ExpectShards(Release release, params int[] slots)
     {
@@ -234,9 +234,12 @@ public sealed partial class KubernetesTests
         {
             var (code, text) = release.Pod(0).Container!.Run("kvnode", "shards");
             var tables = text.Split("\n\n");
-            var hasMoves = Array.Exists(tables, static table => table.StartsWith("FROM ", StringComparison.Ordinal));
+
+            // The tables of shards and members come first. Moves and warnings follow.
+            var isCalm = tables.Skip(2).SelectMany(static table => table.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+                .All(static line => line.EndsWith("has two voters that answer, so it can lose no member", StringComparison.Ordinal));
             rows = [.. tables[0].Split('\n').Skip(1).Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))];
-            return code == 0 && !hasMoves && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
+            return code == 0 && isCalm && rows.Select(static row => int.Parse(row[6])).Order().SequenceEqual(slots);
         });
         return rows.Sum(static row => int.Parse(row[3]));
     }
