@@ -43,6 +43,9 @@ internal sealed class SimDisk : IDisk
     /// <see cref="PartialWrite"/> bytes of its data.</summary>
     public Action<DiskOperation, long>? Fault { get; set; }
 
+    /// <summary>Runs after each read, and may write.</summary>
+    public Action? AfterRead { get; set; }
+
     /// <summary>How much of a failing write of so many bytes reaches the page cache.</summary>
     public Func<int, int> PartialWrite { get; set; } = static bytes => bytes;
 
@@ -380,6 +383,7 @@ internal sealed class SimDisk : IDisk
                 disk.Enter(DiskOperation.Read);
                 var count = (int)Math.Clamp(inode.Content.Length - offset, 0, buffer.Length);
                 inode.Content.AsSpan((int)Math.Min(offset, inode.Content.Length), count).CopyTo(buffer);
+                disk.AfterRead?.Invoke();
                 return count;
             }
         }

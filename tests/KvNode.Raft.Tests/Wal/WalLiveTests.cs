@@ -19,10 +19,10 @@ public sealed class WalLiveTests
     public void AllEarlierEntriesAreRead(int entries)
     {
         Write(entries);
-        var disk = new WatchedDisk(_rig.Disk, () => Write(2));
-        var image = WalRecovery.InspectLive(disk);
+        _rig.Disk.AfterRead = () => Write(2);
+        var image = WalRecovery.InspectLive(_rig.Disk);
         var read = 0;
-        WalReplay.Run(disk, image.LogId, image.Map, 0, image.Last.Index, batch => read += batch.Length);
+        WalReplay.Run(_rig.Disk, image.LogId, image.Map, 0, image.Last.Index, batch => read += batch.Length);
         Assert.InRange(read, entries, (int)_rig.Last.Index);
     }
 
@@ -33,7 +33,8 @@ public sealed class WalLiveTests
     {
         Write(600);
         _rig.Disk.Raw(WalFormat.SegmentName(segment)).AsSpan(5120, WalFormat.SectorBytes).Clear();
-        var error = Assert.Throws<LogCorruptException>(() => WalRecovery.InspectLive(new WatchedDisk(_rig.Disk, () => Write(2))));
+        _rig.Disk.AfterRead = () => Write(2);
+        var error = Assert.Throws<LogCorruptException>(() => WalRecovery.InspectLive(_rig.Disk));
         Assert.Contains($"{WalFormat.SegmentName(segment)} at byte 5120", error.Message, StringComparison.Ordinal);
     }
 
@@ -41,11 +42,12 @@ public sealed class WalLiveTests
     public void ARecycledSegmentIsNotTakenForTheEnd()
     {
         Write(600);
-        var image = WalRecovery.InspectLive(new WatchedDisk(_rig.Disk, () =>
+        _rig.Disk.AfterRead = () =>
         {
             _rig.Retire(550);
             Write(2);
-        }));
+        };
+        var image = WalRecovery.InspectLive(_rig.Disk);
         Assert.InRange(image.Last.Index, 600UL, _rig.Last.Index);
     }
 
@@ -56,43 +58,5 @@ public sealed class WalLiveTests
             _rig.AppendEntry(new byte[10]);
             _rig.Sync();
         }
-    }
-
-    private sealed class WatchedDisk(IDisk disk, Action afterRead) : IDisk
-    {
-        public string Location => disk.Location;
-
-        public long FreeBytes => disk.FreeBytes;
-
-        public string[] List() => disk.List();
-
-        public IDiskFile Open(string name, bool readOnly = false) =>
-            List().Contains(name) ? new WatchedFile(disk.Open(name, readOnly), afterRead) : throw new FileNotFoundException(name);
-
-        public IDiskFile Create(string name) => throw new NotSupportedException();
-
-        public void Rename(string source, string target) => throw new NotSupportedException();
-
-        public void Delete(string name) => throw new NotSupportedException();
-
-        public void SyncDirectory() => throw new NotSupportedException();
-    }
-
-    private sealed class WatchedFile(IDiskFile file, Action afterRead) : IDiskFile
-    {
-        public long Length => file.Length;
-
-        public int Read(long offset, Span<byte> buffer)
-        {
-            var count = file.Read(offset, buffer);
-            afterRead();
-            return count;
-        }
-
-        public void Write(long offset, ReadOnlySpan<byte> data) => throw new NotSupportedException();
-
-        public void SyncData() => throw new NotSupportedException();
-
-        public void Dispose() => file.Dispose();
     }
 }
