@@ -286,7 +286,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
 
         // There may be no next leader: the cluster stops, or has lost its majority.
         keeper.Interrupt();
-        if (Attempt(() => uploader.Upload(leads: false)) is { } problem && _isStopping && !_hasStopped)
+        if (Attempt(uploader.UploadLast) is { } problem && _isStopping && !_hasStopped)
         {
             ArchiveLog.LastSegmentMissing(log, problem);
         }

@@ -47,9 +47,26 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     public void Forget() => (_run, _buffer) = (null, null);
 
     /// <summary>Archives all that is applied now.</summary>
-    /// <param name="leads">False: the node has just stopped leading, and asks no other node.</param>
     /// <returns>False: the node could not confirm that it has all committed entries.</returns>
-    public bool Upload(bool leads = true)
+    public bool Upload() => Upload(leads: true);
+
+    /// <summary>Archives all that is applied now, for a node that stops or has just stopped leading. It asks no other node.</summary>
+    public void UploadLast()
+    {
+        var run = _run;
+        try
+        {
+            _ = Upload(leads: false);
+        }
+        catch (FileNotFoundException) when (run is not null)
+        {
+            // The next leader has deleted the draft. It does that once, when it resumes the archive.
+            _run = run;
+            _ = Upload(leads: false);
+        }
+    }
+
+    private bool Upload(bool leads)
     {
         try
         {

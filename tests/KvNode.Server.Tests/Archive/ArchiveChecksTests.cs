@@ -82,7 +82,11 @@ public sealed class ArchiveChecksTests : IDisposable
         {
             _node.Write(2);
             leader.Work(afterMs: round % 3 * 60 * Minute);
-            _ = round % 7 == 0 && old.Uploader.Upload(leads: false);
+            if (round % 7 == 0)
+            {
+                old.Uploader.UploadLast();
+            }
+
             _store.StepsLeft = round % 5 == 0 ? round / 5 : long.MaxValue;
             _ = Record.Exception(() => leader.Work(afterMs: Minute));
             _store.StepsLeft = long.MaxValue;

@@ -109,6 +109,8 @@ internal sealed class ModelStore : IObjectStore
 
     public bool RefusesDeletes { get; set; }
 
+    public Action? BeforeCommit { get; set; }
+
     /// <summary>The size that the last writer of a large object has announced.</summary>
     public long ExpectedBytes { get; private set; }
 
@@ -175,9 +177,9 @@ internal sealed class ModelStore : IObjectStore
 
         public void Commit()
         {
+            store.BeforeCommit?.Invoke();
             store.Step();
-            store.Objects[name] = _bytes.ToArray();
-            _ = store.Drafts.Remove(name);
+            store.Objects[name] = store.Drafts.Remove(name) ? _bytes.ToArray() : throw new FileNotFoundException(name);
             store.Step();
         }
 

@@ -84,7 +84,7 @@ public sealed class ArchiverTests
         _node.Write(3);
         next.Work();
         _node.Write(3);
-        _ = old.Uploader.Upload(leads: false);
+        old.Uploader.UploadLast();
         _node.Write(3);
         next.Work();
         Assert.Equal(3, Archived.Segments.Count);
@@ -95,6 +95,32 @@ public sealed class ArchiverTests
         _node.HasMajority = false;
         Assert.False(Lead().Uploader.Upload());
         _ = Assert.Single(Histories.In(_store));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void TheLastUploadOutlastsTheNextLeadersCleanUp(bool nextUploads)
+    {
+        var old = Lead();
+        old.Work();
+        _node.Write(3);
+        _store.BeforeCommit = () =>
+        {
+            _store.BeforeCommit = null;
+            if (nextUploads)
+            {
+                Lead().Work();
+            }
+            else
+            {
+                _store.DeleteDrafts(Archived.Id.LogFolder);
+            }
+        };
+        old.Uploader.UploadLast();
+        Assert.Null(_store.BeforeCommit);
+        Assert.Equal(4, RequireRightStates(Archived));
+        Assert.Equal("", _losses.Last);
     }
 
     [Fact]
