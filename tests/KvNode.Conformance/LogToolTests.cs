@@ -96,7 +96,7 @@ public sealed class LogToolTests : IDisposable
     }
 
     [Fact]
-    public void ItEndsWithItsReaderAndGoesOnBehindEntriesThatTheNodeGivesUp()
+    public void ItEndsWithItsReaderAndFailsBehindEntriesThatTheNodeGivesUp()
     {
         using var node = NodeProcess.Start(Data, "--wal-segment-size", "1mb");
         using var client = node.Connect();
@@ -106,16 +106,21 @@ public sealed class LogToolTests : IDisposable
         }
 
         Assert.Equal("+OK", client.Text("SET", "last", 1));
-        Assert.Equal("", ListInto("head -c 1").Errors);
+        Assert.Equal("", ListInto("head -c 1", ExitCodes.Success).Errors);
 
         // The full pipe holds the tool in the log's first file.
         var result = ListInto(
-            $"read -r; first=$(ls \"$1\"/wal/*.wal | sed -n 2p); redis-cli -p {node.Port} RAFTSHRINKLOG; while [ -e \"$first\" ]; do sleep 0.1; done; cut -c 1-80");
+            $"read -r; first=$(ls \"$1\"/wal/*.wal | sed -n 2p); redis-cli -p {node.Port} RAFTSHRINKLOG; while [ -e \"$first\" ]; do sleep 0.1; done; cut -c 1-80",
+            ExitCodes.NoInput);
         Assert.Matches("entries [0-9]+ to [0-9]+ are missing", result.Errors);
         Assert.Contains("SET \"last\"", result.Text, StringComparison.Ordinal);
 
-        ToolResult ListInto(string reader) =>
-            Tool.RunOk("bash", ["-c", $"set -o pipefail; \"$0\" log \"$1\" --values | {{ {reader}; }}", Repository.NodeBinary, Data]);
+        ToolResult ListInto(string reader, int exitCode)
+        {
+            var listed = Tool.Run("bash", ["-c", $"set -o pipefail; \"$0\" log \"$1\" --values | {{ {reader}; }}", Repository.NodeBinary, Data]);
+            Assert.True(listed.ExitCode == exitCode, $"{listed.ExitCode}: {listed.Errors}");
+            return listed;
+        }
     }
 
     [Theory]

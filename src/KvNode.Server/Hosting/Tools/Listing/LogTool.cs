@@ -24,6 +24,7 @@ internal sealed class LogTool : IDisposable
     private readonly LogBrowser _browser = new();
     private (ulong First, ulong Last) _read;
     private bool _hasListed;
+    private bool _hasGap;
     private long _flushedMs;
 
     public LogTool(LogQuery query, Stream output, TextWriter notes)
@@ -33,7 +34,7 @@ internal sealed class LogTool : IDisposable
     }
 
     /// <returns>The process's exit code.</returns>
-    /// <exception cref="MomentNotFoundException">The archive lacks entries of the wanted time. All that it has is listed.</exception>
+    /// <exception cref="MomentNotFoundException">The archive or the log lacks entries of the wanted time. All that it has is listed.</exception>
     public int Run()
     {
         string? lack = null;
@@ -41,7 +42,7 @@ internal sealed class LogTool : IDisposable
         {
             if (!ObjectStore.IsS3(_query.From) && LogBrowser.HasLog(_query.From))
             {
-                ListLog();
+                lack = ListLog();
             }
             else
             {
@@ -63,13 +64,16 @@ internal sealed class LogTool : IDisposable
 
     public void Dispose() => _text.Dispose();
 
-    private void ListLog()
+    /// <returns>Null, or why the list is not whole.</returns>
+    private string? ListLog()
     {
         var commit = LogBrowser.ReadLog(_query.From, Take);
         if (commit < _read.Last)
         {
             Note($"this log does not say whether the entries after {commit} are committed");
         }
+
+        return _hasGap ? "the list is not whole: the node has compacted entries before they were read" : null;
     }
 
     /// <returns>Null, or why the list is not whole.</returns>
@@ -113,13 +117,17 @@ internal sealed class LogTool : IDisposable
 
     private void Take(LoggedEntry entry)
     {
-        if (_read.Last > 0 && entry.Id.Index > _read.Last + 1)
+        var (followsGap, beforeMs) = (_read.Last > 0 && entry.Id.Index > _read.Last + 1, _browser.ClockMs);
+        if (followsGap)
         {
             Note($"entries {_read.Last + 1} to {entry.Id.Index - 1} are missing");
         }
 
         _read = (_read.First > 0 ? _read.First : entry.Id.Index, entry.Id.Index);
         var proposals = _browser.ProposalsOf(entry);
+
+        // An entry without a time leaves the end of the gap unknown.
+        _hasGap |= followsGap && beforeMs <= _query.UntilMs && (_browser.ClockMs >= _query.SinceMs || _browser.ClockMs == beforeMs);
         if (_browser.ClockMs >= _query.SinceMs && _browser.ClockMs <= _query.UntilMs)
         {
             _hasListed = true;
