@@ -125,6 +125,24 @@ public sealed class RespClient : IDisposable
         return raw;
     }
 
+    /// <summary>As <see cref="ReadRaw"/>, but an array comes element by element, so it may exceed the 1 GiB that the buffer holds.</summary>
+    public void ReadRawInParts(Action<byte[]> take)
+    {
+        var parts = 1;
+        if (PeekByte(0) == '*')
+        {
+            var at = 0;
+            parts = Length(Line(ref at));
+            take(_input.AsSpan(_start, at).ToArray());
+            Consume(at);
+        }
+
+        for (var i = 0; i < parts; i++)
+        {
+            take(ReadRaw());
+        }
+    }
+
     /// <summary>Passes the line ends by which a source says that it is still there.</summary>
     public void SkipLineEnds()
     {
@@ -286,7 +304,7 @@ public sealed class RespClient : IDisposable
         if (_end == _input.Length)
         {
             var kept = _end - _start;
-            var target = kept * 2 > _input.Length ? new byte[checked(_input.Length * 2)] : _input;
+            var target = kept > _input.Length / 2 ? new byte[checked(_input.Length * 2)] : _input;
             _input.AsSpan(_start, kept).CopyTo(target);
             (_input, _start, _end) = (target, 0, kept);
         }

@@ -306,7 +306,9 @@ internal sealed class Cluster : IDisposable
 
         client.Send("KEYS", "*", "WITHVALUES");
         client.Flush();
-        return Convert.ToHexStringLower(SHA256.HashData(client.ReadRaw()))[..16];
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        client.ReadRawInParts(hash.AppendData);
+        return Convert.ToHexStringLower(hash.GetCurrentHash())[..16];
     }
 
     /// <summary>Waits until the node follows the leader, or is it.</summary>
