@@ -23,7 +23,7 @@ internal interface IObjectStore : IDisposable
     /// <summary>An object that does not exist is no error.</summary>
     void Delete(string name);
 
-    /// <summary>Deletes what writers have left in a folder without a commit. A writer that is still at work there fails.</summary>
+    /// <summary>Deletes what writers have left in a folder without a commit. A writer that is still at work there gets a <see cref="FileNotFoundException"/>.</summary>
     void DeleteDrafts(string folder);
 }
 

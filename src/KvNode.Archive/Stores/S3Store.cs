@@ -84,8 +84,20 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
         {
             if (upload.Key.StartsWith(request.Prefix, StringComparison.Ordinal))
             {
-                _ = Call(folder, (client, token) => client.AbortMultipartUploadAsync(bucket, upload.Key, upload.UploadId, token));
+                Abort(upload.Key[prefix.Length..], upload.UploadId);
             }
+        }
+    }
+
+    public void Abort(string name, string uploadId)
+    {
+        try
+        {
+            _ = Call(name, (client, token) => client.AbortMultipartUploadAsync(bucket, KeyOf(name), uploadId, token));
+        }
+        catch (FileNotFoundException)
+        {
+            // Another node has completed or aborted it.
         }
     }
 
@@ -108,6 +120,10 @@ internal sealed class S3Store(string bucket, string prefix, Func<AmazonS3Config,
         catch (AmazonS3Exception e) when (e.StatusCode == HttpStatusCode.NotFound && e.ErrorCode == "NoSuchKey")
         {
             throw new FileNotFoundException($"{Location}/{name} does not exist", e);
+        }
+        catch (AmazonS3Exception e) when (e.ErrorCode == "NoSuchUpload")
+        {
+            throw new FileNotFoundException($"{Location}/{name}: the multipart upload does not exist any more", e);
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {

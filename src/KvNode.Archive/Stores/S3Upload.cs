@@ -68,7 +68,7 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
             if (_uploadId is { } id)
             {
                 _uploadId = null;
-                _ = store.Call(name, (client, token) => client.AbortMultipartUploadAsync(store.Bucket, store.KeyOf(name), id, token));
+                store.Abort(name, id);
             }
         }
         catch (IOException)

@@ -84,7 +84,7 @@ public sealed class ObjectStoreTests
         Assert.Equal(1, countDrafts());
         store.DeleteDrafts("c/");
         Assert.Equal(0, countDrafts());
-        _ = Assert.ThrowsAny<IOException>(killed.Commit);
+        _ = Assert.Throws<FileNotFoundException>(killed.Commit);
         Assert.Empty(store.List("c/"));
     }
 

@@ -48,6 +48,25 @@ public sealed class S3ServiceTests : IDisposable
     }
 
     [Fact]
+    public void AnUploadThatEndsAfterTheListingDoesNotStopTheCleanUp()
+    {
+        using var store = Connect(S3Parts.Default with { Bytes = 16 });
+        using var first = store.Create("a/1");
+        using var second = store.Create("a/2");
+        first.Write(new byte[17]);
+        second.Write(new byte[17]);
+        Assert.Equal(2, _s3.OpenUploads);
+        _s3.Intercept = request =>
+        {
+            // The writer's own abort arrives first.
+            _ = request.Method == "DELETE" ? _s3.Answer(request) : null;
+            return null;
+        };
+        store.DeleteDrafts("a/");
+        Assert.Equal(0, _s3.OpenUploads);
+    }
+
+    [Fact]
     public void MoreThanAThousandPartsHaveOneSize()
     {
         _s3.PartBytesMin = 16;
