@@ -4,9 +4,11 @@
 # MINUTES is the time of each open-ended test. CLASS is one of
 #   KillTests         one node: kill -9 loops
 #   PowerLossTests    one node: power loss
+#   RestoreCrashTests kvnode restore under kill -9, power loss and a full disk; takes its own time
 #   SlowCommandTests  random commands of the table: none keeps others waiting
 #   SecrecyTests      random commands of users with few rights: none tells or changes a secret; takes its own time
 #   RandomCopyTests   copies of slots while random commands change them: equal keys and revisions
+#   LongStringTests   random changes of strings in chunks: the same results as with whole strings
 #   LargeDeletionTests collections of 10 million members: deleted within a millisecond; takes its own time
 #   CollectionSizeTests
 #                     writes for all members of large collections: none is refused; takes its own time
@@ -16,12 +18,18 @@
 #                     a day's log from an S3 with 30 ms for each request: restored in two minutes and 256 MB; takes its own time
 #   SameAsRedis.SameAsRedisTests
 #                     random commands of each family: the same replies as from redis-server
+#   SameAsRedis.DoubleTextTests
+#                     random doubles: the same text as from redis-server
+#   StreamStateTests  random stream commands: the same state as in redis-server
+#   ReplicaRowTests   random writes: real replicas have what the node has
 #   HostileLoginTests random logins, rules and handshakes: nobody gets in
 #   StockLuaTests     random scripts: the same results as in the original Lua
+#   PriceTests        random calls of Lua's functions: each ends within its budget
 #   SlowDiskTests     three nodes: syncs of five seconds; takes its own time
 #   LargeValueTests   three nodes: 20 clients with 64 MiB each; takes its own time
 #   ThresholdTests    three unlike nodes beside a Redis: values around each size at which their form changes
 #   CodisMoveTests    two clusters: 100,000 keys of one tag and as many others move; takes its own time
+#   MirrorTests       two mirrored clusters: equal keys after a broken link and the deaths of leaders
 #   FeedCopyTests     a copy from a change feed equals the keys, while leaders die and slots move
 #   FeedDeliveryTests a million keys expire while leaders die: one entry of a feed for each; takes its own time
 #   LibraryTests      job libraries: 10,000 jobs each, through the leader's death; takes its own time
@@ -40,22 +48,31 @@
 #                     each in a process of its own, with its log in artifacts/soak
 #   Upgrades          EarlierProgramTests and Containers.KubernetesTests
 #   Soaks             all others
-# All of them without it. The first two run the program of ./build.sh release, the others that of ./build.sh.
-# A failure prints the seed; KVNODE_SEED=<seed> repeats it.
+# All of them without it. The first three run the program of ./build.sh release, the others that of ./build.sh.
+# A failure prints the seed; KVNODE_SEED=<seed> repeats it. The last line names the classes that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 minutes=${1:?usage: tests/soak.sh MINUTES [CLASS]}
 upgrades="EarlierProgramTests Containers.KubernetesTests"
-soaks="KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests
-    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests HostileLoginTests StockLuaTests SlowDiskTests LargeValueTests
-    ThresholdTests CodisMoveTests FeedCopyTests FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests
-    ShardNemesisTests Image Parsers"
+soaks="KillTests PowerLossTests RestoreCrashTests SlowCommandTests LargeDeletionTests CollectionSizeTests SecrecyTests RandomCopyTests LongStringTests
+    Archive.S3ServiceTests Archive.LongLogTests SameAsRedis.SameAsRedisTests SameAsRedis.DoubleTextTests StreamStateTests ReplicaRowTests
+    HostileLoginTests StockLuaTests PriceTests SlowDiskTests LargeValueTests ThresholdTests CodisMoveTests MirrorTests FeedCopyTests
+    FeedDeliveryTests LibraryTests DistributedLockTests FailoverTests NemesisTests ShardNemesisTests Image Parsers"
 case ${2:-} in
     Upgrades) classes=$upgrades ;;
     Soaks) classes=$soaks ;;
     *) classes=${2:-$soaks $upgrades} ;;
 esac
+
+compile() { quietly dotnet build "tests/$1" -c Release -p:RunAnalyzers=false "${no_servers[@]}"; }
+
+# run_class project class: xunit exits with 0 if no test has the name.
+run_class() {
+    local log=artifacts/soak/$2.log
+    compile "$1" && dotnet exec "artifacts/bin/$1/release/$1.dll" -noColor -class "$1.$2" -explicit on -showLiveOutput | tee "$log" || return
+    grep -aq 'Total: [1-9]' "$log" || { say "$1 has no class $2" && return 1; }
+}
 
 # fuzz project test: one line says how it went.
 fuzz() {
@@ -67,9 +84,8 @@ fuzz() {
 
 fuzz_parsers() {
     local project test job jobs=() code=0 projects=(KvNode.{Raft,Scripts,Server,Storage}.Tests KvNode.Conformance)
-    mkdir -p artifacts/soak
     for project in "${projects[@]}"; do
-        quietly dotnet build "tests/$project" -c Release "${no_servers[@]}" || return
+        compile "$project" || return
     done
     for project in "${projects[@]}"; do
         for test in $(dotnet exec "artifacts/bin/$project/release/$project.dll" -noColor -list methods -trait Soak=Parsers | grep "^$project"); do
@@ -91,12 +107,13 @@ if [ "$classes" != Parsers ]; then
     ./build.sh release
 fi
 export KVNODE_SOAK_MINUTES=$minutes
-failed=0
+mkdir -p artifacts/soak
+failed=()
 for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
-        Parsers) fuzz_parsers || failed=1; continue ;;
-        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | Feed*Tests | FailoverTests | NemesisTests | ShardNemesisTests) project=KvNode.Cluster.Tests ;;
+        Parsers) fuzz_parsers || failed+=("$class"); continue ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | FailoverTests | *NemesisTests) project=KvNode.Cluster.Tests ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
@@ -104,7 +121,7 @@ for class in $classes; do
             KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
             export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0
             ;;
-        Image) tests/image.sh || failed=1; continue ;;
+        Image) tests/image.sh || failed+=("$class"); continue ;;
         Containers.KubernetesTests)
             project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode
             need_container_tools
@@ -113,12 +130,12 @@ for class in $classes; do
             ;;
         DistributedLockTests) project=KvNode.Clients.Tests ;;
         LibraryTests) project=KvNode.Clients.Tests && tests/clients.sh && need_node ;;
-        SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
+        SlowCommandTests | LargeDeletionTests | CollectionSizeTests | SecrecyTests | RandomCopyTests | LongStringTests | Archive.S3ServiceTests) project=KvNode.Server.Tests ;;
         Archive.LongLogTests) project=KvNode.Server.Tests program=$PWD/artifacts/release/kvnode ;;
-        HostileLoginTests | SameAsRedis.SameAsRedisTests) project=KvNode.Conformance ;;
-        StockLuaTests) project=KvNode.Scripts.Tests ;;
+        HostileLoginTests | SameAsRedis.* | StreamStateTests | ReplicaRowTests) project=KvNode.Conformance ;;
+        StockLuaTests | PriceTests) project=KvNode.Scripts.Tests ;;
         *) project=KvNode.Crash.Tests program=$PWD/artifacts/release/kvnode ;;
     esac
-    KVNODE_BIN=$program dotnet run --project "tests/$project" -c Release -- -class "$project.$class" -explicit on -showLiveOutput || failed=1
+    KVNODE_BIN=$program run_class "$project" "$class" || failed+=("$class")
 done
-exit "$failed"
+[ "${#failed[@]}" = 0 ] || die 1 "failed: ${failed[*]}"

@@ -1,0 +1,25 @@
+using System.Text.RegularExpressions;
+using Xunit;
+
+namespace KvNode.Tidy;
+
+public sealed partial class SoakTests
+{
+    /// <summary>Nothing else runs a test's long form. The script finds the tests of parsers by their trait.</summary>
+    [Fact]
+    public void TheSoakScriptListsEveryClassWithALongForm()
+    {
+        var listed = ClassList().Matches(SourceTree.Read("tests/soak.sh")).SelectMany(static list => list.Groups["names"].Value.Split(' ', '\n', '.')).ToList();
+        var files = SourceTree.Under(["tests"], "Tests.cs")
+            .Where(static file => SourceTree.Read(file) is var text && LongForm().IsMatch(text) && !text.Contains("[Trait(\"Soak\", \"Parsers\")]", StringComparison.Ordinal))
+            .ToList();
+        Assert.NotEmpty(files);
+        SourceTree.ExpectNone(files.Where(file => !listed.Contains(Path.GetFileNameWithoutExtension(file))));
+    }
+
+    [GeneratedRegex(@"^(soaks|upgrades)=""(?<names>[^""]*)""", RegexOptions.Multiline | RegexOptions.ExplicitCapture)]
+    private static partial Regex ClassList();
+
+    [GeneratedRegex(@"\bSoak\.(IsOn|Time)\b|\bExplicit\s=\strue", RegexOptions.ExplicitCapture)]
+    private static partial Regex LongForm();
+}
