@@ -76,7 +76,7 @@ public sealed class LimitsTests
         using var refused = node.Connect();
         Assert.Equal("-ERR max number of clients reached\r\n", System.Text.Encoding.ASCII.GetString(refused.ReadToEnd()));
         clients[0].Dispose();
-        WaitUntil(() => Answers(node), "a free place is not given to a new client");
+        RedisServers.Until(() => Answers(node), static () => "a free place is not given to a new client");
         clients.ForEach(static client => client.Dispose());
     }
 
@@ -290,16 +290,6 @@ public sealed class LimitsTests
         catch (EndOfStreamException)
         {
             return false;
-        }
-    }
-
-    private static void WaitUntil(Func<bool> happened, string otherwise)
-    {
-        var clock = Stopwatch.StartNew();
-        while (!happened())
-        {
-            Assert.True(clock.Elapsed < TimeSpan.FromSeconds(60), otherwise);
-            Thread.Sleep(20);
         }
     }
 }
