@@ -346,7 +346,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
                 Snapshots = _transfers,
                 ClockMs = static () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
                 TimeJumped = OnTimeJumped,
-                NetworkTrouble = text => Noted?.Invoke(true, text),
+                Warn = text => Noted?.Invoke(true, text),
                 LeaderChanged = OnLeader,
             },
             Now());

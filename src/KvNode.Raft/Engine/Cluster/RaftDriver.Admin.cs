@@ -136,7 +136,7 @@ internal sealed partial class RaftDriver
     {
         if (_core.BetterLeader is not 0 and var better)
         {
-            HandOver(better, "which reaches members that do not answer here");
+            HandOver(better, "which reaches members that do not answer here: check the network");
         }
     }
 
@@ -151,13 +151,13 @@ internal sealed partial class RaftDriver
         _core.DeclineLead(timeouts: 1);
         if (IsLeader && _core.TransferTarget == 0 && MostAdvanced() is not 0 and var voter && _port.TryBeginHandover(_now))
         {
-            HandOver(voter, "because no member can connect to this node's port");
+            HandOver(voter, "because no member can connect to this node's port: check the network");
         }
     }
 
     private void HandOver(ulong voter, string reason)
     {
-        _parts.NetworkTrouble($"this leader hands over to {AddressOf(voter)}, {reason}: check the network");
+        _parts.Warn($"this leader hands over to {AddressOf(voter)}, {reason}");
         _core.TransferLeader(voter);
     }
 
@@ -194,18 +194,21 @@ internal sealed partial class RaftDriver
         }
 
         var isOutpaced = _race.IsLost(_core, RunningNs, (long)_options.ElectionTimeout.TotalNanoseconds);
-        if (!isOutpaced && _persist.Refusal is null && !IsStoreFull)
+        var isFull = _persist.Refusal is not null || IsStoreFull;
+        if (!isOutpaced && !isFull)
         {
             _handingOver = false;
             return;
         }
 
         // First the gentle way, as soon as another one has been heard of. Then the other way.
-        if (!_handingOver)
+        if (!_handingOver && MostAdvanced() is not 0 and var voter)
         {
-            _handingOver = TransferTo(null);
+            HandOver(voter, $"because this node's disk is {(isFull ? "full" : "much slower than the others'")}: check the disk");
+            Drain();
+            _handingOver = true;
         }
-        else if (_core.TransferTarget == 0)
+        else if (_handingOver && _core.TransferTarget == 0)
         {
             _handingOver = false;
             _core.Resign();

@@ -37,7 +37,7 @@ internal sealed record DriverParts
     public Action<long> TimeJumped { get; init; } = static _ => { };
 
     /// <summary>Gets a warning for the log. Raft thread; must not block.</summary>
-    public Action<string> NetworkTrouble { get; init; } = static _ => { };
+    public Action<string> Warn { get; init; } = static _ => { };
 
     /// <summary>Term and node id of the leader (0: unknown). Raft thread; must not block.</summary>
     public required Action<ulong, ulong> LeaderChanged { get; init; }
