@@ -48,7 +48,7 @@
 #                     each in a process of its own, with its log in artifacts/soak
 #   Upgrades          EarlierProgramTests and Containers.KubernetesTests
 #   Soaks             all others
-# All of them without it. The first three run the program of ./build.sh release, the others that of ./build.sh.
+# All of them without it. Crashes, upgrades, LongLogTests and FailoverTests run the program of ./build.sh release, the others that of ./build.sh.
 # A failure prints the seed; KVNODE_SEED=<seed> repeats it. The last line names the classes that failed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -113,7 +113,8 @@ for class in $classes; do
     program=$PWD/artifacts/kvnode/kvnode
     case $class in
         Parsers) fuzz_parsers || failed+=("$class"); continue ;;
-        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | FailoverTests | *NemesisTests) project=KvNode.Cluster.Tests ;;
+        SlowDiskTests | LargeValueTests | ThresholdTests | CodisMoveTests | MirrorTests | Feed*Tests | *NemesisTests) project=KvNode.Cluster.Tests ;;
+        FailoverTests) project=KvNode.Cluster.Tests program=$PWD/artifacts/release/kvnode ;;
         EarlierProgramTests)
             project=KvNode.Crash.Tests
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
