@@ -122,7 +122,7 @@ internal sealed class S3Upload(S3Store store, string name) : IObjectWriter
                 (_sentBytes, _length) = (_sentBytes + _length, 0);
                 return;
             }
-            catch (IOException) when (retries < ArchiveLimits.PartRetriesMax)
+            catch (IOException e) when (e is not FileNotFoundException && retries < ArchiveLimits.PartRetriesMax)
             {
                 // One lost request must not cost the hours of a large backup.
             }
