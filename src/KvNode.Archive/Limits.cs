@@ -59,8 +59,11 @@ internal static class ArchiveLimits
     /// <summary>A leader waits this long for the others to confirm it. It archives what it has in any case.</summary>
     public static readonly TimeSpan BarrierTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>A node that stops waits this long for its last segment.</summary>
+    /// <summary>A node that stops waits this long for the uploads in progress.</summary>
     public static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>It waits this long in all for entries that no leader takes over. Docker kills a container after 10 seconds by default.</summary>
+    public static readonly TimeSpan LastUploadTimeout = TimeSpan.FromSeconds(8);
 
     public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 

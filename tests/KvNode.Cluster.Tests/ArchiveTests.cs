@@ -59,6 +59,45 @@ public sealed class ArchiveTests : IDisposable
     }
 
     [Fact]
+    public void AStoppingFollowerLeavesItsEntriesToTheLeaderOrUploadsThemOrWarns()
+    {
+        const string Warning = "stops without archiving";
+        using var cluster = Start(4, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });
+        WaitUntilArchived(cluster, cluster.WaitForLeader());
+        BreakTarget();
+        Write(cluster.WaitForLeader(), mebibytes: 0);
+
+        // After a stall there may be no leader to ask, and then the warning is right.
+        cluster.WaitUntil(
+            () =>
+            {
+                var follower = cluster.SomeFollower(cluster.WaitForLeader());
+                _ = DigestOf(follower);
+                var log = Stop(follower);
+                follower.Start();
+                return !log.Contains(Warning, StringComparison.Ordinal);
+            },
+            "a follower warns although its leader has the entries");
+
+        var digest = Assert.Single(cluster.Nodes.Select(static node => DigestOf(node)).Distinct(StringComparer.Ordinal));
+        var leader = cluster.WaitForLeader();
+        var followers = cluster.Nodes.Where(node => node != leader).ToList();
+        followers[0].Kill9();
+        leader.Kill9();
+        cluster.WaitUntil(() => followers[1..].TrueForAll(static node => node.TryInfo() is { IsLeader: false }), "a minority has a leader");
+        Assert.Contains(Warning, Stop(followers[1]));
+        MendTarget();
+        _ = Stop(followers[2]);
+        RequireRestore(cluster, digest, Target);
+
+        static string Stop(ClusterNode node)
+        {
+            Assert.Equal(0, node.Terminate());
+            return node.Process.ErrorText;
+        }
+    }
+
+    [Fact]
     public void ALongOutageFillsNoDiskAndALeaderThatGotASnapshotClosesTheGap()
     {
         using var cluster = Start(3, new ClusterOptions { Arguments = [.. ClusterOptions.Small, "--backup-to", Target] });

@@ -37,7 +37,6 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private volatile string? _backupError;
     private volatile string? _checkError;
     private volatile bool _isStopping;
-    private volatile bool _hasStopped;
     private long _leadsSince;
 
     private sealed record Parts(RaftEngine Engine, LogUploader Uploader, BackupKeeper Keeper, ArchiveChecks Checks);
@@ -150,11 +149,15 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         }
     }
 
-    public static bool IsQuestion(ReadOnlySpan<byte> question) => question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question);
+    public static bool IsQuestion(ReadOnlySpan<byte> question) =>
+        question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question) || question.SequenceEqual(UploadHandOver.Question);
 
     /// <summary>For another member's archiver.</summary>
     public byte[] Answer(ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(Question) ? Status.Encode() : Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "");
+        question.SequenceEqual(Question) ? Status.Encode()
+        : question.SequenceEqual(MemberSurvey.Question) ? Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "")
+        : _parts?.Engine.Status.AppliedIndex is { } applied && !_isStopping ? UploadHandOver.Answer(applied)
+        : [];
 
     /// <summary>Once a second. It does not wait for the target.</summary>
     public void Poll(NodeStatus node)
@@ -182,7 +185,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         }
     }
 
-    /// <summary>Uploads the last segment, if the target takes it soon. No client writes any more, and the engine still runs.</summary>
+    /// <summary>Gets all applied entries archived, or warns. No client of this node writes any more, and the engine still runs.</summary>
     public async ValueTask DisposeAsync()
     {
         _isStopping = true;
@@ -190,11 +193,12 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         _logWake.Set();
         _backupWake.Set();
         _checkWake.Set();
+        var applied = _parts?.Engine.Status.AppliedIndex ?? 0;
+        var timeout = Task.Delay(ArchiveLimits.LastUploadTimeout);
         _ = await Task.WhenAny(Task.WhenAll(_uploading, _keeping, _checking), Task.Delay(ArchiveLimits.StopTimeout));
-        _hasStopped = true;
-        if (!_uploading.IsCompleted)
+        if (_parts is { } parts && await ArchiveRestAsync(parts, applied, timeout) is { } problem)
         {
-            ArchiveLog.LastSegmentMissing(log, $"{_target.Location} did not take them within {ArchiveLimits.StopTimeout.TotalSeconds} s");
+            ArchiveLog.LastSegmentMissing(log, problem);
         }
 
         _target.Dispose();
@@ -284,16 +288,26 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
             }
         }
 
-        // There may be no next leader: the cluster stops, or has lost its majority.
+        // There may be no next leader: the cluster stops, or has lost its majority. After a failure, the next leader or this node's stop tries again.
         keeper.Interrupt();
-        if (Attempt(uploader.UploadLast) is { } problem && _isStopping && !_hasStopped)
-        {
-            ArchiveLog.LastSegmentMissing(log, problem);
-        }
-
+        _ = Attempt(uploader.UploadLast);
         _known = Merge(_known, uploader.Run);
         Volatile.Write(ref _leadsSince, 0);
         uploader.Forget();
+    }
+
+    /// <returns>Why entries up to <paramref name="applied"/> may be missing in the archive, or null.</returns>
+    private async Task<string?> ArchiveRestAsync(Parts parts, ulong applied, Task timeout)
+    {
+        if (ArchivedIndex >= applied || await UploadHandOver.LeaderTakesAsync(parts.Engine, applied))
+        {
+            return null;
+        }
+
+        string? problem = null;
+        var isDone = await Task.WhenAny(_uploading, timeout) != timeout
+            && await Task.WhenAny(RunOnThread("archive-rest", () => problem = Attempt(parts.Uploader.UploadRest)), timeout) != timeout;
+        return isDone ? problem : $"{_target.Location} did not take them within {ArchiveLimits.LastUploadTimeout.TotalSeconds} s";
     }
 
     private void KeepBackups(Parts parts)

@@ -66,6 +66,24 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
         }
     }
 
+    /// <summary>Appends the applied entries that the archive lacks, for a stopping node of any role.</summary>
+    /// <remarks>It writes only segments, which may overlap, so it disturbs no leader. It begins no history, branch or gap: that needs a quorum.</remarks>
+    public void UploadRest()
+    {
+        var history = Histories.NewestOf(store, source.Cluster);
+        var end = FindEnd(history, out var problem) ?? throw new IOException(problem ?? $"{store.Location} has no log of this cluster");
+        var last = source.SyncLast();
+        if (end.Last.Index <= last.Index && Conflict(end.Last, end.Digest, last) is { } conflict)
+        {
+            throw new IOException($"{store.Location}/{history} cannot be continued: {conflict}");
+        }
+
+        while (end.Last.Index < last.Index)
+        {
+            end = TryAppend(history, end, last, untilMs: 0) ?? throw new IOException($"this node's log no longer has entry {end.Last.Index + 1}");
+        }
+    }
+
     private bool Upload(bool leads)
     {
         try
@@ -129,27 +147,39 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     /// <param name="untilMs">Holds for the entry <paramref name="last"/>.</param>
     private SegmentRun UploadSegment(SegmentRun run, EntryId last, long untilMs)
     {
-        var (before, _, knownUntilMs) = run.End;
+        if (TryAppend(run.History, run.End, last, untilMs) is { } end)
+        {
+            run.End = end;
+            return run;
+        }
+
+        var missing = run.End.Last.Index + 1;
+        Invariant.Check(missing <= source.BeforeFirst.Index);
+
+        // The entries that are left cannot be restored without a full backup, and that will be a later one.
+        if (_logged.Add(nameof(ArchiveLog.GapOpened)))
+        {
+            ArchiveLog.GapOpened(log, missing, store.Location);
+            losses.Add($"the log gave up entry {missing} before it was archived");
+        }
+
+        return new SegmentRun(run.History, new LogEnd(last, Digest: 0, run.End.UntilMs), followsGap: true);
+    }
+
+    /// <returns>The end after one more segment; null: the node's log no longer has the next entry.</returns>
+    private LogEnd? TryAppend(HistoryId history, LogEnd end, EntryId last, long untilMs)
+    {
+        var (before, _, knownUntilMs) = end;
         var entries = source.Read(before.Index + 1, last.Index, _buffer ??= GC.AllocateUninitializedArray<byte>(ArchiveLimits.SegmentBytesMax));
         if (entries.Count == 0)
         {
-            Invariant.Check(before.Index < source.BeforeFirst.Index);
-
-            // The entries that are left cannot be restored without a full backup, and that will be a later one.
-            if (_logged.Add(nameof(ArchiveLog.GapOpened)))
-            {
-                ArchiveLog.GapOpened(log, before.Index + 1, store.Location);
-                losses.Add($"the log gave up entry {before.Index + 1} before it was archived");
-            }
-
-            return new SegmentRun(run.History, new LogEnd(last, Digest: 0, knownUntilMs), followsGap: true);
+            return null;
         }
 
         var lateMs = source.TimeMs - Math.Max(knownUntilMs, entries[0].TimeMs) - ArchiveLimits.Interval.TotalMilliseconds;
         var urgency = Math.Clamp(lateMs / ArchiveLimits.MillisecondsPerUrgency, 0, DiskShare.UrgencyMax);
-        var segment = Segment.Write(store, run.History, before.Term, entries, Math.Max(knownUntilMs, entries[^1].Id == last ? untilMs : 0), urgency);
-        run.End = new LogEnd(entries[^1].Id, LogEnd.DigestOf(entries[^1]), segment.UntilMs);
-        return run;
+        var segment = Segment.Write(store, history, before.Term, entries, Math.Max(knownUntilMs, entries[^1].Id == last ? untilMs : 0), urgency);
+        return new LogEnd(entries[^1].Id, LogEnd.DigestOf(entries[^1]), segment.UntilMs);
     }
 
     private SegmentRun? TryResume(bool leads)

@@ -124,6 +124,50 @@ public sealed class ArchiverTests
     }
 
     [Fact]
+    public void AStoppingNodeAppendsItsEntriesWithoutAQuorumAndDisturbsNoLeader()
+    {
+        var leader = Lead();
+        leader.Work();
+        var run = leader.Uploader.Run;
+        _node.Write(3, bytes: ArchiveLimits.SegmentBytesMax / 3);
+        _node.HasMajority = false;
+        Lead().Uploader.UploadRest();
+        Assert.Equal(4, RequireRightStates(Archived));
+
+        _node.HasMajority = true;
+        _node.Write(2);
+        leader.Work();
+        Assert.Same(run, leader.Uploader.Run);
+        Assert.Equal(6, RequireRightStates(Archived));
+    }
+
+    [Theory]
+    [InlineData("behind", null)]
+    [InlineData("diverged", "that this cluster does not have")]
+    [InlineData("truncated", "no longer has entry 5")]
+    [InlineData("other target", "has no log of this cluster")]
+    public void AStoppingNodeThatCannotContinueTheArchiveWritesNothing(string state, string? problem)
+    {
+        var leader = Lead();
+        leader.Work();
+        _node.Write(3);
+        leader.Work();
+        _node.Log.RemoveRange(2, state is "behind" or "diverged" ? 2 : 0);
+        _node.Term++;
+        _node.Write(state == "behind" ? 0 : 5);
+        _node.BeforeFirst = state == "truncated" ? _node.Log[6].Id : default;
+        if (state == "other target")
+        {
+            _store.Objects.Clear();
+        }
+
+        var before = _store.Objects.ToList();
+        var failure = Record.Exception(Lead().Uploader.UploadRest);
+        Assert.EndsWith(problem ?? "no failure", failure?.Message ?? "no failure");
+        Assert.Equal(before, _store.Objects.ToList());
+    }
+
+    [Fact]
     public void OnlyAConfirmedLeaderMovesTheTimeWhileNobodyWrites()
     {
         var leader = Lead();

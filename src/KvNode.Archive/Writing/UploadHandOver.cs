@@ -1,0 +1,26 @@
+using System.Buffers.Binary;
+using KvNode.Raft;
+
+namespace KvNode.Archive.Writing;
+
+/// <summary>
+/// A stopping node leaves its entries to a leader that has applied them and is not stopping. That leader follows the same rule when it stops,
+/// so some node uploads each acknowledged write, in whatever order the nodes stop.
+/// </summary>
+internal static class UploadHandOver
+{
+    /// <summary>A member that is stopping, has no archive, or runs release 1.1.0 answers nothing.</summary>
+    public static ReadOnlySpan<byte> Question => "archive.applied"u8;
+
+    public static byte[] Answer(ulong appliedIndex)
+    {
+        var answer = new byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(answer, appliedIndex);
+        return answer;
+    }
+
+    public static async Task<bool> LeaderTakesAsync(IConsensusEngine engine, ulong index) =>
+        engine.Status is { Role: not RaftRole.Leader, LeaderId: not 0 and var leader }
+        && await engine.AskHostAsync(leader, Question.ToArray()) is { Length: sizeof(ulong) } answer
+        && BinaryPrimitives.ReadUInt64LittleEndian(answer) >= index;
+}
