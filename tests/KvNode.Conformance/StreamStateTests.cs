@@ -29,7 +29,7 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
     private static readonly string[] Forms =
     [
         .. ExactForms, "XADD s {mode} MAXLEN 1{n} * f v", "XADD s IDMP {p} m{n} {mode} MINID {id} * f v", "XTRIM s MAXLEN 1{n} {mode}", "XDELEX s {mode} IDS 2 {id} {id}",
-        "XACKDEL s {g} {mode} IDS 3 {id} {id} {id}", "XDEL s {id}", "XCFGSET s IDMP-MAXSIZE {n}", "XIDMPRECORD s q m{n} {last}", "XINFO STREAM s", "XGROUP SETID s {g} {id}",
+        "XACKDEL s {g} {mode} IDS 3 {id} {id} {id}", "XDEL s {id}", "XCFGSET s IDMP-MAXSIZE {n}", "XIDMPRECORD s q {record}", "XINFO STREAM s", "XGROUP SETID s {g} {id}",
     ];
 
     [Theory]
@@ -190,7 +190,9 @@ public sealed class StreamStateTests(NodeFixture fixture) : IClassFixture<NodeFi
                 "c" => $"c{random.Next(4)}",
                 "p" => $"p{random.Next(2)}",
                 "id" => $"{Ms}-{Math.Max(0, last + 1 - random.Next(12))}",
-                "last" => $"{Ms}-{last}",
+
+                // One message for each entry, in their order, as XADD makes them. Otherwise another one is evicted than in Redis: see docs/differences.md.
+                "record" => $"m{last % 5} {Ms}-{last}",
                 "nack" => ((string[])["SILENT", "FAIL", "FATAL"])[random.Next(3)],
                 _ => ((string[])["KEEPREF", "DELREF", "ACKED"])[random.Next(3)],
             }));
