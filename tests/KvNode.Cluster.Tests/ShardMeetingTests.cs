@@ -215,7 +215,8 @@ public sealed class ShardMeetingTests
         a.Start();
         sharded.WaitUntil(() => LayoutAt(a).Length == 1, "the forgotten shard does not leave");
         Assert.StartsWith("-CLUSTERDOWN", Text(a, "GET", "foo"), StringComparison.Ordinal);
-        Assert.Equal(2, LayoutAt(b).Length);
+        var layout = Array.ConvertAll(LayoutAt(b), static words => string.Join(' ', words));
+        sharded.Require(layout.Length == 2, $"the other shards do not show two nodes:\n{string.Join('\n', layout)}");
         Assert.Equal("+OK", Text(a, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"));
         Assert.Equal("old", Ask(a, "MGET", "foo", "bar")[0].Text);
     }
