@@ -149,14 +149,14 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
         }
     }
 
-    public static bool IsQuestion(ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(Question) || question.SequenceEqual(MemberSurvey.Question) || question.SequenceEqual(UploadHandOver.Question);
-
     /// <summary>For another member's archiver.</summary>
-    public byte[] Answer(ReadOnlySpan<byte> question) =>
-        question.SequenceEqual(Question) ? Status.Encode()
-        : question.SequenceEqual(MemberSurvey.Question) ? Encoding.UTF8.GetBytes(_parts?.Checks.Target.Problem ?? "")
-        : _parts?.Engine.Status.AppliedIndex is { } applied && !_isStopping ? UploadHandOver.Answer(applied)
+    /// <param name="own">Null: this node has no archive, and its answers are empty.</param>
+    /// <returns>Null: the question is not about the archive.</returns>
+    public static byte[]? Answer(Archiver? own, ReadOnlySpan<byte> question) =>
+        question.SequenceEqual(Question) ? own?.Status.Encode() ?? []
+        : question.SequenceEqual(MemberSurvey.Question) ? Encoding.UTF8.GetBytes(own?._parts?.Checks.Target.Problem ?? "")
+        : !question.SequenceEqual(UploadHandOver.Question) ? null
+        : own?._parts?.Engine.Status.AppliedIndex is { } applied && !own._isStopping ? UploadHandOver.Answer(applied)
         : [];
 
     /// <summary>Once a second. It does not wait for the target.</summary>

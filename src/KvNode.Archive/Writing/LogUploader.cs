@@ -54,21 +54,31 @@ internal sealed class LogUploader(IObjectStore store, IArchiveSource source, Arc
     public void UploadLast()
     {
         var run = _run;
-        try
+        RetryIfDraftIsDeleted(() =>
         {
-            _ = Upload(leads: false);
-        }
-        catch (FileNotFoundException) when (run is not null)
-        {
-            // The next leader has deleted the draft. It does that once, when it resumes the archive.
             _run = run;
             _ = Upload(leads: false);
-        }
+        });
     }
 
     /// <summary>Appends the applied entries that the archive lacks, for a stopping node of any role.</summary>
     /// <remarks>It writes only segments, which may overlap, so it disturbs no leader. It begins no history, branch or gap: that needs a quorum.</remarks>
-    public void UploadRest()
+    public void UploadRest() => RetryIfDraftIsDeleted(AppendRest);
+
+    /// <summary>The next leader deletes all drafts. It does that once, when it resumes the archive.</summary>
+    private static void RetryIfDraftIsDeleted(Action upload)
+    {
+        try
+        {
+            upload();
+        }
+        catch (FileNotFoundException)
+        {
+            upload();
+        }
+    }
+
+    private void AppendRest()
     {
         var history = Histories.NewestOf(store, source.Cluster);
         var end = FindEnd(history, out var problem) ?? throw new IOException(problem ?? $"{store.Location} has no log of this cluster");

@@ -41,7 +41,7 @@ internal sealed class ArchiveFeature : INodeFeature
 
     public void Poll(IFeatureHost host) => _setup?.Archiver.Poll(host.Part<RaftEngine>()!.Status);
 
-    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => Archiver.IsQuestion(question) ? _setup?.Archiver.Answer(question) ?? [] : null;
+    public byte[]? AnswerMember(ReadOnlySpan<byte> question) => Archiver.Answer(_setup?.Archiver, question);
 
     public void ReadSecurityFiles()
     {

@@ -98,9 +98,11 @@ public sealed class ArchiverTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void TheLastUploadOutlastsTheNextLeadersCleanUp(bool nextUploads)
+    [InlineData(true, true)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(false, false)]
+    public void TheLastUploadOutlastsTheNextLeadersCleanUp(bool nextUploads, bool hasLed)
     {
         var old = Lead();
         old.Work();
@@ -117,7 +119,8 @@ public sealed class ArchiverTests
                 _store.DeleteDrafts(Archived.Id.LogFolder);
             }
         };
-        old.Uploader.UploadLast();
+        Action upload = hasLed ? old.Uploader.UploadLast : Lead().Uploader.UploadRest;
+        upload();
         Assert.Null(_store.BeforeCommit);
         Assert.Equal(4, RequireRightStates(Archived));
         Assert.Equal("", _losses.Last);

@@ -67,6 +67,23 @@ public sealed class S3ServiceTests : IDisposable
     }
 
     [Fact]
+    public void APartOfADeletedUploadIsNotSentAgain()
+    {
+        using var store = Connect(S3Parts.Default with { Bytes = 16 });
+        using var draft = store.Create("a/1");
+        draft.Write(new byte[17]);
+        store.DeleteDrafts("a/");
+        var parts = 0;
+        _s3.Intercept = request =>
+        {
+            parts += request.Method == "PUT" ? 1 : 0;
+            return null;
+        };
+        _ = Assert.Throws<FileNotFoundException>(() => draft.Write(new byte[16]));
+        Assert.Equal(1, parts);
+    }
+
+    [Fact]
     public void MoreThanAThousandPartsHaveOneSize()
     {
         _s3.PartBytesMin = 16;
