@@ -45,6 +45,30 @@ public sealed class ShardLeavingTests : IDisposable
         Assert.Equal(JobPhase.Failed, _node.Node.State.Moves.State.Jobs[0].Phase);
     }
 
+    [Theory]
+    [InlineData("SHARD.LEAVE 5 1")]
+    [InlineData("SHARD.LEARN 5")]
+    public void NoLinkSeesTheRecordOfAShardThatHasHalfLeft(string leave)
+    {
+        var records = _node.Node.State.Records;
+        var before = records.Map;
+        _ = _node.Run(leave);
+        Assert.Null(records.Map.Own);
+        Assert.Equal(before.Own!.Encode(), records.LastWithOthers.Own!.Encode());
+    }
+
+    [Theory]
+    [InlineData("SHARD.LEAVE 5 1")]
+    [InlineData("SHARD.LEARN 6")]
+    public void AShardIsListedAsLongAsCommandsAreRoutedByATableThatHasIt(string part)
+    {
+        var (records, before) = (_node.Node.State.Records, Table);
+        Assert.Empty(records.OtherShards(table: null));
+        _ = _node.Run("SHARD.SILENT 6 1", part);
+        Assert.True(Assert.Single(records.OtherShards(before)).IsFailed);
+        Assert.Empty(records.OtherShards(SlotTable.Of(_node.Store)));
+    }
+
     [Fact]
     public void ALateTakeServesNoSlot()
     {

@@ -5,10 +5,11 @@ namespace KvNode.Commands.Table.Shards;
 /// <summary>A feature that knows the other shards. Any thread.</summary>
 internal interface IOtherShards
 {
-    IEnumerable<KnownShard> OtherShards { get; }
-
     /// <summary>The id by which they know this shard; null: there are none.</summary>
     ulong? OwnShard { get; }
+
+    /// <summary>The ones that were known together with this table.</summary>
+    IEnumerable<KnownShard> OtherShards(SlotTable? table);
 }
 
 /// <summary>A shard as CLUSTER NODES shows it. The <see cref="SlotTable"/> says which slots it has.</summary>

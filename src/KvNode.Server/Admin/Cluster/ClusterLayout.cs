@@ -19,7 +19,7 @@ internal sealed class ClusterLayout
         var leader = _status.LeaderId != 0 ? _status.LeaderId : _status.Members.FirstOrDefault(member => member.Address == last).Id;
         var members = _status.Members.Select(member => new ShardMember(member.Id, member.Address, ClusterCommands.IsReachable(member, _status), member.Match ?? 0));
         Own = new KnownShard(Id: 0, _table?.Epoch ?? _status.Term, leader, ShardMember.LeaderFirst(members, leader), IsFailed: _table is { IsSuspended: true });
-        Shards = [Own, .. node.State.Features.OfType<IOtherShards>().SelectMany(static feature => feature.OtherShards)];
+        Shards = [Own, .. node.State.Features.OfType<IOtherShards>().SelectMany(feature => feature.OtherShards(_table))];
         Ranges = _table is not null ? RangesOf(_table) : leader == 0 ? [] : [(new SlotRange(0, ClusterSlots.Count - 1), Own)];
     }
 

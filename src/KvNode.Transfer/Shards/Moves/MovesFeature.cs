@@ -166,7 +166,7 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
 
         if (steps.Table != (SlotTable.In(view) ?? SlotTable.AllServed))
         {
-            _cluster.Records.Change(view, _cluster.Shards, steps.Table);
+            _cluster.Records.Change(view, steps.Table);
         }
 
         MoveRecords.Save(view, steps.State, _state);

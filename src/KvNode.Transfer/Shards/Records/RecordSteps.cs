@@ -39,7 +39,7 @@ internal static class RecordSteps
     public static WriteCommand Row(string name, int arity, string syntax, string summary, Step step, int level = ClusterLevel.Second) =>
         new(name, arity, KeySpec.None, CommandFlags.AnyKey | CommandFlags.NoScript, "cluster", summary, (ref WriteContext cx) =>
         {
-            if (step(ref cx, cx.State.Shards) is { } refusal)
+            if (cx.State.Records.Run(step, ref cx) is { } refusal)
             {
                 cx.Reply.Error(ShardWords.Of($"ERR {refusal}"));
             }

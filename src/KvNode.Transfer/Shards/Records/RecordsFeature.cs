@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Stats;
@@ -22,9 +23,13 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     private readonly Lock _lock = new();
     private readonly ConcurrentDictionary<ulong, bool> _intents = new();
     private readonly ConcurrentQueue<ulong> _forgottenNodes = new();
+    private readonly ConditionalWeakTable<SlotTable, ShardMap> _mapsOfTables = [];
     private volatile ShardMap _map = ShardMap.Empty;
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile bool _isRelay;
+
+    // The map as the running step has stored it so far. Null: no step runs. The apply thread's.
+    private ShardMap? _unpublished;
 
     // A cluster that has met nobody has no timer. Null before the start, and after the stop.
     private Func<LeaderJobs<ulong, ShardJob>>? _startJobs;
@@ -34,7 +39,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
 
     public static CommandSpec[] NodeCommands => [.. RecordSteps.Table, .. SuspensionSteps.Table, MessageRelay.Step];
 
-    /// <summary>The map that this node has applied last. Any thread.</summary>
+    /// <summary>The map that this node has applied last. Its slot table follows when the present batch has ended. Any thread.</summary>
     public ShardMap Map => _map;
 
     /// <summary>The last one that had other shards. A tool may name one of them just after this shard was removed. Any thread.</summary>
@@ -63,8 +68,6 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
 
     bool IShardRelay.IsOn => _isRelay && Map is { HasOthers: true, HeldBy: null };
 
-    public IEnumerable<KnownShard> OtherShards => ShardReport.Others(Map.Shown);
-
     public ulong? OwnShard => Map is { HasOthers: true, Own: { } own } ? own.Id : null;
 
     public ShardStanding? Standing => Map is { HasOthers: true, Own: { } own } map
@@ -73,7 +76,14 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
 
     public InfoSection[] InfoSections => Map.HasOthers ? [new("Shards", ShardReport.WriteInfo)] : [];
 
+    private ShardMap Stored => _unpublished ?? Map;
+
     public static ulong NewId() => Math.Max(ResumptionJob + 1, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))));
+
+    /// <summary>The newest map that belongs to this table, so that a report agrees with the routing of commands. Any thread.</summary>
+    public ShardMap MapOf(SlotTable? table) => table is null ? ShardMap.Empty : _mapsOfTables.TryGetValue(table, out var map) ? map : Map;
+
+    public IEnumerable<KnownShard> OtherShards(SlotTable? table) => ShardReport.Others(MapOf(table).Shown);
 
     /// <summary>This process has seen the node leave its shard, or that shard go. Any thread.</summary>
     public bool HasForgotten(ulong node) => _forgottenNodes.Contains(node);
@@ -90,7 +100,7 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
     public void Load(KeyspaceView view)
     {
         _isRelay = false;
-        Publish(ShardMap.In(view));
+        Publish(view, ShardMap.In(view));
     }
 
     /// <summary>The log may lack the entries that have given slots away.</summary>
@@ -151,13 +161,36 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
         _jobs?.Stop();
     }
 
+    /// <summary>Publishes only the step's last map, because a link would send a half-changed own record to other shards. The apply thread's.</summary>
+    public string? Run(RecordSteps.Step step, ref WriteContext cx)
+    {
+        _unpublished = Map;
+        try
+        {
+            var refusal = step(ref cx, Map);
+            if (!ReferenceEquals(_unpublished, Map))
+            {
+                Publish(cx.Db, _unpublished);
+            }
+
+            return refusal;
+        }
+        finally
+        {
+            _unpublished = null;
+        }
+    }
+
+    /// <summary>Stores a table, and makes the own record fit it. The apply thread's.</summary>
+    public void Change(WriteView view, SlotTable table) => Change(view, Stored, table);
+
     /// <summary>Stores a map and a table, with the own record and the table's hints made to fit them. The apply thread's.</summary>
     /// <param name="table">Null: there is none yet.</param>
     /// <param name="draft">New members of the own record; null: they stay.</param>
     public void Change(WriteView view, ShardMap map, SlotTable? table, ShardRecord? draft = null)
     {
         table = map.HasOthers ? table ?? SlotTable.AllServed : table;
-        table = table is null ? null : SlotOwners.Update(table, Map.Shown, map.Shown);
+        table = table is null ? null : SlotOwners.Update(table, Stored.Shown, map.Shown);
         table = !map.HasOthers && table is { ServesAll: true } ? null : table;
         if (table is null && SlotTable.In(view) is not null)
         {
@@ -169,13 +202,20 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
         }
 
         map = map with { Own = map.Own?.Next(draft ?? map.Own, table, map.Wanted) };
-        map.Save(view, Map);
-        foreach (var node in NodesOf(Map, unless: map).Except(NodesOf(map, unless: Map)))
+        map.Save(view, Stored);
+        foreach (var node in NodesOf(Stored, unless: map).Except(NodesOf(map, unless: Stored)))
         {
             NoteForgotten(node);
         }
 
-        Publish(map);
+        if (_unpublished is null)
+        {
+            Publish(view, map);
+        }
+        else
+        {
+            _unpublished = map;
+        }
     }
 
     /// <summary>Names the process that passes on messages from this entry on. The apply thread's.</summary>
@@ -215,8 +255,13 @@ internal sealed class RecordsFeature : IFeature, IOtherShards, IShardRelay, IRes
         .Where(record => !ReferenceEquals(record, unless.Own) && !ReferenceEquals(record, unless.Find(record.Id)))
         .SelectMany(static record => record.Members, static (_, member) => member.Id);
 
-    private void Publish(ShardMap map)
+    private void Publish(KeyspaceView view, ShardMap map)
     {
+        if (SlotTable.In(view) is { } table)
+        {
+            _mapsOfTables.AddOrUpdate(table, map);
+        }
+
         LastWithOthers = map.HasOthers ? map : LastWithOthers;
         _map = map;
         Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();

@@ -12,8 +12,8 @@ internal static class ShardReport
 
     public static void WriteInfo(InfoFields to, IFeatureHost host)
     {
-        var (map, table, relay) = (host.State.Shards, SlotTable.Of(host.Store) ?? SlotTable.AllServed, host.State.Records.Relay);
-        if (map.Own is not { } own)
+        var relay = host.State.Records.Relay;
+        if (SlotTable.Of(host.Store) is not { } table || host.State.Records.MapOf(table) is not { Own: { } own } map)
         {
             return;
         }
@@ -38,13 +38,13 @@ internal static class ShardReport
 
     public static void WriteMetrics(MetricsText text, IFeatureHost host)
     {
-        var (map, relay) = (host.State.Shards, host.State.Records.Relay);
-        if (map is not { Own: { } own, HasOthers: true })
+        var relay = host.State.Records.Relay;
+        if (SlotTable.Of(host.Store) is not { } table || host.State.Records.MapOf(table) is not { Own: { } own, HasOthers: true } map)
         {
             return;
         }
 
-        var slots = CountSlots(SlotTable.Of(host.Store) ?? SlotTable.AllServed, own);
+        var slots = CountSlots(table, own);
         text.Gauge("kvnode_shards", "Shards of the Redis Cluster.", map.Others.Count + 1);
         text.Gauge("kvnode_shards_differing", "Shards with other users or functions than this one.", Differing(map, own));
         text.Gauge("kvnode_slots_without_owner", "Slots that no shard has.", slots.GetValueOrDefault(0UL));
