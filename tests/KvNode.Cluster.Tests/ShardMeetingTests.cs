@@ -180,6 +180,23 @@ public sealed class ShardMeetingTests
     }
 
     [Fact]
+    public void AShardWithoutAQuorumIsFailedAtItsSurvivorAndAtOtherShards()
+    {
+        using var sharded = Start([2, 1]);
+        var (survivor, other) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
+        sharded[0].Nodes[1].Kill9();
+        foreach (var (node, line, reachable) in ((ClusterNode, string, int)[])[(survivor, "shard0", 1), (other, "shard1", 0)])
+        {
+            sharded.WaitUntil(() => Field(node, line).Split(',') is [_, "state=fail", _, _, var count, ..] && count == $"reachable={reachable}", $"{line} has not failed");
+            Assert.Contains("cluster_slots_assigned:16384\r\ncluster_slots_ok:0\r\n", Ask(node, "CLUSTER", "INFO").Text, StringComparison.Ordinal);
+        }
+
+        Assert.Equal("fail", Field(survivor, "shard_state"));
+        sharded[0].Nodes[1].Start();
+        sharded.WaitUntil(() => Field(survivor, "shards_failed") == "0" && Field(other, "shards_failed") == "0", "the shard stays failed");
+    }
+
+    [Fact]
     public async Task TheSlotsOfALostShardGetOneNewOwnerAndTheLostOneGivesThemUpIfItReturns()
     {
         using var sharded = Start([1, 1, 1]);

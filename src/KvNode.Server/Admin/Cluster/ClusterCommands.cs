@@ -115,12 +115,12 @@ internal static class ClusterCommands
     private static void Info(ref LocalContext cx)
     {
         var layout = new ClusterLayout(cx.Control);
-        var ranges = layout.Ranges.FindAll(range => layout.HasLeader || !ReferenceEquals(range.Shard, layout.Own));
+        var ranges = layout.Ranges;
         var slots = ranges.Sum(static range => range.Slots.Last - range.Slots.First + 1);
         var failed = ranges.Where(static range => range.Shard.IsFailed).Sum(static range => range.Slots.Last - range.Slots.First + 1);
         var text = new StringBuilder();
         var to = new InfoFields(text);
-        to.Add("cluster_state", layout.HasLeader && !layout.Own.IsFailed && slots > 0 ? "ok" : "fail");
+        to.Add("cluster_state", !layout.Own.IsFailed && slots > 0 ? "ok" : "fail");
         to.Add("cluster_slots_assigned", slots);
         to.Add("cluster_slots_ok", slots - failed);
         to.Add("cluster_slots_pfail", 0);

@@ -18,7 +18,8 @@ internal sealed class ClusterLayout
         var last = node.Sentinel.LeaderAddress;
         var leader = _status.LeaderId != 0 ? _status.LeaderId : _status.Members.FirstOrDefault(member => member.Address == last).Id;
         var members = _status.Members.Select(member => new ShardMember(member.Id, member.Address, ClusterCommands.IsReachable(member, _status), member.Match ?? 0));
-        Own = new KnownShard(Id: 0, _table?.Epoch ?? _status.Term, leader, ShardMember.LeaderFirst(members, leader), IsFailed: _table is { IsSuspended: true });
+        var isFailed = _status.LeaderId == 0 || _table is { IsSuspended: true };
+        Own = new KnownShard(Id: 0, _table?.Epoch ?? _status.Term, leader, ShardMember.LeaderFirst(members, leader), isFailed);
         Shards = [Own, .. node.State.Features.OfType<IOtherShards>().SelectMany(feature => feature.OtherShards(_table))];
         Ranges = _table is not null ? RangesOf(_table) : leader == 0 ? [] : [(new SlotRange(0, ClusterSlots.Count - 1), Own)];
     }
@@ -32,8 +33,6 @@ internal sealed class ClusterLayout
     public List<(SlotRange Slots, KnownShard Shard)> Ranges { get; }
 
     public ulong NodeId => _status.NodeId;
-
-    public bool HasLeader => _status.LeaderId != 0;
 
     public string IdOf(ulong node) => ShardMember.TextOf(node, isShard: _table is not null);
 

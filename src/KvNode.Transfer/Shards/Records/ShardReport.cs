@@ -1,6 +1,7 @@
 using KvNode.Commands.Stats;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
+using KvNode.Raft;
 
 namespace KvNode.Transfer.Shards.Records;
 
@@ -18,7 +19,8 @@ internal static class ShardReport
             return;
         }
 
-        var slots = CountSlots(table, own);
+        var (slots, status) = (CountSlots(table, own), host.RaftStatus);
+        map = WithOwnSilence(map, own, status);
         to.Add("shard_id", own.Name);
         to.Add("shard_state", StateOf(map, own));
         to.Add("shards", map.Others.Count + 1);
@@ -32,7 +34,7 @@ internal static class ShardReport
             to.Add(
                 $"shard{i}",
                 $"id={record.Name},state={StateOf(map, record)},leader={InfoFields.InList(record.Address)},members={record.Members.Length},"
-                + $"reachable={record.Members.Count(static member => member.IsReachable)},slots={slots.GetValueOrDefault(record.Id)},epoch={record.Epoch}");
+                + $"reachable={CountReachable(map, record, status)},slots={slots.GetValueOrDefault(record.Id)},epoch={record.Epoch}");
         }
     }
 
@@ -45,6 +47,7 @@ internal static class ShardReport
         }
 
         var slots = CountSlots(table, own);
+        map = WithOwnSilence(map, own, host.RaftStatus);
         text.Gauge("kvnode_shards", "Shards of the Redis Cluster.", map.Others.Count + 1);
         text.Gauge("kvnode_shards_differing", "Shards with other users or functions than this one.", Differing(map, own));
         text.Gauge("kvnode_slots_without_owner", "Slots that no shard has.", slots.GetValueOrDefault(0UL));
@@ -62,6 +65,15 @@ internal static class ShardReport
             }
         }
     }
+
+    /// <summary>A shard without a leader cannot log that it has none.</summary>
+    private static ShardMap WithOwnSilence(ShardMap map, ShardRecord own, NodeStatus status) => status.LeaderId == 0 ? map with { Silent = map.Silent.Add(own.Id) } : map;
+
+    /// <summary>The record of a silent shard is stale.</summary>
+    private static int CountReachable(ShardMap map, ShardRecord record, NodeStatus status) =>
+        !map.Silent.Contains(record.Id) ? record.Members.Count(static member => member.IsReachable)
+        : ReferenceEquals(record, map.Own) ? status.Members.Count(member => member.Id == status.NodeId || member.Role is not null)
+        : 0;
 
     private static string StateOf(ShardMap map, ShardRecord record) => map.Silent.Contains(record.Id) ? "fail" : record.IsSuspended ? "suspended" : "ok";
 
