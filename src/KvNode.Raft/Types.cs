@@ -155,6 +155,9 @@ public sealed record NodeStatus
 
     /// <summary>The node has started far behind the others. It refuses proposals until it has caught up.</summary>
     public bool IsLoading { get; init; }
+
+    /// <summary>A node always reaches itself.</summary>
+    public bool IsReachable(RaftMember member) => member.Id == NodeId || member.Role is not null;
 }
 
 /// <summary>Counters since start. Read without a lock: each is true by itself, not with the others.</summary>

@@ -6,7 +6,6 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Help;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
-using KvNode.Raft;
 
 namespace KvNode.Server.Admin;
 
@@ -274,8 +273,6 @@ internal static class ClusterCommands
             }
         }
     }
-
-    internal static bool IsReachable(RaftMember member, NodeStatus status) => member.Id == status.NodeId || member.Role is not null;
 
     /// <summary>A node's id for Sentinel's clients.</summary>
     internal static string IdOf(ulong node) => ShardMember.TextOf(node, isShard: false);

@@ -17,7 +17,7 @@ internal sealed class ClusterLayout
         // While nobody leads, the last leader keeps the slots, as in Redis: a client tries it, and then asks again.
         var last = node.Sentinel.LeaderAddress;
         var leader = _status.LeaderId != 0 ? _status.LeaderId : _status.Members.FirstOrDefault(member => member.Address == last).Id;
-        var members = _status.Members.Select(member => new ShardMember(member.Id, member.Address, ClusterCommands.IsReachable(member, _status), member.Match ?? 0));
+        var members = _status.Members.Select(member => new ShardMember(member.Id, member.Address, _status.IsReachable(member), member.Match ?? 0));
         var isFailed = _status.LeaderId == 0 || _table is { IsSuspended: true };
         Own = new KnownShard(Id: 0, _table?.Epoch ?? _status.Term, leader, ShardMember.LeaderFirst(members, leader), isFailed);
         Shards = [Own, .. node.State.Features.OfType<IOtherShards>().SelectMany(feature => feature.OtherShards(_table))];

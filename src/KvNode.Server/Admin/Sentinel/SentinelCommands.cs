@@ -252,7 +252,7 @@ internal static class SentinelCommands
                     ("role-reported", "slave"),
                     ("role-reported-time", "0"),
                     ("master-link-down-time", "0"),
-                    ("master-link-status", status.LeaderAddress is not null && ClusterCommands.IsReachable(replica, status) ? "ok" : "err"),
+                    ("master-link-status", status.LeaderAddress is not null && status.IsReachable(replica) ? "ok" : "err"),
                     ("master-host", host),
                     ("master-port", Text(port)),
                     ("slave-priority", replica.Voter ? "100" : "0"),
@@ -282,7 +282,7 @@ internal static class SentinelCommands
     private static void CheckQuorum(ref LocalContext cx)
     {
         var status = cx.Control.StatusForClients;
-        var usable = status.Members.Count(member => member.Voter && ClusterCommands.IsReachable(member, status));
+        var usable = status.Members.Count(member => member.Voter && status.IsReachable(member));
         if (usable >= MajorityOf(status))
         {
             cx.Reply.SimpleString(Encoding.ASCII.GetBytes($"OK {usable} usable Sentinels. Quorum and failover authorization can be reached"));
@@ -300,7 +300,7 @@ internal static class SentinelCommands
         [.. status.Members.Where(member => member.Address != address).OrderBy(static member => member.Address, StringComparer.Ordinal)];
 
     private static string FlagsOf(RaftMember member, NodeStatus status, string kind) =>
-        ClusterCommands.IsReachable(member, status) ? kind : $"s_down,{kind},disconnected";
+        status.IsReachable(member) ? kind : $"s_down,{kind},disconnected";
 
     /// <summary>Names and values in Sentinel's order. All values are texts. The nodes do not measure the times, so these are 0.</summary>
     private static void Describe(

@@ -157,7 +157,7 @@ internal sealed class SentinelNews(Action<string, string> announce)
 
             foreach (var member in status.Members)
             {
-                var isReachable = member.Role is not null || member.Id == status.NodeId;
+                var isReachable = status.IsReachable(member);
                 var isKnown = _others.TryGetValue(member.Address, out var wasReachable);
                 _others[member.Address] = isReachable;
                 if ((!isKnown || isReachable != wasReachable) && member.Address != leader)

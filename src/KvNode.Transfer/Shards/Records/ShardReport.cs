@@ -72,7 +72,7 @@ internal static class ShardReport
     /// <summary>The record of a silent shard is stale.</summary>
     private static int CountReachable(ShardMap map, ShardRecord record, NodeStatus status) =>
         !map.Silent.Contains(record.Id) ? record.Members.Count(static member => member.IsReachable)
-        : ReferenceEquals(record, map.Own) ? status.Members.Count(member => member.Id == status.NodeId || member.Role is not null)
+        : ReferenceEquals(record, map.Own) ? status.Members.Count(status.IsReachable)
         : 0;
 
     private static string StateOf(ShardMap map, ShardRecord record) => map.Silent.Contains(record.Id) ? "fail" : record.IsSuspended ? "suspended" : "ok";
