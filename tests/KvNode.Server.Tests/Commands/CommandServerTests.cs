@@ -3,10 +3,12 @@ using KvNode.Commands.Stats;
 using KvNode.Commands.Table;
 using KvNode.Raft;
 using KvNode.Server.Admin;
+using KvNode.Storage.Tests;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
+[Collection(nameof(WholeProcess))]
 public class CommandServerTests
 {
     private const string AllSections =
@@ -159,15 +161,13 @@ public class CommandServerTests
     public void CommandStatisticsNameTheCommandsThatWereCalled()
     {
         Assert.True(CommandTable.Default.TryFindFull("client|no-evict"u8, out var row));
+        row.Stats.Clear();
         _ = row.Stats.Calls.Add(4);
         Interlocked.Add(ref row.Stats.Ticks, System.Diagnostics.Stopwatch.Frequency / 1000);
-        var before = row.Stats.Rejected;
         using var runner = new CommandRunner();
         runner.Run("CLIENT NO-EVICT");
-        var calls = row.Stats.Calls.Value;
         var line = Fields(runner.Run("INFO commandstats"))["cmdstat_client|no-evict"];
-        Assert.Matches($"^calls={calls},usec=\\d+,usec_per_call=\\d+\\.\\d\\d,rejected_calls=\\d+,failed_calls=0$", line);
-        Assert.True(row.Stats.Rejected > before);
+        Assert.Matches("^calls=4,usec=\\d+,usec_per_call=\\d+\\.\\d\\d,rejected_calls=1,failed_calls=0$", line);
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
@@ -11,6 +12,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>CLIENT PAUSE, CLIENT REPLY, MONITOR and SLOWLOG on a real node.</summary>
+[Collection(nameof(WholeProcess))]
 public sealed class SupervisionTests : IAsyncLifetime
 {
     /// <summary>More than the timeout in these tests.</summary>

@@ -4,12 +4,6 @@ using Xunit;
 
 namespace KvNode.Storage.Tests;
 
-/// <summary>These look at the whole process, so nothing runs beside them.</summary>
-[CollectionDefinition(nameof(WholeProcess), DisableParallelization = true)]
-#pragma warning disable CA1515 // the runner finds collection definitions only when they are public
-public sealed class WholeProcess;
-#pragma warning restore CA1515
-
 /// <summary>Where a write buffer's memory comes from, when it goes back, and what the garbage collector sees of it.</summary>
 [Collection(nameof(WholeProcess))]
 public sealed class WriteBufferMemoryTests
