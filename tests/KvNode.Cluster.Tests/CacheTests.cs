@@ -31,7 +31,7 @@ public sealed class CacheTests
     [Fact]
     public void AFollowerThatCountsMoreGoesByTheLeader()
     {
-        using var cluster = Start(1);
+        using var cluster = Start(1, new ClusterOptions { WithFaults = true, Environment = new Dictionary<string, string> { ["KVFAULT_THREAD"] = "kv-flush" } });
         var first = cluster.WaitForLeader();
         const string Shrunk = "for k=1,1000 do for f=0,30 do redis.call('HSET',k,f,f==0 and string.rep('x',600) or 1) end redis.call('HDEL',k,0) end";
         Assert.False(Ask(first, "EVAL", Shrunk, 0).IsError);
@@ -41,6 +41,9 @@ public sealed class CacheTests
         var second = cluster.Join();
         cluster.WaitForVoters(2);
         cluster.WaitUntil(() => second.TryInfo()?.IsLeader == true || !Ask(first, "RAFT", "TRANSFER", second.Advertised).IsError, "the node does not lead");
+
+        // A new limit needs a flush at each node. The follower's ends first.
+        second.Faults.Set("fsync=delay:500");
         foreach (var policy in (string[])["noeviction", "allkeys-lru"])
         {
             Assert.Equal("+OK", Ask(second, "CONFIG", "SET", "maxmemory", BytesMax / 4, "maxmemory-policy", policy).ToString());

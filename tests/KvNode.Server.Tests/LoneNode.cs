@@ -118,13 +118,13 @@ internal sealed class LoneNode : IDisposable
         set => _engine.ClusterLevel = value;
     }
 
-    /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
     /// <summary>The bound that the next entries carry.</summary>
     public uint WriteMiB
     {
         set => _engine.WriteMemory = new WriteMemory(value);
     }
 
+    /// <inheritdoc cref="IConsensusEngine.IsLastLeader"/>
     public bool IsLastLeader
     {
         set => _engine.IsLastLeader = value;
@@ -138,6 +138,10 @@ internal sealed class LoneNode : IDisposable
         _engine.Missed.Enqueue(
             ([.. payload, .. writes.SelectMany(static write => Wire.Encode([.. write.Split(' ').Select(Wire.Bytes)]).Raw)], TimeMs));
     }
+
+    /// <summary>The node's status names this leader, whose host gives these answers. 0 is no leader.</summary>
+    public void Follow(ulong leader, Func<byte[]?> answer) =>
+        (_engine.Status, _engine.HostAnswer) = (FakeNode.OfLeader with { Role = RaftRole.Follower, LeaderId = leader }, answer);
 
     /// <summary>From now on batches wait.</summary>
     public void HoldBatches() => _engine.Open.Reset();
@@ -356,7 +360,9 @@ internal sealed class LoneNode : IDisposable
 
         public ConcurrentQueue<(byte[] Payload, long TimeMs)> Missed { get; } = [];
 
-        public NodeStatus Status => FakeNode.OfLeader;
+        public NodeStatus Status { get; set; } = FakeNode.OfLeader;
+
+        public Func<byte[]?>? HostAnswer { get; set; }
 
         public EngineMetrics Metrics => default;
 
@@ -387,6 +393,8 @@ internal sealed class LoneNode : IDisposable
 
             return new(new ReadBarrier(new ProposalOutcome(Barrier), _index));
         }
+
+        public ValueTask<byte[]?> AskHostAsync(ulong member, ReadOnlyMemory<byte> question) => new(HostAnswer?.Invoke());
 
         public void Stop()
         {

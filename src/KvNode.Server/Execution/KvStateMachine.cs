@@ -189,7 +189,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
         Addresses?.Invoke(question) is { } addresses ? addresses
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
-        : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store.Size)
+        : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store)
         : AnswerOfFeature(question) is { } answer ? answer
         : executor.Stats.KeyUses?.TryAddReport(store, question) == true ? []
         : executor.Cursors.Answer(question);

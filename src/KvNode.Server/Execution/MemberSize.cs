@@ -6,17 +6,28 @@ namespace KvNode.Server.Execution;
 /// <summary>A member's count of live bytes, as it tells the others.</summary>
 internal static class MemberSize
 {
+    private const byte Pending = 0;
+
     /// <summary>ON THE WIRE. Earlier releases take it for a question about an unknown cursor, and their answer is empty.</summary>
     public static ReadOnlyMemory<byte> Question { get; } = "s"u8.ToArray();
 
     /// <summary>Null for an answer without a count. A newer program may add fields.</summary>
     public static long? Decode(ReadOnlySpan<byte> answer) => BinaryPrimitives.TryReadInt64LittleEndian(answer, out var bytes) ? bytes : null;
 
-    /// <summary>ON THE WIRE: the number, little-endian; nothing while it is not exact.</summary>
-    public static byte[] Encode(LiveSize size)
+    /// <summary>The member's count waits for a flush, and so do its own writers.</summary>
+    public static bool IsPending(ReadOnlySpan<byte> answer) => answer is [Pending];
+
+    /// <summary>ON THE WIRE: one byte while the count is pending, else the number, little-endian. It is 0 while the member enforces no limit.</summary>
+    public static byte[] Encode(Store store)
     {
+        var isExact = store.Size.IsExact;
+        if (!isExact && SizeLimit.IsAboutToCount(store))
+        {
+            return [Pending];
+        }
+
         var answer = new byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(answer, size.Bytes);
-        return size.IsExact ? answer : [];
+        BinaryPrimitives.WriteInt64LittleEndian(answer, isExact ? store.Size.Bytes : 0);
+        return answer;
     }
 }

@@ -23,6 +23,7 @@ internal sealed class SizeLimit
     private const int VerifiedMs = 50;
 
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan ProgressWaitMax = TimeSpan.FromSeconds(10);
 
     private readonly Store _store;
@@ -33,7 +34,7 @@ internal sealed class SizeLimit
     private readonly Lock _gate = new();
     private Task _settling = Task.CompletedTask;
     private volatile TaskCompletionSource? _changed;
-    private volatile Verified _verified = new(Bytes: 0, AtMs: 0, AboveLeader: 0);
+    private volatile Verified _verified = new(BytesMax: 0, Bytes: 0, AtMs: 0, AboveLeader: 0);
 
     // The least count since this limit was set. A lowered limit is reached step by step, and writers wait only for the next step.
     private long _leastBytes;
@@ -53,8 +54,8 @@ internal sealed class SizeLimit
     public bool IsFull => _stats.Settings is { MaxMemoryBytes: > 0 } settings && _size.IsExact && Bytes > settings.MaxMemoryBytes && !CanMakeRoom(settings);
 
     /// <summary>A write that needs space should wait for <see cref="SettleAsync"/>. Cheap.</summary>
-    public bool IsUnsettled => _stats.Settings is { MaxMemoryBytes: > 0 } settings && (!_size.IsExact ? IsAboutToCount
-        : Bytes > settings.MaxMemoryBytes && (CanMakeRoom(settings) ? Bytes > CeilingOf(settings) : !_verified.Holds(_size.Bytes)));
+    public bool IsUnsettled => _stats.Settings is { MaxMemoryBytes: > 0 } settings && (!_size.IsExact ? IsAboutToCount(_store)
+        : Bytes > settings.MaxMemoryBytes && (CanMakeRoom(settings) ? Bytes > CeilingOf(settings) : !_verified.Holds(settings, _size.Bytes)));
 
     /// <summary>A client may have writes of so many bytes in flight. Then it waits until they are counted.</summary>
     public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue
@@ -62,17 +63,11 @@ internal sealed class SizeLimit
 
     private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
 
-    // The limit does not hold while the data of an earlier release is counted. That may take minutes.
-    private bool IsAboutToCount => _size.IsCounted && _store.FlushError is null;
+    /// <summary>One flush makes the count exact. Counting the data of an earlier release may take minutes, so the limit does not hold meanwhile.</summary>
+    public static bool IsAboutToCount(Store store) => store.Size.IsCounted && store.FlushError is null;
 
-    /// <summary>Takes expired keys out of the count, and evicts. Once a second; returns at once.</summary>
-    public void Check()
-    {
-        if (_stats.Settings.MaxMemoryBytes > 0)
-        {
-            _ = Settle();
-        }
-    }
+    /// <summary>Takes expired keys out of the count, and evicts. Once a second; the caller need not wait.</summary>
+    public Task CheckAsync() => _stats.Settings.MaxMemoryBytes > 0 ? Settle() : Task.CompletedTask;
 
     /// <summary>Ends when <see cref="IsFull"/> knows of all writes that were applied before the call, and eviction has caught up.</summary>
     public async Task SettleAsync()
@@ -135,7 +130,7 @@ internal sealed class SizeLimit
             {
                 (least, leastAt) = (Bytes, Stopwatch.GetTimestamp());
             }
-            else if (!_verified.Holds(0))
+            else if (!_verified.Holds(settings, 0))
             {
                 await VerifyAsync();
             }
@@ -144,15 +139,35 @@ internal sealed class SizeLimit
 
     private async Task VerifyAsync()
     {
+        while (!await TryVerifyAsync())
+        {
+            await Task.Delay(LeaderPoll);
+        }
+
+        NoteChange();
+    }
+
+    /// <returns>False when the leader's count waits for a flush, or another node has become the leader.</returns>
+    private async Task<bool> TryVerifyAsync()
+    {
         var bytesMax = _stats.Settings.MaxMemoryBytes;
         _size.Expire(_engine.TimeMs, bytesMax);
 
-        var (status, bytes) = (_engine.Status, _size.Bytes);
-        var ofLeader = bytes > bytesMax && status.LeaderId != 0 && status.LeaderId != status.NodeId
-            ? MemberSize.Decode(await _engine.AskHostAsync(status.LeaderId, MemberSize.Question))
-            : null;
-        _verified = new Verified(bytes, Environment.TickCount64, Math.Max(0, bytes - (ofLeader ?? bytes)));
-        NoteChange();
+        var (status, bytes, aboveLeader) = (_engine.Status, _size.Bytes, 0L);
+        if (bytesMax > 0 && bytes > bytesMax && status.LeaderId != status.NodeId)
+        {
+            var answer = status.LeaderId == 0 ? null : await _engine.AskHostAsync(status.LeaderId, MemberSize.Question);
+            if (MemberSize.IsPending(answer) || _engine.Status.LeaderId != status.LeaderId)
+            {
+                return false;
+            }
+
+            // An election or a lost answer does not change the difference.
+            aboveLeader = answer is null ? _verified.AboveLeader : Math.Max(0, bytes - (MemberSize.Decode(answer) ?? bytes));
+        }
+
+        _verified = new Verified(bytesMax, bytes, Environment.TickCount64, aboveLeader);
+        return true;
     }
 
     private async Task WhenChangedAsync() =>
@@ -184,9 +199,10 @@ internal sealed class SizeLimit
         Evictor.EvictableBytes(_size, settings) is > 0 and var evictable && Bytes - evictable <= settings.MaxMemoryBytes && Volatile.Read(ref _stuckAtBytes) == 0;
 
     /// <summary>The node's count at a moment at which it had no expired keys.</summary>
+    /// <param name="BytesMax">The limit at that moment. A count within it was not compared with the leader's.</param>
     /// <param name="AboveLeader">The leader's count was lower by so much.</param>
-    private sealed record Verified(long Bytes, long AtMs, long AboveLeader)
+    private sealed record Verified(long BytesMax, long Bytes, long AtMs, long AboveLeader)
     {
-        public bool Holds(long bytes) => bytes <= Bytes && Environment.TickCount64 - AtMs <= VerifiedMs;
+        public bool Holds(ClusterSettings settings, long bytes) => settings.MaxMemoryBytes == BytesMax && bytes <= Bytes && Environment.TickCount64 - AtMs <= VerifiedMs;
     }
 }

@@ -432,7 +432,7 @@ internal sealed class Node : IAsyncDisposable
         // CONFIG SET applies them at once. A snapshot may bring others.
         _stats.Apply(ClusterSettings.Of(_store));
         _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);
-        _sizeLimit?.Check();
+        _ = _sizeLimit?.CheckAsync();
         _stats.KeyUses?.Maintain(_store, _options.Memory.KeyUsesBytes);
         ReadReports.Send(_engine, _stats.KeyUses);
         EachFeature(feature => feature.Poll(_control!));

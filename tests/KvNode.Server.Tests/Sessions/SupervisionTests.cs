@@ -428,7 +428,7 @@ public sealed class SupervisionTests : IAsyncLifetime
     private void CheckUntil(Func<bool> isSo) => Assert.True(SpinWait.SpinUntil(
         () =>
         {
-            _node.SizeLimit!.Check();
+            _ = _node.SizeLimit!.CheckAsync();
             return isSo();
         },
         TimeSpan.FromSeconds(60)));
