@@ -30,10 +30,13 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     /// <summary>Null: nobody measures.</summary>
     public BatchLatency? Latency { get; init; }
 
+    /// <summary>The bytes of this node's commands that wait for the log, without the large writes.</summary>
+    public long BytesInFlight => Volatile.Read(ref _bytesInFlight);
+
     /// <summary>True when so much waits for the log that a connection must wait before it adds more.</summary>
     /// <param name="receivedBytes">Bytes of the connection's next command that have arrived.</param>
     public bool IsOverloaded(int receivedBytes) => receivedBytes < CommandLimits.LargeCommandBytes
-        ? Volatile.Read(ref _bytesInFlight) > Limits.UncommittedBytesMax
+        ? BytesInFlight > Limits.UncommittedBytesMax
         : Volatile.Read(ref _largeBytesInFlight) > Limits.LargeCommandsBytesMax;
 
     /// <summary>A client's write that costs anything needs room here.</summary>

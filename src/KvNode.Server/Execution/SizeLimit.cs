@@ -16,8 +16,14 @@ internal sealed class SizeLimit
     // Writers may be ahead of the eviction by one in so many bytes.
     private const int SlackShare = 32;
 
-    // Without eviction, one pipeline may pass the limit by one in so many bytes.
+    // Without eviction, a node's pipelines may pass the limit by one in so many bytes.
     private const int ExcessShare = 100;
+
+    // A node takes one in so many free bytes at a time. Other nodes take theirs, and a short write counts for more than its length.
+    private const int FreeShare = 16;
+
+    // Each client keeps one in so many bytes of the limit, so that a bulk load does not stall the other pipelines.
+    private const int ClientShare = 1000;
 
     // A refusal holds so long. Keys may have expired by then.
     private const int VerifiedMs = 50;
@@ -29,6 +35,7 @@ internal sealed class SizeLimit
     private readonly Store _store;
     private readonly LiveSize _size;
     private readonly IConsensusEngine _engine;
+    private readonly Proposer _proposer;
     private readonly ServerStats _stats;
     private readonly Evictor _evictor;
     private readonly Lock _gate = new();
@@ -45,7 +52,7 @@ internal sealed class SizeLimit
 
     public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
     {
-        (_store, _size, _engine, _stats) = (store, store.Size, engine, stats);
+        (_store, _size, _engine, _proposer, _stats) = (store, store.Size, engine, proposer, stats);
         _evictor = new Evictor(store, engine, proposer, stats);
         _size.Changed = NoteChange;
     }
@@ -59,7 +66,7 @@ internal sealed class SizeLimit
 
     /// <summary>A client may have writes of so many bytes in flight. Then it waits until they are counted.</summary>
     public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue
-        : Math.Max(settings.MaxMemoryBytes - Bytes, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
+        : Math.Max(RoomOfNode(settings) - _proposer.BytesInFlight, settings.MaxMemoryBytes / ClientShare);
 
     private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
 
@@ -191,6 +198,9 @@ internal sealed class SizeLimit
         _ = _changed?.TrySetResult();
         _evictor.Wake();
     }
+
+    private long RoomOfNode(ClusterSettings settings) =>
+        Math.Max((settings.MaxMemoryBytes - Bytes) / FreeShare, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
 
     private long CeilingOf(ClusterSettings settings) => (settings.MaxMemoryBytes / SlackShare)
         + Math.Max(settings.MaxMemoryBytes, Volatile.Read(ref _leastOfLimit) == settings.MaxMemoryBytes ? Volatile.Read(ref _leastBytes) : Bytes);

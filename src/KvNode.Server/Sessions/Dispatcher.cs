@@ -48,6 +48,9 @@ internal ref struct Dispatcher
     {
         _client.Info.LastActiveMs = _beganMs = Environment.TickCount64;
         _client.BeginPass();
+
+        // The room comes first. A full node sets no bound on it, so the pass must then be supervised.
+        var roomBytes = _services.Node.RoomBytes;
         _pass.IsSupervised = !_client.WantsReplies || _client.IsTracking || _session.Gate.IsNodeRestricted || _services.Node.Monitors.Any;
         _hasMoves = _services.Waiting.HasMoves;
         _services.Node.Monitors.ShowLate(_client.Info);
@@ -63,7 +66,6 @@ internal ref struct Dispatcher
         }
 
         var isCold = _services.Store.HasColdPages;
-        var roomBytes = _services.Node.RoomBytes;
         var parser = _connection.Parser;
         var renames = _services.IsSentinelPort ? null : _services.Executor.State.ClientRenames;
         while (true)

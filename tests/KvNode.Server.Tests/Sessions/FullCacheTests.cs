@@ -17,6 +17,7 @@ public sealed class FullCacheTests : IAsyncLifetime
 {
     private const int Megabyte = 1 << 20;
     private const int PipelineKeys = 250;
+    private const int Clients = 50;
 
     private static readonly string Value = new('x', 300);
 
@@ -31,9 +32,9 @@ public sealed class FullCacheTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _services = await _node.StartAsync(clientsMax: 10, NullLogger.Instance);
+        _services = await _node.StartAsync(clientsMax: Clients + 1, NullLogger.Instance);
         _listener = await Listener.StartAsync(
-            new ListenAddress("127.0.0.1", 0), new RespConnection(_services, _node.Clients, NullLogger.Instance), _node.Clients, 10);
+            new ListenAddress("127.0.0.1", 0), new RespConnection(_services, _node.Clients, NullLogger.Instance), _node.Clients, Clients + 1);
         _client = Connect();
     }
 
@@ -91,6 +92,25 @@ public sealed class FullCacheTests : IAsyncLifetime
         var replies = Run([.. Enumerable.Range(0, taken / 4).Select(static i => new[] { "DEL", KeyOf(i) }), .. Sets(20_000, 100)]);
         Assert.All(replies[^100..], static reply => Assert.Equal("+OK", reply));
         Assert.InRange(Store.Status.Flushes, flushes, flushes + 1);
+    }
+
+    [Fact]
+    public async Task ConcurrentPipelinesShareTheRoom()
+    {
+        const int Keys = 1000;
+        Limit(Megabyte, "noeviction");
+        AwaitLimit(Megabyte);
+        using var start = new Barrier(Clients);
+        await Task.WhenAll(Enumerable.Range(0, Clients).Select(i => Task.Factory.StartNew(
+            () =>
+            {
+                using var client = Connect();
+                var sets = Sets(i * Keys, Keys).ToList();
+                start.SignalAndWait();
+                _ = Run(client, sets);
+            },
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+        Assert.InRange(Store.Size.Bytes, Megabyte, 1.25 * Megabyte);
     }
 
     [Fact]
@@ -223,6 +243,20 @@ public sealed class FullCacheTests : IAsyncLifetime
     private static IEnumerable<string[]> Sets(int first, int count, params string[] options) =>
         Enumerable.Range(first, count).Select(i => (string[])["SET", KeyOf(i), Value, .. options]);
 
+    /// <summary>One pipeline.</summary>
+    private static List<string> Run(RespClient client, IEnumerable<string[]> commands)
+    {
+        var count = 0;
+        foreach (var command in commands)
+        {
+            client.Send([.. command.Select(static word => (RespArgument)word)]);
+            count++;
+        }
+
+        client.Flush();
+        return [.. Enumerable.Range(0, count).Select(_ => client.Read().ToString())];
+    }
+
     private void Limit(long bytes, string policy) =>
         Assert.Equal("+OK", Client.Text("CONFIG", "SET", "maxmemory", bytes.ToString(CultureInfo.InvariantCulture), "maxmemory-policy", policy));
 
@@ -236,19 +270,7 @@ public sealed class FullCacheTests : IAsyncLifetime
     private void FillHash(string key) =>
         _ = Run(Enumerable.Range(0, 200_000).Chunk(1000).Select(fields => (string[])["HSET", key, .. fields.SelectMany(static i => new[] { $"f{i}", $"v{i}" })]));
 
-    /// <summary>One pipeline.</summary>
-    private List<string> Run(IEnumerable<string[]> commands)
-    {
-        var count = 0;
-        foreach (var command in commands)
-        {
-            Client.Send([.. command.Select(static word => (RespArgument)word)]);
-            count++;
-        }
-
-        Client.Flush();
-        return [.. Enumerable.Range(0, count).Select(_ => Client.Read().ToString())];
-    }
+    private List<string> Run(IEnumerable<string[]> commands) => Run(Client, commands);
 
     private RespClient Connect() => new(IPEndPoint.Parse(_listener!.Address), TimeSpan.FromMinutes(2));
 }
