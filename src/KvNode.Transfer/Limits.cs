@@ -152,6 +152,9 @@ internal static class TransferLimits
     /// <summary>After so long without an answer, a leader tries the next member of the other shard.</summary>
     public const int ShardAnswerMilliseconds = 2_000;
 
+    /// <summary>A command that sets up shards connects so many times to a node that does not answer.</summary>
+    public const int ShardConnectAttemptsMax = 5;
+
     /// <summary>A shard of which no leader has answered for so long is marked <c>fail</c>. An election takes less.</summary>
     public const int ShardSilenceMilliseconds = 5_000;
 

@@ -55,6 +55,27 @@ public sealed partial class ShardMemberTests : IDisposable
         _ = nodes[1].LogWith("This shard has two voters, so it can lose no member");
     }
 
+    /// <summary>The first node is the one that is met. The second one only has a part in the plan.</summary>
+    [Theory]
+    [InlineData(0, 3)]
+    [InlineData(1, 5)]
+    public void AStalledNodeDoesNotFailTheLastMeet(int stalled, int seconds)
+    {
+        var nodes = Start(1, 1, 1);
+        Assert.Equal("+OK", Ask(nodes[0], "CLUSTER", "ADDSLOTSRANGE", "0", "99").ToString());
+        Assert.Equal("+OK", Ask(nodes[1], "CLUSTER", "ADDSLOTSRANGE", "100", "199").ToString());
+        Assert.Equal("+OK", Ask(nodes[2], "CLUSTER", "ADDSLOTSRANGE", "200", "16383").ToString());
+        Assert.Equal("+OK", Meet(nodes[1], nodes[0]));
+        using var client = nodes[2].Connect(Patience);
+        nodes[stalled].Freeze();
+        client.Send("CLUSTER", "MEET", "127.0.0.1", $"{nodes[0].Port}");
+        client.Flush();
+        Thread.Sleep(TimeSpan.FromSeconds(seconds));
+        nodes[stalled].Process.Signal(Posix.SignalContinue);
+        Assert.Equal("+OK", client.Read().ToString());
+        Assert.Equal([AddressOf(nodes[1])], ShardWith(nodes[2], "100-199"));
+    }
+
     [Fact]
     public void SlotsThatAreNamedByHandArriveAndTheClusterWithKeysMayMeet()
     {

@@ -45,17 +45,7 @@ internal sealed class ShardedCluster(ClusterOptions? options = null) : IDisposab
         }
     }
 
-    /// <summary>Asks again if the handshake has missed its timeout, which is before anything changes.</summary>
-    public static RespValue Meet(ClusterNode node, ClusterNode other)
-    {
-        RespValue? reply = null;
-        BusyMachine.Retry(() =>
-        {
-            reply = Cluster.Ask(node, "CLUSTER", "MEET", "127.0.0.1", $"{other.Proxy.Port}");
-            BusyMachine.Require(reply.Text != $"ERR cannot meet the cluster at {other.Advertised}: no answer within 2 seconds", reply.Text);
-        });
-        return reply!;
-    }
+    public static RespValue Meet(ClusterNode node, ClusterNode other) => Cluster.Ask(node, "CLUSTER", "MEET", "127.0.0.1", $"{other.Proxy.Port}");
 
     /// <summary>The id that CLUSTER's subcommands take.</summary>
     public static string IdOf(ClusterNode node) => Cluster.Ask(node, "CLUSTER", "MYID").Text;

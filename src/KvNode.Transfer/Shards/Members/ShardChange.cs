@@ -35,7 +35,7 @@ internal static class ShardChange
             throw new IOException("CLUSTER REPLICATE is not allowed in a transaction");
         }
 
-        using var other = await ShardConnection.OpenAsync(host, shard, cx.Gone);
+        using var other = await ShardConnection.WithRetriesAsync(() => ShardConnection.OpenAsync(host, shard, cx.Gone));
         if (other.Peer.ClusterId != shard.Cluster || shard.Cluster == status.ClusterId)
         {
             throw new IOException($"Unknown node {id}");

@@ -169,7 +169,7 @@ internal static class SlotPlan
             return Protocol.Client.ServerReply.Parse(await request.RunAsync(words));
         }
 
-        using var other = await ShardConnection.OpenAsync(request.Host, shard, request.Gone);
+        using var other = await ShardConnection.WithRetriesAsync(() => ShardConnection.OpenAsync(request.Host, shard, request.Gone));
         return await other.RequireAsync(Array.ConvertAll(words, ShardWords.Of), request.Gone);
     }
 

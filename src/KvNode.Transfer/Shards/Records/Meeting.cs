@@ -25,7 +25,7 @@ internal static class Meeting
     {
         var (host, address, gone) = (request.Host, request.Text(1), request.Gone);
         await host.CatchUpAsync();
-        using var other = await AboutAsync(address, ShardConnection.OpenAsync(host, address, shard: 0, gone));
+        using var other = await OpenAsync(host, address, gone);
         if (other.Peer.ClusterId == host.ClusterId)
         {
             throw new IOException($"{address} is a member of this cluster. CLUSTER MEET names a node of another one");
@@ -71,7 +71,7 @@ internal static class Meeting
     {
         var (host, address) = (request.Host, request.Text(1));
         await host.CatchUpAsync();
-        using var other = await AboutAsync(address, ShardConnection.OpenAsync(host, address, shard: 0, request.Gone));
+        using var other = await OpenAsync(host, address, request.Gone);
         return await JoinAsync(host, other, address, request.Gone);
     }
 
@@ -141,6 +141,9 @@ internal static class Meeting
         _ = await OwnRecord.UpdateAsync(host, draft.Digest, request.Gone);
         return CommandArgs.Encode([shared, .. RecordExchange.ListOf(host.State.Shards)]);
     }
+
+    private static Task<ShardConnection> OpenAsync(IFeatureHost host, string address, CancellationToken gone) =>
+        AboutAsync(address, ShardConnection.WithRetriesAsync(() => ShardConnection.OpenAsync(host, address, shard: 0, gone)));
 
     /// <summary>Says of a failure that it is the other cluster's. Nothing has changed then, whatever its code says.</summary>
     private static async Task<T> AboutAsync<T>(string address, Task<T> operation)

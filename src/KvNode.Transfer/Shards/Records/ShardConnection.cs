@@ -42,6 +42,7 @@ internal sealed class ShardConnection : IDisposable
     public static async Task<ShardConnection> OpenAsync(IFeatureHost host, ShardRecord record, CancellationToken cancellation)
     {
         string? problem = null;
+        OperationCanceledException? timeout = null;
         foreach (var member in record.Members)
         {
             try
@@ -51,10 +52,11 @@ internal sealed class ShardConnection : IDisposable
             catch (IOException e) when (e is not ShardErrorException { Code: ShardServer.CallerForgotten or ShardServer.CalledGone })
             {
                 problem = e is ShardErrorException error ? $"{member.Address}: {error.Detail}" : problem ?? $"{member.Address}: {e.Message}";
+                timeout ??= e.InnerException as OperationCanceledException;
             }
         }
 
-        throw new IOException($"no leader of shard {record.Name} answers ({problem})");
+        throw new IOException($"no leader of shard {record.Name} answers ({problem})", timeout);
     }
 
     /// <summary>Connects to the leader of the cluster that has a member at this address.</summary>
@@ -69,6 +71,23 @@ internal sealed class ShardConnection : IDisposable
         catch (ShardErrorException e) when (e.Code == ShardServer.OtherLeader)
         {
             return await GreetAsync(host, e.Detail, shard, cancellation);
+        }
+    }
+
+    /// <summary>Connects again after a timeout. Tools such as <c>redis-cli --cluster</c> send a command once, and stop halfway at an error.</summary>
+    /// <exception cref="IOException">The error of the last attempt.</exception>
+    public static async Task<ShardConnection> WithRetriesAsync(Func<Task<ShardConnection>> open)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await open();
+            }
+            catch (IOException e) when (e.InnerException is OperationCanceledException && attempt < TransferLimits.ShardConnectAttemptsMax)
+            {
+                // The handshake changes nothing at either end.
+            }
         }
     }
 
