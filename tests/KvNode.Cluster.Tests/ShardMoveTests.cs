@@ -110,7 +110,7 @@ public sealed class ShardMoveTests
         Assert.Equal("+OK", Text(b, "CONFIG", "SET", "slot-move-rate", "0"));
         WaitForEnd(sharded, b, "success");
         Assert.Equal((":5000", ":0"), (Text(a, "DBSIZE"), Text(b, "DBSIZE")));
-        Assert.Contains("begins anew: all keys of the target were deleted", b.AllLog(), StringComparison.Ordinal);
+        _ = b.Process.LogWith("begins anew: all keys of the target were deleted");
     }
 
     [Fact]

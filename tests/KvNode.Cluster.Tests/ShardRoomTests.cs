@@ -84,7 +84,7 @@ public sealed class ShardRoomTests
         FillDisk(sharded, a, "zap");
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
         Assert.Equal(("cancelled", ":1"), (Last(a, "state"), Text(a, "EXISTS", "{foo}0")));
-        Assert.Equal(isLogFull, a.AllLog().Contains("warning 6251", StringComparison.Ordinal));
+        sharded.WaitUntil(() => a.AllLog().Contains("warning 6251", StringComparison.Ordinal) == isLogFull, "warning 6251 does not match the state of the log");
         FreeDisk(a);
         sharded.WaitUntil(() => !Text(a, "DEL", "{foo}0").StartsWith('-') && !File.Exists(ReserveOf(a)), "the source stays full");
 

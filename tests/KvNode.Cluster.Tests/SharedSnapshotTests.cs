@@ -45,7 +45,7 @@ public sealed partial class SharedSnapshotTests
         Finish(cluster);
 
         Assert.Equal(2, leader.AllLog().Split("it is sent a snapshot").Length - 1);
-        Assert.Equal(Installed().Match(first.AllLog()).Value, Assert.Single(Installed().Matches(second.AllLog())).Value);
+        Assert.Equal(Installed().Match(first.Process.LogWith("took over a snapshot")).Value, Assert.Single(Installed().Matches(second.AllLog())).Value);
     }
 
     /// <summary>The second joiner is added after the snapshot was taken.</summary>

@@ -53,7 +53,8 @@ public sealed class SlowDiskTests
             var fast = cluster.WaitForLeader(slow);
             var term = fast.TryInfo()!.Term;
             Write(cluster, fast, "fast", 50);
-            cluster.RequireUnlessBusy(slow.AllLog().Contains("this node's disk is much slower", StringComparison.Ordinal), "the old leader does not log why it left");
+            var saysWhy = SpinWait.SpinUntil(() => slow.AllLog().Contains("this node's disk is much slower", StringComparison.Ordinal), TimeSpan.FromSeconds(10));
+            cluster.RequireUnlessBusy(saysWhy, "the old leader does not log why it left");
             cluster.RequireUnlessBusy(fast.TryInfo() is { IsLeader: true } info && info.Term == term, "the faster voter does not stay leader");
         }
     });

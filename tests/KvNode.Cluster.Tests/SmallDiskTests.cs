@@ -27,15 +27,14 @@ public sealed class SmallDiskTests
         cluster.WaitUntil(
             () => AllLogs(cluster).Contains("its disk has no room for the snapshot", StringComparison.Ordinal),
             "the leader does not say what is wrong");
-        Assert.Matches(
-            @"warning 2501 this node stays behind: the state that node \w+ sends takes 7\d{7} bytes of disk or more, and \d{8} bytes are missing",
-            behind.AllLog());
+        var log = behind.Process.LogWith("warning 2501 this node stays behind: the state that node");
+        Assert.Matches(@"^7\d{7} bytes of disk or more, and \d{8} bytes are missing", log.Split(" sends takes ")[1]);
         Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "SET", "meanwhile", "1").ToString());
 
         // The leader's disk has no room for a copy either, and needs none.
         behind.ResizeDisk("240m");
         cluster.RequireEqualStates();
-        Assert.Contains("straight from the store", AllLogs(cluster), StringComparison.Ordinal);
+        cluster.WaitUntil(() => AllLogs(cluster).Contains("straight from the store", StringComparison.Ordinal), "the leader has made a copy");
         Assert.DoesNotContain("damaged", AllLogs(cluster), StringComparison.Ordinal);
     }
 

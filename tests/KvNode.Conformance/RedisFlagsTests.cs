@@ -22,7 +22,7 @@ public sealed class RedisFlagsTests : IDisposable
             Assert.Equal(("+OK", "+OK"), (client.Text("AUTH", "one"), client.Text("SET", "k", "v")));
             Assert.Equal("268435456 allkeys-lru no", Settings(client, "maxmemory", "maxmemory-policy", "protected-mode"));
             Assert.Equal("+OK", client.Text("CONFIG", "SET", "slowlog-max-len", "7", "timeout", "900"));
-            Assert.Contains("no effect here: save\n", node.ErrorText, StringComparison.Ordinal);
+            _ = node.LogWith("no effect here: save\n");
         }
 
         // A new container has another host name.
@@ -31,7 +31,7 @@ public sealed class RedisFlagsTests : IDisposable
         Assert.StartsWith("-WRONGPASS", later.Text("AUTH", "one"), StringComparison.Ordinal);
         Assert.Equal(("+OK", "\"v\""), (later.Text("AUTH", "two"), later.Text("GET", "k")));
         Assert.Equal("536870912 noeviction 7", Settings(later, "maxmemory", "maxmemory-policy", "slowlog-max-len"));
-        Assert.Contains("--timeout has no effect", again.ErrorText, StringComparison.Ordinal);
+        _ = again.LogWith("--timeout has no effect");
 
         ChildProcess Compose(string flags) => Listening(Enter([.. $"redis-server {flags} --bind 127.0.0.1 --port {_port}".Split(' ')]));
     }

@@ -120,7 +120,7 @@ public sealed class FirstDayTests : IDisposable
         }
 
         _stage.Until("three nodes vote", () => first.Ask("INFO", "raft").Split("voter=1").Length == 4);
-        Assert.All(machines[1..], static machine => Assert.Contains("snapshot", machine.Log, StringComparison.OrdinalIgnoreCase));
+        Assert.All(machines[1..], static machine => machine.Process.LogWith("took over a snapshot"));
         return machines;
     }
 
