@@ -27,8 +27,9 @@ public sealed class SmallDiskTests
         cluster.WaitUntil(
             () => AllLogs(cluster).Contains("its disk has no room for the snapshot", StringComparison.Ordinal),
             "the leader does not say what is wrong");
-        var log = behind.Process.LogWith("warning 2501 this node stays behind: the state that node");
-        Assert.Matches(@"^7\d{7} bytes of disk or more, and \d{8} bytes are missing", log.Split(" sends takes ")[1]);
+        var log = behind.Process.LogWith("this node stays behind");
+        Console.WriteLine(log);
+        Assert.Matches(@"warning 2501 this node stays behind: the state that node \w+ sends takes 7\d{7} bytes of disk or more, and \d{8} bytes are missing", log);
         Assert.Equal("+OK", Harness.Cluster.Ask(cluster.WaitForLeader(), "SET", "meanwhile", "1").ToString());
 
         // The leader's disk has no room for a copy either, and needs none.
