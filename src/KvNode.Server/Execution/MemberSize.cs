@@ -17,11 +17,11 @@ internal static class MemberSize
     /// <summary>The member's count waits for a flush, and so do its own writers.</summary>
     public static bool IsPending(ReadOnlySpan<byte> answer) => answer is [Pending];
 
-    /// <summary>ON THE WIRE: one byte while the count is pending, else the number, little-endian. It is 0 while the member enforces no limit.</summary>
+    /// <summary>ON THE WIRE: one byte while the count is pending, else the number, little-endian. It is 0 if no flush can make it exact yet.</summary>
     public static byte[] Encode(Store store)
     {
         var isExact = store.Size.IsExact;
-        if (!isExact && SizeLimit.IsAboutToCount(store))
+        if (!isExact && store.Size.IsExactAfterFlush)
         {
             return [Pending];
         }

@@ -23,6 +23,7 @@ internal sealed class SizeLimit
     private const int FreeShare = 16;
 
     // Each client keeps one in so many bytes of the limit, so that a bulk load does not stall the other pipelines.
+    // Together these shares at most double the node's room.
     private const int ClientShare = 1000;
 
     // A refusal holds so long. Keys may have expired by then.
@@ -32,7 +33,6 @@ internal sealed class SizeLimit
     private static readonly TimeSpan LeaderPoll = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan ProgressWaitMax = TimeSpan.FromSeconds(10);
 
-    private readonly Store _store;
     private readonly LiveSize _size;
     private readonly IConsensusEngine _engine;
     private readonly Proposer _proposer;
@@ -52,7 +52,7 @@ internal sealed class SizeLimit
 
     public SizeLimit(Store store, IConsensusEngine engine, Proposer proposer, ServerStats stats)
     {
-        (_store, _size, _engine, _proposer, _stats) = (store, store.Size, engine, proposer, stats);
+        (_size, _engine, _proposer, _stats) = (store.Size, engine, proposer, stats);
         _evictor = new Evictor(store, engine, proposer, stats);
         _size.Changed = NoteChange;
     }
@@ -61,17 +61,13 @@ internal sealed class SizeLimit
     public bool IsFull => _stats.Settings is { MaxMemoryBytes: > 0 } settings && _size.IsExact && Bytes > settings.MaxMemoryBytes && !CanMakeRoom(settings);
 
     /// <summary>A write that needs space should wait for <see cref="SettleAsync"/>. Cheap.</summary>
-    public bool IsUnsettled => _stats.Settings is { MaxMemoryBytes: > 0 } settings && (!_size.IsExact ? IsAboutToCount(_store)
+    public bool IsUnsettled => _stats.Settings is { MaxMemoryBytes: > 0 } settings && (!_size.IsExact ? _size.IsExactAfterFlush
         : Bytes > settings.MaxMemoryBytes && (CanMakeRoom(settings) ? Bytes > CeilingOf(settings) : !_verified.Holds(settings, _size.Bytes)));
 
     /// <summary>A client may have writes of so many bytes in flight. Then it waits until they are counted.</summary>
-    public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue
-        : Math.Max(RoomOfNode(settings) - _proposer.BytesInFlight, settings.MaxMemoryBytes / ClientShare);
+    public long RoomBytes => _stats.Settings is not { MaxMemoryBytes: > 0 } settings || IsFull ? long.MaxValue : RoomOfClient(settings);
 
     private long Bytes => _size.BytesUnder(_stats.Settings.MaxMemoryBytes) - _verified.AboveLeader;
-
-    /// <summary>One flush makes the count exact. Counting the data of an earlier release may take minutes, so the limit does not hold meanwhile.</summary>
-    public static bool IsAboutToCount(Store store) => store.Size.IsCounted && store.FlushError is null;
 
     /// <summary>Takes expired keys out of the count, and evicts. Once a second; the caller need not wait.</summary>
     public Task CheckAsync() => _stats.Settings.MaxMemoryBytes > 0 ? Settle() : Task.CompletedTask;
@@ -199,8 +195,12 @@ internal sealed class SizeLimit
         _evictor.Wake();
     }
 
-    private long RoomOfNode(ClusterSettings settings) =>
-        Math.Max((settings.MaxMemoryBytes - Bytes) / FreeShare, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
+    private long RoomOfClient(ClusterSettings settings)
+    {
+        var roomOfNode = Math.Max((settings.MaxMemoryBytes - Bytes) / FreeShare, settings.MaxMemoryBytes / (CanMakeRoom(settings) ? SlackShare : ExcessShare));
+        var left = roomOfNode - _proposer.BytesInFlight;
+        return Math.Max(left, Math.Clamp(left + roomOfNode, 0, settings.MaxMemoryBytes / ClientShare));
+    }
 
     private long CeilingOf(ClusterSettings settings) => (settings.MaxMemoryBytes / SlackShare)
         + Math.Max(settings.MaxMemoryBytes, Volatile.Read(ref _leastOfLimit) == settings.MaxMemoryBytes ? Volatile.Read(ref _leastBytes) : Bytes);

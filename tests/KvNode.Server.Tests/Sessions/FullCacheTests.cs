@@ -17,7 +17,7 @@ public sealed class FullCacheTests : IAsyncLifetime
 {
     private const int Megabyte = 1 << 20;
     private const int PipelineKeys = 250;
-    private const int Clients = 50;
+    private const int ClientsMax = 501;
 
     private static readonly string Value = new('x', 300);
 
@@ -32,9 +32,9 @@ public sealed class FullCacheTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _services = await _node.StartAsync(clientsMax: Clients + 1, NullLogger.Instance);
+        _services = await _node.StartAsync(ClientsMax, NullLogger.Instance);
         _listener = await Listener.StartAsync(
-            new ListenAddress("127.0.0.1", 0), new RespConnection(_services, _node.Clients, NullLogger.Instance), _node.Clients, Clients + 1);
+            new ListenAddress("127.0.0.1", 0), new RespConnection(_services, _node.Clients, NullLogger.Instance), _node.Clients, ClientsMax);
         _client = Connect();
     }
 
@@ -94,23 +94,24 @@ public sealed class FullCacheTests : IAsyncLifetime
         Assert.InRange(Store.Status.Flushes, flushes, flushes + 1);
     }
 
-    [Fact]
-    public async Task ConcurrentPipelinesShareTheRoom()
+    [Theory]
+    [InlineData(50, 1000, Megabyte, 1.25)]
+    [InlineData(500, 250, 16 * Megabyte, 1.1)]
+    public async Task ConcurrentPipelinesShareTheRoom(int clients, int keys, int limit, double factorMax)
     {
-        const int Keys = 1000;
-        Limit(Megabyte, "noeviction");
-        AwaitLimit(Megabyte);
-        using var start = new Barrier(Clients);
-        await Task.WhenAll(Enumerable.Range(0, Clients).Select(i => Task.Factory.StartNew(
+        Limit(limit, "noeviction");
+        AwaitLimit(limit);
+        using var start = new Barrier(clients);
+        await Task.WhenAll(Enumerable.Range(0, clients).Select(i => Task.Factory.StartNew(
             () =>
             {
                 using var client = Connect();
-                var sets = Sets(i * Keys, Keys).ToList();
+                var sets = Sets(i * keys, keys).ToList();
                 start.SignalAndWait();
                 _ = Run(client, sets);
             },
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
-        Assert.InRange(Store.Size.Bytes, Megabyte, 1.25 * Megabyte);
+        Assert.InRange(Store.Size.Bytes, limit, factorMax * limit);
     }
 
     [Fact]

@@ -59,6 +59,9 @@ public sealed class LiveSize
     /// <summary>False: the flush thread is still counting data that an earlier program has stored.</summary>
     public bool IsCounted => _isCounted;
 
+    /// <summary>Writers may wait for that one flush. They cannot wait for a flush that fails, or for minutes while old data is counted.</summary>
+    public bool IsExactAfterFlush => _isCounted && _store.FlushError is null;
+
     /// <summary>All published writes are counted.</summary>
     public bool IsExact => _isExact;
 
