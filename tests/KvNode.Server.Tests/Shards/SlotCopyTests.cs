@@ -289,6 +289,21 @@ public sealed class SlotCopyTests : IDisposable
     }
 
     [Fact]
+    public void ATrimFindsTheKeysOfTheBatchThatHasStartedIt()
+    {
+        var view = _target.Store.BeginBatch();
+        view.BeginCommand();
+        view.SetString("imported"u8, "1"u8);
+        var walk = new TrimWalk(SlotSet.All);
+        var trimmer = new Thread(() => walk.Next(_target.Store));
+        trimmer.Start();
+        SpinWait.SpinUntil(() => trimmer.ThreadState.HasFlag(ThreadState.WaitSleepJoin) || !trimmer.IsAlive);
+        _target.Store.Publish(1, 1, 1);
+        trimmer.Join();
+        Assert.Equal(1, walk.Keys);
+    }
+
+    [Fact]
     public void ATrimDeletesOnlyTheSlotsThatAreLeftOverAtItsEntry()
     {
         FillSource(10_000);

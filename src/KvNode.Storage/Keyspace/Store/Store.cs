@@ -274,6 +274,9 @@ public sealed partial class Store : IDisposable
         }
     }
 
+    /// <summary>Waits until views show the batch in progress. A single node's read barrier does not: that batch is not acknowledged yet.</summary>
+    public void AwaitBatch() => _batchLock.EnterScope().Dispose();
+
     private StoreReadView OpenState()
     {
         var view = t_view is { } cached && cached.BelongsTo(this) ? cached : new StoreReadView(this);

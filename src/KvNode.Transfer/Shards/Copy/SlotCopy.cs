@@ -113,8 +113,8 @@ internal sealed class SlotCopy : IDisposable
     {
         try
         {
-            // This waits for a batch that began without the filter.
-            _store.OpenView(out _).Dispose();
+            // It may have begun without the filter.
+            _store.AwaitBatch();
             while (!_walk.IsVoid)
             {
                 Step();

@@ -54,6 +54,12 @@ internal sealed class TrimWalk(SlotSet slots)
             return null;
         }
 
+        if (_mark is null)
+        {
+            // A DROP starts the walk before its batch has ended, and the last pieces may be in that batch.
+            store.AwaitBatch();
+        }
+
         _stretch.ResetWrittenCount();
         Keys = 0;
         ColdWalk.Step(store, view => Walk(view, keysMax));

@@ -31,8 +31,6 @@ internal sealed class Trimmer(IFeatureHost host, TimeProvider time)
 
             try
             {
-                // The state in memory is ahead of the views for a moment.
-                await host.CatchUpAsync();
                 await Task.Factory.StartNew(() => Trim(leftovers, stop), stop, TaskCreationOptions.LongRunning, TaskScheduler.Default);
             }
             catch (IOException)
