@@ -170,6 +170,34 @@ public sealed class ShardRestoreTests
                 RaftInfo.Parse(Ask(node, "INFO", "persistence").Text).Fields["archive_age_ms"], CultureInfo.InvariantCulture));
     }
 
+    /// <summary>MEET is repeated without a pause, so that it arrives before the starting node has stored its address.</summary>
+    [Fact]
+    public async Task AMeetThatSucceedsHasLearntTheNewAddress()
+    {
+        using var sharded = Start([1, 1]);
+        var (a, b) = (Relocate(sharded[0]), Relocate(sharded[1]));
+        b.Start();
+        var starting = Task.Factory.StartNew(() => a.Start(), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        var hasMet = false;
+        while (!hasMet && !starting.IsCompleted)
+        {
+            hasMet = !Meet(b, a).IsError;
+        }
+
+        await starting;
+        sharded.WaitUntil(() => hasMet || !Meet(b, a).IsError, "the shards do not meet");
+        Assert.Contains($"{a.Advertised}@", Ask(b, "CLUSTER", "NODES").Text, StringComparison.Ordinal);
+
+        static ClusterNode Relocate(Harness.Cluster shard)
+        {
+            shard.Nodes[0].Kill9();
+            var node = shard.Add();
+            Directory.Delete(node.Data);
+            Directory.Move(shard.Nodes[0].Data, node.Data);
+            return node;
+        }
+    }
+
     [Fact]
     public void ACopyThatWasRestoredBesideItsRunningOriginalWaitsForTheOperator()
     {

@@ -11,6 +11,7 @@ namespace KvNode.Transfer.Shards.Records;
 /// MEET address        from a member to its leader
 /// INVITE address      to an empty cluster, which then meets the caller
 /// ADMIT level record  -> shared forgotten record ...
+/// READY               -> OK, once the called shard's record has its leader's address
 /// </code></remarks>
 internal static class Meeting
 {
@@ -19,6 +20,7 @@ internal static class Meeting
         new("MEET", 2, MeetAsync) { Caller = ShardCaller.OwnMember },
         new("INVITE", 2, InvitedAsync) { Caller = ShardCaller.AnyNode },
         new("ADMIT", 3, AdmitAsync) { Caller = ShardCaller.AnyNode },
+        new("READY", 1, OwnRecord.AwaitAddressAsync) { Caller = ShardCaller.AnyNode },
     ];
 
     private static async Task<byte[]> MeetAsync(ShardRequest request)
@@ -34,8 +36,9 @@ internal static class Meeting
         var hasOthers = host.State.Shards.HasOthers;
         if (hasOthers || host.Store.HasKeys())
         {
-            var list = ShardWords.In(await AboutAsync(address, other.RequireAsync([ShardWords.Of("LIST")], gone)));
-            var records = list.Skip(1).Select(static record => ShardRecord.Parse(record)).ToArray();
+            // Release 1.1.0 replies with an error.
+            _ = await AboutAsync(address, ShardConnection.WithinAsync(TransferLimits.ShardChangeMilliseconds, token => other.AskAsync([ShardWords.Of("READY")], token), gone));
+            var (_, records) = await AboutAsync(address, RecordExchange.ListAsync(other, gone));
             if (records.Length <= 1)
             {
                 return await InviteAsync(host, other, address, gone);
@@ -45,7 +48,7 @@ internal static class Meeting
             {
                 var reply = await MeetAgainAsync(host, records, address, gone);
 
-                // Right after its start, a restored shard still has the record of its original, with the old addresses.
+                // Without READY, a restored shard may still have the record of its original, with the old addresses.
                 return records[0].Cluster == other.Peer.ClusterId ? reply
                     : throw new IOException($"the restored shard at {address} has not stored its new addresses yet: try again");
             }

@@ -26,6 +26,19 @@ internal sealed class OwnRecord(IFeatureHost host)
         return host.State.Shards.Own ?? throw new IOException("this cluster is no shard");
     }
 
+    /// <summary>Right after its start, a shard that was restored or has a new address still has an old one in its record.</summary>
+    public static async Task<byte[]> AwaitAddressAsync(ShardRequest request)
+    {
+        var (host, address) = (request.Host, request.Host.Setting("advertise"));
+        while (host.IsLeader && host.State.Shards is { HasOthers: true, Own: { } own }
+            && (own.Cluster != host.ClusterId || !Array.Exists(own.Members, member => member.Address == address)))
+        {
+            await Task.Delay(PollMilliseconds, request.Gone);
+        }
+
+        return ShardWords.Ok;
+    }
+
     /// <summary>Gives up all slots. The keys stay hidden.</summary>
     public static async Task LeaveAsync(IFeatureHost host, ShardRecord own, LeaveReason reason, string text, CancellationToken cancellation)
     {

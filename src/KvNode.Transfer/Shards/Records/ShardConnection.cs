@@ -84,9 +84,13 @@ internal sealed class ShardConnection : IDisposable
             {
                 return await open();
             }
-            catch (IOException e) when (e.InnerException is OperationCanceledException && attempt < TransferLimits.ShardConnectAttemptsMax)
+            catch (IOException e) when (e.InnerException is OperationCanceledException)
             {
                 // The handshake changes nothing at either end.
+                if (attempt == TransferLimits.ShardConnectAttemptsMax)
+                {
+                    throw new IOException($"{e.Message}, in each of {attempt} attempts", e);
+                }
             }
         }
     }
