@@ -87,8 +87,10 @@ async function main() {
     assert.ok(lines.length > 1 && Math.max(...lines) < 2, `${lines} at ${width}`);
   }
 
-  process.kill(pid, 'SIGSTOP');
+  // With KVNODE_STALLS, the end of each stall sends SIGCONT.
+  const freezing = setInterval(() => process.kill(pid, 'SIGSTOP'), 20);
   await other.getByText('does not answer').waitFor();
+  clearInterval(freezing);
   process.kill(pid, 'SIGCONT');
   await page.getByText(/Two voters|This node follows/).waitFor();
   if (await page.getByText('This node follows').isVisible()) {
