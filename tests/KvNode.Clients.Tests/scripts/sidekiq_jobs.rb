@@ -54,7 +54,9 @@ class Workers
   def notes
     raise "a worker has ended" if @pids.any? { |pid| Process.wait(pid, Process::WNOHANG) }
 
-    @notes.concat(@file.readlines.map(&:split))
+    # A read can end within a line that is being appended.
+    *lines, @rest = "#{@rest}#{@file.read}".split("\n", -1)
+    @notes.concat(lines.map(&:split))
   end
 
   def ran = notes.map(&:first)

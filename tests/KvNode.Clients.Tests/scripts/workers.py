@@ -20,6 +20,7 @@ class Workers:
 
     def __init__(self, command, ports):
         self._file = tempfile.NamedTemporaryFile("r")
+        self._rest = ""
         self._ran = collections.Counter()
         self._working = set()
         self._processes = [self._start(command(port), port) for port in ports]
@@ -45,7 +46,9 @@ class Workers:
 
     def _read(self):
         assert all(process.poll() is None for process in self._processes), "a worker has ended"
-        for line in self._file.readlines():
+        # A read can end within a line that is being appended.
+        *lines, self._rest = (self._rest + self._file.read()).split("\n")
+        for line in lines:
             job, port = line.split()
             self._ran[job] += 1
             self._working.add(port)
