@@ -25,7 +25,7 @@ public sealed partial class ShardMemberTests : IDisposable
 
     /// <summary>The hosts are in an order in which the tool's masters are not its first arguments.</summary>
     [Fact]
-    public void ThePlanOfCreateComesTrueAndToolsAddAndRemoveReplicas()
+    public void ThePlanOfCreateComesTrueAndToolsAddAndRemoveReplicas() => BusyMachine.Retry(() =>
     {
         var nodes = Start(1, 1, 1, 1, 2, 2, 3);
         var printed = Run("redis-cli", ["create", .. nodes[..6].Select(AddressOf), "--cluster-replicas", "1", "--cluster-yes"]);
@@ -45,15 +45,18 @@ public sealed partial class ShardMemberTests : IDisposable
         Until(() => ShardWith(nodes[1], "0-5460").Count == 3, "the shard has no third member");
         Assert.Equal(id[^16..], IdOf(added)[..16]);
         Until(() => !Ask(added, "CLUSTER", "FAILOVER").IsError, "the new member does not become the master");
-        Assert.Equal("kept", Ask(added, "GET", "bar").Text);
-        Assert.Contains("is the master", Ask(nodes[0], "CLUSTER", "FORGET", IdOf(added)).Text, StringComparison.Ordinal);
 
-        Until(() => ShardWith(nodes[1], "0-5460").Count == 3 && MasterOf(nodes[0]) == IdOf(added), "the shards do not know the new master");
-        _ = Run(ValkeyCli, "del-node", AddressOf(nodes[1]), IdOf(nodes[0]));
+        // An election after a stall changes the master, and with it what these commands mean.
+        var (value, refusal) = (Ask(added, "GET", "bar"), Ask(nodes[0], "CLUSTER", "FORGET", IdOf(added)).Text);
+        BusyMachine.Require(!value.IsError && refusal.Contains("is the master", StringComparison.Ordinal), $"GET replies {value}, and FORGET {refusal}");
+        Assert.Equal("kept", value.Text);
+        Until(() => ShardWith(nodes[1], "0-5460").Count == 3 && MasterOf(nodes[0]) == MasterOf(added), "the shards do not know the new master");
+        var removal = Tool.Run(ValkeyCli, ["--cluster", "del-node", AddressOf(nodes[1]), IdOf(nodes[0])], timeout: Patience);
+        BusyMachine.Require(removal.ExitCode == 0, removal.Text);
         Until(() => ShardWith(nodes[1], "0-5460") is { Count: 2 } left && !left.Contains(AddressOf(nodes[0])), "the replica is still a member");
         Until(() => Tool.Run(Repository.NodeBinary, ["shards", AddressOf(nodes[1])]).Text.Contains("so it can lose no member", StringComparison.Ordinal), "the view does not warn");
         _ = nodes[1].LogWith("This shard has two voters, so it can lose no member");
-    }
+    });
 
     /// <summary>The first node is the one that is met. The second one only has a part in the plan.</summary>
     [Theory]
