@@ -1,10 +1,12 @@
 using KvNode.Commands.Table;
+using KvNode.Storage.Tests;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
 /// <summary>At ten times the size, no command's counted work or memory grows faster than the complexity that Redis documents for it.</summary>
-/// <remarks><see cref="SizedKeyspace"/> has the keys and the words in braces.</remarks>
+/// <remarks><see cref="SizedKeyspace"/> has the keys and the words in braces. Other tests would take the pooled buffers that a command reuses.</remarks>
+[Collection(nameof(WholeProcess))]
 public sealed class CommandGrowthTests(CommandGrowthTests.Keyspaces keyspaces) : IClassFixture<CommandGrowthTests.Keyspaces>
 {
     // The middle one is just large enough for the store to count ranks, and not to walk to them.

@@ -6,6 +6,7 @@ using KvNode.Commands.Table;
 using KvNode.Server.Hosting;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Microsoft.Extensions.Logging.Abstractions;
 using Xunit;
@@ -13,6 +14,8 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>A node at its <c>maxmemory</c> does what Redis does. No timer runs in these tests.</summary>
+/// <remarks>Its hundreds of clients empty the pool of buffers, on which tests of allocations rely.</remarks>
+[Collection(nameof(WholeProcess))]
 public sealed class FullCacheTests : IAsyncLifetime
 {
     private const int Megabyte = 1 << 20;
