@@ -51,6 +51,7 @@ public sealed partial class ShardMemberTests : IDisposable
         BusyMachine.Require(!value.IsError && refusal.Contains("is the master", StringComparison.Ordinal), $"GET replies {value}, and FORGET {refusal}");
         Assert.Equal("kept", value.Text);
         Until(() => ShardWith(nodes[1], "0-5460").Count == 3 && MasterOf(nodes[0]) == MasterOf(added), "the shards do not know the new master");
+        BusyMachine.Require(MasterOf(nodes[0]) == IdOf(added), "the new member is not the master any more");
         var removal = Tool.Run(ValkeyCli, ["--cluster", "del-node", AddressOf(nodes[1]), IdOf(nodes[0])], timeout: Patience);
         BusyMachine.Require(removal.ExitCode == 0, removal.Text);
         Until(() => ShardWith(nodes[1], "0-5460") is { Count: 2 } left && !left.Contains(AddressOf(nodes[0])), "the replica is still a member");
@@ -77,6 +78,7 @@ public sealed partial class ShardMemberTests : IDisposable
         nodes[stalled].Process.Signal(Posix.SignalContinue);
         var reply = client.Read();
         BusyMachine.Require(!reply.IsError, $"MEET replies {reply}");
+        Assert.Equal("+OK", reply.ToString());
         Assert.Equal([AddressOf(nodes[1])], ShardWith(nodes[2], "100-199"));
     });
 
