@@ -1,5 +1,5 @@
 # A container image of KvNode. The context "program" is the directory that has the native program. In this directory:
-#   docker build --tag kvnode:1.2.0 --build-context program=../artifacts/release .
+#   docker build --tag kvnode:1.3.0 --build-context program=../artifacts/release .
 FROM debian:bookworm-slim
 # The authorities that sign the certificates of rediss:// sources and https:// mirrors, and redis-cli for the health checks of Redis's users.
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates redis-tools && rm -rf /var/lib/apt/lists/*
