@@ -8,8 +8,11 @@ namespace KvNode.Clients.Tests;
 /// <summary>Three applications share a lock of DistributedLock.Redis. They give StackExchange.Redis all addresses, and leave its timeouts alone.</summary>
 public sealed class DistributedLockTests
 {
-    private static readonly TimeSpan ReleaseAfter = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan DoneAfter = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan UsableMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan DoneMax = TimeSpan.FromSeconds(8);
+
+    /// <summary>A contender asks for the lock at least every 800 ms.</summary>
+    private static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(1);
 
     // The last one never hears that the leader has changed. That happens to the others by chance, and to version 2.8 with RESP3.
     private static readonly string[] Protocols = ["", ",protocol=resp2", ",protocol=resp3,configChannel="];
@@ -19,20 +22,22 @@ public sealed class DistributedLockTests
     {
         if (!Soak.IsOn)
         {
-            await BusyMachine.RetryAsync(static () => TryAsync(0));
+            await BusyMachine.RequireInTimeAsync(static () => TryAsync(0));
             return;
         }
 
         for (var trial = 0; trial < 30; trial++)
         {
-            await TryAsync(trial);
+            Assert.DoesNotContain(await TryAsync(trial), static time => time.IsLate);
         }
     }
 
-    private static async Task TryAsync(int trial)
+    private static async Task<MeasuredTime[]> TryAsync(int trial)
     {
         using var directory = new TempDirectory("lock");
-        using var cluster = new ClusterOfThree(directory.Sub("nodes"));
+
+        // Load must not cause a second election, which could fail the release.
+        using var cluster = new ClusterOfThree(directory.Sub("nodes"), "--election-timeout", Soak.IsOn ? "1000" : "3000");
         var addresses = string.Join(',', cluster.Ports.Select(static port => $"127.0.0.1:{port}"));
         var connections = await Task.WhenAll(
             Enumerable.Range(trial, 3).Select(number => ConnectionMultiplexer.ConnectAsync(addresses + Protocols[number % 3])));
@@ -44,17 +49,14 @@ public sealed class DistributedLockTests
             await Task.Delay(37 * trial);
             cluster.KillLeader();
             var clock = Stopwatch.StartNew();
-            end.CancelAfter(DoneAfter);
-            var usable = connections.Select(connection => WhenUsableAsync(connection, clock, end.Token)).ToArray();
-            await Task.Delay(ReleaseAfter);
-            Assert.DoesNotContain(contenders, static contender => contender.IsCompletedSuccessfully && contender.Result);
-            var release = held.DisposeAsync().AsTask();
-            await release.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var served = await Task.WhenAll(contenders);
-            var story = $"trial {trial}: usable after {string.Join(", ", await Task.WhenAll(usable))} ms, "
-                + $"{served.Count(static had => had)} of 2 had the lock after {clock.ElapsedMilliseconds} ms";
-            Console.WriteLine(story);
-            BusyMachine.Require(release.IsCompletedSuccessfully && !served.Contains(false), $"{story}; release: {release.Exception?.Message}");
+            end.CancelAfter(Nodes.Patience);
+            var usable = await Task.WhenAll(connections.Select(connection => WhenUsableAsync(connection, cluster.Ports[0], clock, end.Token)));
+            await Task.Delay(HoldTime);
+            Assert.DoesNotContain(contenders, static contender => contender.IsCompleted);
+            await held.DisposeAsync();
+            Assert.DoesNotContain(false, await Task.WhenAll(contenders));
+            Console.WriteLine($"trial {trial}: usable after {string.Join(", ", usable)} ms, both had the lock after {clock.ElapsedMilliseconds} ms");
+            return [new("the holder's reconnect", TimeSpan.FromMilliseconds(usable[0]), UsableMax), new("the hand-over to both contenders", clock.Elapsed, DoneMax)];
         }
         finally
         {
@@ -84,17 +86,12 @@ public sealed class DistributedLockTests
         return false;
     }
 
-    /// <returns>When the library has a connection for writes again; -1: not in time.</returns>
-    private static async Task<long> WhenUsableAsync(ConnectionMultiplexer connection, Stopwatch clock, CancellationToken end)
+    /// <returns>When the library has a connection for writes again.</returns>
+    private static async Task<long> WhenUsableAsync(ConnectionMultiplexer connection, int deadPort, Stopwatch clock, CancellationToken end)
     {
-        while (!connection.GetDatabase().IsConnected("lock", CommandFlags.DemandMaster))
+        while (connection.GetServer("127.0.0.1", deadPort).IsConnected || !connection.GetDatabase().IsConnected("lock", CommandFlags.DemandMaster))
         {
-            if (end.IsCancellationRequested)
-            {
-                return -1;
-            }
-
-            await Task.Delay(10, CancellationToken.None);
+            await Task.Delay(10, end);
         }
 
         return clock.ElapsedMilliseconds;

@@ -18,7 +18,7 @@ public sealed class CommandTests
     [Fact]
     public void LeadershipAndRolesMoveAsToldUnderLoad()
     {
-        UnderLoad(nameof(LeadershipAndRolesMoveAsToldUnderLoad), nodes: 3, static (cluster, load) =>
+        UnderLoad(nameof(LeadershipAndRolesMoveAsToldUnderLoad), nodes: 3, ClusterOptions.LongElectionMs, static (cluster, load) =>
         {
             load.WaitForProgress();
             LeadershipMovesWhereItIsTold(cluster);
@@ -58,7 +58,7 @@ public sealed class CommandTests
     [Fact]
     public void OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce()
     {
-        UnderLoad(nameof(OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce), nodes: 2, static (cluster, load) =>
+        UnderLoad(nameof(OneOfTwoGoesOnAloneWhenTheRemovedLeaderDiesAtOnce), nodes: 2, ClusterOptions.MediumElectionMs, static (cluster, load) =>
         {
             for (var round = 0; round < 2; round++)
             {
@@ -155,29 +155,20 @@ public sealed class CommandTests
         // It may have led itself, and then it sends its clients away once.
         cluster.WaitUntil(
             () => Harness.Cluster.Ask(tries, "SET", "foo", "last").ToString() == "-ERR leader not known", $"{tries} still knows a leader");
-        BusyMachine.Retry(() =>
+        BusyMachine.RequireInTime(() =>
         {
             var clock = Stopwatch.StartNew();
             Assert.Equal("-ERR leader not known", Harness.Cluster.Ask(tries, "GET", "foo").ToString());
-            BusyMachine.Require(clock.Elapsed < TimeSpan.FromSeconds(2), $"it took {clock.Elapsed}");
+            return [new("the refusal", clock.Elapsed, TimeSpan.FromSeconds(2))];
         });
     }
 
-    /// <summary>Begins anew when a busy machine leaves a change in doubt. The history until then must be right too.</summary>
-    private static void UnderLoad(string test, int nodes, Action<Harness.Cluster, HistoryLoad> body) => Seeds.Run(test, random => BusyMachine.Retry(() =>
+    /// <summary>An election would leave a change in doubt, so the nodes have a longer election timeout.</summary>
+    private static void UnderLoad(string test, int nodes, int electionMs, Action<Harness.Cluster, HistoryLoad> body) => Seeds.Run(test, random =>
     {
-        using var cluster = Harness.Cluster.Start(nodes);
-        var load = new HistoryLoad(cluster, random).Start();
-        try
-        {
-            body(cluster, load);
-        }
-        catch (TooSlowException)
-        {
-            load.StopAndCheck();
-            throw;
-        }
-    }));
+        using var cluster = Harness.Cluster.Start(nodes, new ClusterOptions().WithElectionTimeout(electionMs));
+        body(cluster, new HistoryLoad(cluster, random).Start());
+    });
 
     private static void LeadershipMovesWhereItIsTold(Harness.Cluster cluster)
     {
@@ -247,7 +238,6 @@ public sealed class CommandTests
             if (reply.IsError)
             {
                 Console.WriteLine($"{string.Join(' ', words)}: {reply}");
-                cluster.RequireUnlessBusy(reply.Text != "ERR leadership was lost; the change may still take effect", reply.Text);
                 cluster.Require(Passing.Contains(reply.Text, StringComparer.Ordinal), $"{string.Join(' ', words)} answers {reply}");
             }
 

@@ -101,9 +101,9 @@ public sealed class DiskTests
     [Fact]
     public void WallClockJumpsCauseNoElection()
     {
-        Seeds.Run(nameof(WallClockJumpsCauseNoElection), random => BusyMachine.Retry(() =>
+        Seeds.Run(nameof(WallClockJumpsCauseNoElection), random =>
         {
-            using var cluster = Harness.Cluster.Start(3, new ClusterOptions { WithFaults = true });
+            using var cluster = Harness.Cluster.Start(3, new ClusterOptions { WithFaults = true }.WithElectionTimeout(ClusterOptions.LongElectionMs));
             var load = new HistoryLoad(cluster, random, new LoadOptions { Clients = 4 }).Start();
             load.WaitForProgress();
             var term = cluster.WaitForLeader().TryInfo()!.Term;
@@ -119,7 +119,7 @@ public sealed class DiskTests
 
             load.StopAndCheck();
             cluster.RequireEqualStates();
-            cluster.RequireUnlessBusy(cluster.WaitForLeader().TryInfo()!.Term == term, $"an election after term {term}");
-        }));
+            cluster.Require(cluster.WaitForLeader().TryInfo()!.Term == term, $"an election after term {term}");
+        });
     }
 }

@@ -36,17 +36,28 @@ public sealed class ExpiryTests
     [Fact]
     public void AnExpiredKeyIsGoneAtEveryNodeThoughNobodyWrites()
     {
+        var (life, lagMax) = (TimeSpan.FromMilliseconds(200), TimeSpan.FromMilliseconds(50));
         using var cluster = Harness.Cluster.Start(3);
         foreach (var node in cluster.Nodes)
         {
-            // A follower knows the cluster's time only as well as its messages are quick.
-            BusyMachine.Retry(() =>
+            // A follower knows the cluster's time only as well as its messages are quick. The reply of GET must always agree with that time.
+            BusyMachine.RequireInTime(() =>
             {
-                Assert.Equal("+OK", Harness.Cluster.Ask(node, "SET", "k", "v", "PX", "700").ToString());
-                Thread.Sleep(750);
-                foreach (var other in cluster.Nodes)
+                var expiresAtMs = SetExpiring(node, life);
+                var clock = Stopwatch.StartNew();
+                Thread.Sleep(life + lagMax);
+                return [.. cluster.Nodes.Select(other => new MeasuredTime($"the lag of node {other.Index}'s clock", LastSeenAt(other) - life, lagMax))];
+
+                TimeSpan LastSeenAt(ClusterNode other)
                 {
-                    BusyMachine.Require(Harness.Cluster.Ask(other, "GET", "k").ToString() == "nil", $"{other} still has the key");
+                    var seenAt = TimeSpan.Zero;
+                    for (var askedAt = clock.Elapsed; HasKey(other, expiresAtMs); askedAt = clock.Elapsed)
+                    {
+                        seenAt = askedAt;
+                        cluster.Require(seenAt < TimeSpan.FromMinutes(1), $"the clock of {other} stands still");
+                    }
+
+                    return seenAt;
                 }
             });
         }
@@ -71,6 +82,32 @@ public sealed class ExpiryTests
         }
 
         Assert.True(clock.Elapsed < TimeSpan.FromSeconds(Keys - 1), $"{Keys} keys took {clock.Elapsed}");
+    }
+
+    /// <returns>The cluster's time at which the key expires, in milliseconds.</returns>
+    private static long SetExpiring(ClusterNode node, TimeSpan life)
+    {
+        using var client = Harness.Cluster.Connect(node);
+        _ = client.Call("MULTI");
+        _ = client.Call("SET", "k", "v", "PX", $"{life.TotalMilliseconds}");
+        _ = client.Call("PEXPIRETIME", "k");
+        var replies = client.Call("EXEC");
+        Assert.Equal("+OK", replies[0].ToString());
+        return replies[1].Integer;
+    }
+
+    /// <summary>Fails if the node has the key although its own time is past the expiry.</summary>
+    private static bool HasKey(ClusterNode node, long expiresAtMs)
+    {
+        using var client = Harness.Cluster.Connect(node);
+        client.Send("TIME");
+        client.Send("GET", "k");
+        client.Flush();
+        var time = client.Read();
+        var nowMs = (long.Parse(time[0].Text) * 1000) + (long.Parse(time[1].Text) / 1000);
+        var hasKey = client.Read().ToString() != "nil";
+        Assert.False(hasKey && nowMs > expiresAtMs, $"{node} still has the key {nowMs - expiresAtMs} ms after its expiry");
+        return hasKey;
     }
 
     private static string Set(ClusterNode node, string key) =>

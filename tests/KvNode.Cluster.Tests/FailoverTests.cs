@@ -1,13 +1,16 @@
+using System.Diagnostics;
 using System.Globalization;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
 namespace KvNode.Cluster.Tests;
 
-/// <summary>How long clients wait when something happens to the leader or its links, at the default settings. bench/failover.sh prints the times.</summary>
-[Collection<Timing>]
+/// <summary>How long clients wait when something happens to the leader or its links.</summary>
+/// <remarks>bench/failover.sh checks the limits at the default settings. The other tests stretch the election timeout, so that load causes no election.</remarks>
 public sealed class FailoverTests
 {
+    private const int DefaultElectionMs = 1000;
+
     private static readonly Fault[] Faults =
     [
         new("kill -9 of the leader", 300, 1, static (_, leader, _) => leader.Kill9()),
@@ -17,7 +20,7 @@ public sealed class FailoverTests
         {
             LeaderServes = true,
         },
-        new("the leader's port drops all packets", 3000, 2, static (_, leader, _) => leader.Proxy.Door.IsCut = true) { LeaderServes = true },
+        new("the leader's port drops all packets", 3000, 2, static (_, leader, _) => leader.Proxy.Door.IsCut = true) { LeaderServes = true, IsFoundByPings = true },
         new("the leader's port resets all connections", 3000, 2, static (cluster, leader, _) => ClosePort(cluster, leader)) { LeaderServes = true, IsSlow = true },
         new("the leader is frozen", 1500, 1, static (_, leader, _) => leader.Pause()) { IsSlow = true },
         new("the leader hears nobody", 3000, 2, static (cluster, leader, _) => cluster.Links.Silence(cluster.Others(leader.Index), [leader.Index])) { IsSlow = true },
@@ -39,16 +42,19 @@ public sealed class FailoverTests
     [Fact]
     public void ClientsWaitNoLongerThanPromisedAndGetNoError()
     {
-        using var cluster = Start();
+        const int Stretch = ClusterOptions.MediumElectionMs / DefaultElectionMs;
+        using var cluster = StartStretched();
         foreach (var fault in Faults.Where(static fault => !fault.IsSlow))
         {
-            BusyMachine.Retry(() =>
+            BusyMachine.RequireInTime(() =>
             {
                 var cost = Measure(cluster, fault);
                 Console.WriteLine($"{fault.Name}: {cost}");
+                cluster.Require(cost.Error is null && cost.Elections <= fault.ElectionsMax, $"{fault.Name}: {cost}");
 
                 // On a shared machine it is enough that no election timeout has passed.
-                cluster.RequireUnlessBusy((fault with { WaitMaxMs = Math.Max(fault.WaitMaxMs, 850) }).Allows(cost), $"{fault.Name}: {cost}");
+                var limitMs = fault.IsFoundByPings ? fault.WaitMaxMs : Stretch * Math.Max(fault.WaitMaxMs, 850);
+                return [new(fault.Name, TimeSpan.FromMilliseconds(cost.WaitMs), TimeSpan.FromMilliseconds(limitMs))];
             });
         }
     }
@@ -56,13 +62,17 @@ public sealed class FailoverTests
     [Fact]
     public void TheLeaseOfAKilledLeaderIsWaitedOut()
     {
-        using var cluster = Start(ClusterOptions.ConsistencyFlag, "medium");
-        BusyMachine.Retry(() =>
-        {
-            // The lease is 800 ms from the leader's last round, which a busy machine may have delayed.
-            var cost = Measure(cluster, KillWithLease);
-            cluster.RequireUnlessBusy(cost.WaitMs >= 800, $"writes went on after {cost.WaitMs} ms");
-        });
+        const int LeaseMs = ClusterOptions.MediumElectionMs * 8 / 10;
+        using var cluster = StartStretched(ClusterOptions.ConsistencyFlag, "medium");
+        var leader = cluster.WaitForLeader();
+
+        // A majority hears the leader after the clock has started. So load can only lengthen the measured time.
+        var clock = Stopwatch.StartNew();
+        Assert.Equal("+OK", Harness.Cluster.Ask(leader, "SET", "k", "old").ToString());
+        Assert.Equal("old", Harness.Cluster.Ask(leader, "GET", "k").Text);
+        leader.Kill9();
+        Assert.Equal("+OK", Harness.Cluster.Ask(cluster.SomeFollower(leader), "SET", "k", "new").ToString());
+        cluster.Require(clock.ElapsedMilliseconds >= LeaseMs, $"writes went on after {clock.ElapsedMilliseconds} ms");
     }
 
     [Fact(Explicit = true)]
@@ -85,6 +95,9 @@ public sealed class FailoverTests
     }
 
     private static Harness.Cluster Start(params string[] flags) => Harness.Cluster.Start(3, new ClusterOptions { Arguments = flags });
+
+    private static Harness.Cluster StartStretched(params string[] flags) =>
+        Harness.Cluster.Start(3, new ClusterOptions { Arguments = flags }.WithElectionTimeout(ClusterOptions.MediumElectionMs));
 
     private static Cost Measure(Harness.Cluster cluster, Fault fault)
     {
@@ -134,6 +147,9 @@ public sealed class FailoverTests
 
         /// <summary>Continuous integration leaves it to the simulation, or to the tests of the transport.</summary>
         public bool IsSlow { get; init; }
+
+        /// <summary>The wait does not depend on the election timeout.</summary>
+        public bool IsFoundByPings { get; init; }
 
         public bool Allows(Cost cost) => cost.Error is null && cost.WaitMs <= WaitMaxMs && cost.Elections <= ElectionsMax;
     }

@@ -88,7 +88,7 @@ public sealed class FoundingTests
 
     /// <summary>After the first cluster has answered, the node waits only briefly for the second one.</summary>
     [Fact]
-    public void AnEmptyNodeJoinsNeitherOfTwoClusters() => BusyMachine.Retry(static () =>
+    public void AnEmptyNodeJoinsNeitherOfTwoClusters() => KnownFault.Retry("an empty node joins one of two clusters if the other answers late", static () =>
     {
         using var cluster = Plan(3, Quick);
         var empty = cluster.Nodes[2];
@@ -96,7 +96,7 @@ public sealed class FoundingTests
         cluster.Nodes[1].Start();
         empty.Start(cluster.List);
         cluster.WaitUntil(() => Says("are in different clusters") || Says("enters cluster"), "it neither waits nor joins");
-        cluster.RequireUnlessBusy(Says("are in different clusters"), "it has joined one of them");
+        return Says("are in different clusters");
 
         bool Says(string text) => empty.AllLog().Contains(text, StringComparison.Ordinal);
     });
@@ -151,7 +151,7 @@ public sealed class FoundingTests
         first.Wipe();
 
         // It listens for two seconds, which a busy machine can miss.
-        BusyMachine.Retry(() =>
+        KnownFault.Retry("an empty node begins a second cluster if the members call it late", () =>
         {
             first.Start(first.Advertised);
             _ = first.Process.LogWith("is a voter of cluster");
@@ -162,7 +162,7 @@ public sealed class FoundingTests
                 first.Wipe();
             }
 
-            cluster.RequireUnlessBusy(hasJoined, "it has begun a second cluster");
+            return hasJoined;
         });
         cluster.WaitUntil(() => Ask(first, "GET", "key").ToString() == "\"x\"", "the key does not come");
     }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -11,13 +12,18 @@ public sealed class LargeValueTests
     private const int MiB = 1 << 20;
 
     /// <summary>Small commands take a few hundred milliseconds here. A busy machine may take longer; waiting for the large
-    /// command takes more than three times as long.</summary>
+    /// command takes longer still.</summary>
     private static readonly TimeSpan SmallMax = TimeSpan.FromSeconds(3);
 
     /// <summary>All three nodes write the 100 MB to one disk, and small writes behind it wait for that: 2 s on a quiet machine.</summary>
     private static readonly TimeSpan WhileDisksWrite = TimeSpan.FromSeconds(12);
 
-    /// <summary>A 10 Mbit/s link needs 13 s for the two copies that leave the node.</summary>
+    /// <summary>The default election timeout. The nodes have a longer one, so that load causes no election.</summary>
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(1);
+
+    private static readonly ClusterOptions Options = new ClusterOptions { Arguments = [] }.WithElectionTimeout(ClusterOptions.MediumElectionMs);
+
+    /// <summary>A 10 Mbit/s link needs 5 s for the two copies that leave the node, and 13 s in a soak.</summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -45,12 +51,13 @@ public sealed class LargeValueTests
 
     /// <summary>On loopback, without any limit: many large values at once wait for their turn, and each is acknowledged.</summary>
     [Fact]
-    public void ManyLargeValuesAtOnceAreAllAcknowledged() => BusyMachine.Retry(() =>
+    public void ManyLargeValuesAtOnceAreAllAcknowledged() => BusyMachine.RequireInTime(() =>
     {
         var (clients, bytes) = Soak.IsOn ? (20, 64 * MiB) : (6, 16 * MiB);
-        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [] });
+        using var cluster = Harness.Cluster.Start(3, Options);
         var leader = cluster.WaitForLeader();
         var term = leader.TryInfo()!.Term;
+        using var heartbeats = new HeartbeatWatch(cluster, leader);
         var clock = Stopwatch.StartNew();
         var replies = new string[clients];
         var threads = Enumerable.Range(0, clients).Select(i => new Thread(() =>
@@ -61,37 +68,43 @@ public sealed class LargeValueTests
         Array.ForEach(threads, static thread => thread.Start());
         Array.ForEach(threads, static thread => thread.Join());
         Console.WriteLine($"{clients} values of {bytes / MiB} MiB: {clock.ElapsedMilliseconds} ms");
-        cluster.RequireUnlessBusy(leader.TryInfo()?.Term == term, $"there was an election after term {term}");
+        var silence = heartbeats.Stop();
+        cluster.Require(leader.TryInfo()?.Term == term, $"there was an election after term {term}");
         cluster.Require(Array.TrueForAll(replies, static reply => reply == "+OK"), $"the clients hear {string.Join(", ", replies)}");
         cluster.RequireEqualStates();
+        return [new("the leader's silence", silence, SilenceMax)];
     });
 
-    private static void Run(int megabits, bool throughFollower, TimeSpan smallMax, Func<RespClient, RespValue> large) => BusyMachine.Retry(() =>
+    private static void Run(int megabits, bool throughFollower, TimeSpan smallMax, Func<RespClient, RespValue> large, [CallerMemberName] string test = "") =>
+        BusyMachine.RequireInTime(() => RunOnce(megabits, throughFollower, smallMax, large), test);
+
+    private static MeasuredTime[] RunOnce(int megabits, bool throughFollower, TimeSpan smallMax, Func<RespClient, RespValue> large)
     {
         using var network = NetworkNamespaces.Require(3);
-        using var cluster = Harness.Cluster.Start(3, new ClusterOptions
+        using var cluster = Harness.Cluster.Start(3, Options with
         {
-            Arguments = [],
             Network = network,
             Environment = new Dictionary<string, string>(StringComparer.Ordinal) { [ClusterOptions.SecretVariable] = "known to these three nodes only" },
         });
         network.LimitSending(megabits);
         var leader = cluster.WaitForLeader();
         var term = leader.TryInfo()!.Term;
+        using var heartbeats = new HeartbeatWatch(cluster, leader);
         using var small = new SmallCommands(cluster);
         using var client = Harness.Cluster.Connect(throughFollower ? cluster.SomeFollower(leader) : leader, TimeSpan.FromMinutes(5));
         var clock = Stopwatch.StartNew();
         var reply = large(client).ToString();
         Console.WriteLine($"{megabits} Mbit/s: the large command took {clock.ElapsedMilliseconds} ms");
         small.Stop();
+        var silence = heartbeats.Stop();
 
         var info = leader.TryInfo();
-        cluster.RequireUnlessBusy(info is { IsLeader: true } && info.Term == term, $"node {leader.Index} does not lead any more, or not in term {term}");
-        cluster.RequireUnlessBusy(small.Slowest < smallMax, $"a small command took {small.Slowest.TotalMilliseconds:f0} ms");
+        cluster.Require(info is { IsLeader: true } && info.Term == term, $"node {leader.Index} does not lead any more, or not in term {term}");
         cluster.Require(reply == "+OK", $"the large command answers {reply}");
         cluster.Require(small.Failure is null, $"a small command answers {small.Failure}");
         cluster.RequireEqualStates();
-    });
+        return [new("the slowest small command", small.Slowest, smallMax), new("the leader's silence", silence, SilenceMax)];
+    }
 
     /// <summary>One client for each node, which writes and reads all the time.</summary>
     private sealed class SmallCommands : IDisposable

@@ -13,7 +13,7 @@ public sealed partial class LatencyTests
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
     [Fact]
-    public void ASlowCommandShowsUnderItsCause() => BusyMachine.Retry(() =>
+    public void ASlowCommandShowsUnderItsCause()
     {
         using var cluster = Harness.Cluster.Start(3, new ClusterOptions
         {
@@ -24,10 +24,10 @@ public sealed partial class LatencyTests
         ClusterNode[] followers = [.. cluster.Nodes.Where(node => node != leader)];
         Assert.Equal("+OK", Harness.Cluster.Ask(leader, "CONFIG", "SET", "latency-monitor-threshold", "100").ToString());
 
-        Expect(cluster, leader, "write", "majority", WaitMs, () => RunWhileFrozen(leader, followers, "SET", "a", "1"));
-        Expect(cluster, leader, "read", "majority", WaitMs, () => RunWhileFrozen(leader, followers, "GET", "a"));
-        Expect(cluster, followers[0], "write", "majority", WaitMs, () => RunWhileFrozen(followers[0], [leader], "SET", "a", "2"));
-        Expect(cluster, followers[0], "read", "majority", WaitMs, () => RunWhileFrozen(followers[0], [leader], "GET", "a"));
+        Expect(cluster, leader, "write", "majority", WaitMs, () => RunWhileFrozen(cluster, leader, followers, "SET", "a", "1"));
+        Expect(cluster, leader, "read", "majority", WaitMs, () => RunWhileFrozen(cluster, leader, followers, "GET", "a"));
+        Expect(cluster, followers[0], "write", "majority", WaitMs, () => RunWhileFrozen(cluster, followers[0], [leader], "SET", "a", "2"));
+        Expect(cluster, followers[0], "read", "majority", WaitMs, () => RunWhileFrozen(cluster, followers[0], [leader], "GET", "a"));
 
         foreach (var node in (ClusterNode[])[leader, followers[0]])
         {
@@ -40,7 +40,7 @@ public sealed partial class LatencyTests
 
         _ = cluster.WaitUntilLevel();
         Expect(cluster, leader, "write", "apply", 100, () => Harness.Cluster.Ask(leader, "EVAL", "for i = 1, 4e7 do end return redis.call('set', 'a', 4)", "0"));
-    });
+    }
 
     [Fact]
     public void EachNodeKnowsTheRoundTripsAndDisksOfTheOthersAndWhoDoesNotAnswer()
@@ -70,7 +70,10 @@ public sealed partial class LatencyTests
             $"no probe has {fields}");
     }
 
-    private static void Expect(Harness.Cluster cluster, ClusterNode node, string kind, string cause, int milliseconds, Action run)
+    private static void Expect(Harness.Cluster cluster, ClusterNode node, string kind, string cause, int milliseconds, Action run) =>
+        BusyMachine.RequireInTime(() => Measure(cluster, node, kind, cause, milliseconds, run), nameof(ASlowCommandShowsUnderItsCause));
+
+    private static MeasuredTime[] Measure(Harness.Cluster cluster, ClusterNode node, string kind, string cause, int milliseconds, Action run)
     {
         using var admin = Harness.Cluster.Connect(node);
         string[] names =
@@ -78,6 +81,7 @@ public sealed partial class LatencyTests
             $"kvnode_request_duration_seconds_count{{kind=\"{kind}\"}}",
             $"kvnode_request_duration_seconds_bucket{{kind=\"{kind}\",le=\"{(milliseconds > 500 ? "0.5" : "0.05")}\"}}",
             $"kvnode_request_stage_seconds_sum{{kind=\"{kind}\",stage=\"{cause}\"}}",
+            $"kvnode_request_duration_seconds_sum{{kind=\"{kind}\"}}",
         ];
         _ = admin.Call("LATENCY", "RESET");
         _ = admin.Call("SLOWLOG", "RESET");
@@ -85,12 +89,27 @@ public sealed partial class LatencyTests
         run();
         cluster.WaitUntil(() => Metric(node, names[0]) > before[0], $"the {kind} does not count");
         Assert.Equal(before[0] + 1, Metric(node, names[0]));
-        cluster.RequireUnlessBusy(Metric(node, names[1]) == before[1], $"the {kind} counts as a quick one");
-        cluster.RequireUnlessBusy(Metric(node, names[2]) - before[2] >= 0.9 * milliseconds / 1000, $"the {kind} does not count under {cause}");
+        cluster.Require(Metric(node, names[1]) == before[1], $"the {kind} counts as a quick one");
+        var least = TimeSpan.FromMilliseconds(0.9 * milliseconds);
+        var stage = TimeSpan.FromSeconds(Metric(node, names[2]) - before[2]);
+        var total = TimeSpan.FromSeconds(Metric(node, names[3]) - before[3]);
+        cluster.Require(total >= least, $"the {kind} counts with only {total}");
 
+        // Load lengthens the other stages. They must leave the cause its least time, and more than half of the total.
+        var others = new MeasuredTime($"the stages of a {kind} other than {cause}", total - stage, total < 2 * least ? total - least : total / 2);
+        if (!others.IsLate)
+        {
+            RequireReports(cluster, admin, kind, cause, milliseconds);
+        }
+
+        return [others];
+    }
+
+    private static void RequireReports(Harness.Cluster cluster, RespClient admin, string kind, string cause, int milliseconds)
+    {
         var noun = kind == "write" ? "commit" : "read";
         var slow = admin.Call("SLOWLOG", "GET", "1");
-        cluster.RequireUnlessBusy(slow.ToString().Contains($"(slow {noun}, cause {cause}: ", StringComparison.Ordinal), $"SLOWLOG has {slow}");
+        cluster.Require(slow.ToString().Contains($"(slow {noun}, cause {cause}: ", StringComparison.Ordinal), $"SLOWLOG has {slow}");
         Assert.Equal(6, slow[0].Count);
         Assert.Contains(admin.Call("LATENCY", "LATEST").Items!, each => each[0].Text == $"{noun}-{cause}" && each[2].Integer >= 0.9 * milliseconds && each.Count == 4);
         Assert.Equal(1, admin.Call("LATENCY", "HISTORY", $"{noun}-{cause}").Count);
@@ -98,13 +117,15 @@ public sealed partial class LatencyTests
         Assert.Contains($"slow {noun}, cause {cause}: ", admin.Call("LATENCY", "DOCTOR").Text, StringComparison.Ordinal);
     }
 
-    private static void RunWhileFrozen(ClusterNode node, ClusterNode[] frozen, params RespArgument[] command)
+    private static void RunWhileFrozen(Harness.Cluster cluster, ClusterNode node, ClusterNode[] frozen, params RespArgument[] command)
     {
+        const string Commands = "kvnode_commands_processed_total";
         using var client = Harness.Cluster.Connect(node);
-        _ = client.Call("PING");
+        var before = Metric(node, Commands);
         Array.ForEach(frozen, static each => each.Pause());
         client.Send(command);
         client.Flush();
+        cluster.WaitUntil(() => Metric(node, Commands) > before, "the node does not read the command");
         Stalls.Sleep(TimeSpan.FromMilliseconds(WaitMs));
         Array.ForEach(frozen, static each => each.Resume());
         Assert.False(client.Read().IsError);

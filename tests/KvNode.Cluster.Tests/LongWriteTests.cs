@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Cluster.Tests.Harness;
 using KvNode.Testing;
 
@@ -10,25 +11,33 @@ public sealed class LongWriteTests
     private const int Keys = 600_000;
     private const int KeysAtOnce = 10_000;
 
-    /// <summary>Each node is busy with the entry for several election timeouts.</summary>
+    /// <summary>Two heartbeat intervals.</summary>
+    private static readonly TimeSpan SilenceMax = TimeSpan.FromMilliseconds(2 * ClusterOptions.MediumElectionMs / 10);
+
+    /// <summary>Each node is busy with the entry for several heartbeat intervals.</summary>
     [Fact]
     public void DeletingVeryManyKeysCausesNoElection()
     {
-        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = ["--election-timeout", "300"] });
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions { Arguments = [] }.WithElectionTimeout(ClusterOptions.MediumElectionMs));
 
         // The longest pattern, and it matches every key.
         var pattern = string.Concat(Enumerable.Repeat("*[0-9a-z]", 110)) + "*";
         foreach (var command in (string[][])[["PDEL", pattern], ["FLUSHDB"]])
         {
-            BusyMachine.Retry(() =>
+            BusyMachine.RequireInTime(() =>
             {
                 Fill(cluster);
                 var leader = cluster.WaitForLeader();
                 var term = leader.TryInfo()?.Term;
+                using var heartbeats = new HeartbeatWatch(cluster, leader);
+                var clock = Stopwatch.StartNew();
                 var answer = Harness.Cluster.Ask(leader, [.. command.Select(static word => (RespArgument)word)]).ToString();
                 cluster.WaitUntilLevel();
-                cluster.RequireUnlessBusy(cluster.WaitForLeader() == leader && leader.TryInfo()?.Term == term, $"an election at {command[0]}");
+                Console.WriteLine($"{command[0]} took {clock.ElapsedMilliseconds} ms");
+                var silence = heartbeats.Stop();
+                cluster.Require(cluster.WaitForLeader() == leader && leader.TryInfo()?.Term == term, $"an election at {command[0]}");
                 Assert.Equal(command[0] == "PDEL" ? $":{Keys}" : "+OK", answer);
+                return [new($"the leader's silence during {command[0]}", silence, SilenceMax)];
             });
         }
 

@@ -60,21 +60,22 @@ public sealed class MembershipTests
     [Fact]
     public void RemovedNodeThatRestartsDisturbsNobody()
     {
-        Seeds.Run(nameof(RemovedNodeThatRestartsDisturbsNobody), random => BusyMachine.Retry(() =>
+        Seeds.Run(nameof(RemovedNodeThatRestartsDisturbsNobody), random =>
         {
-            using var cluster = Harness.Cluster.Start(3);
+            using var cluster = Harness.Cluster.Start(3, new ClusterOptions().WithElectionTimeout(ClusterOptions.LongElectionMs));
             var removed = cluster.SomeFollower(cluster.WaitForLeader());
             removed.Kill9();
             cluster.Remove(removed);
             cluster.WaitForVoters(2);
             var term = cluster.WaitForLeader().TryInfo()!.Term;
             var load = new HistoryLoad(cluster, random, new LoadOptions { Clients = 4 }).Start();
+            removed.Arguments = [.. ClusterOptions.Small, ClusterOptions.ElectionTimeoutFlag, "250"];
             removed.Spawn();
             var hears = SpinWait.SpinUntil(() => removed.AllLog().Contains("removed", StringComparison.OrdinalIgnoreCase), TimeSpan.FromMinutes(2));
             cluster.Require(hears, "it does not say that it was removed");
 
-            // Several election timeouts long.
-            _ = load.WaitForWriteSentAfter(HistoryLoad.Now + 4_000_000);
+            // Four election timeouts of the removed node.
+            _ = load.WaitForWriteSentAfter(HistoryLoad.Now + 1_000_000);
             var laterTerm = cluster.WaitForLeader(removed).TryInfo()!.Term;
 
             // It has noted it, too: once stopped it does not start again, whomever it is told to join.
@@ -90,8 +91,8 @@ public sealed class MembershipTests
             load.WaitForProgress();
             load.StopAndCheck();
             cluster.RequireEqualStates();
-            cluster.RequireUnlessBusy(laterTerm == term, "the removed node caused an election");
-        }));
+            cluster.Require(laterTerm == term, "the removed node caused an election");
+        });
     }
 
     [Fact]

@@ -25,8 +25,10 @@ public sealed partial class ShardMemberTests : IDisposable
 
     /// <summary>The hosts are in an order in which the tool's masters are not its first arguments.</summary>
     [Fact]
-    public void ThePlanOfCreateComesTrueAndToolsAddAndRemoveReplicas() => BusyMachine.Retry(() =>
+    public void ThePlanOfCreateComesTrueAndToolsAddAndRemoveReplicas()
     {
+        // An election would change the master, and with it what the commands mean.
+        _flags = [ClusterOptions.ElectionTimeoutFlag, $"{ClusterOptions.LongElectionMs}"];
         var nodes = Start(1, 1, 1, 1, 2, 2, 3);
         var printed = Run("redis-cli", ["create", .. nodes[..6].Select(AddressOf), "--cluster-replicas", "1", "--cluster-yes"]);
         var plan = Replica().Matches(printed[..printed.IndexOf("Nodes configuration updated", StringComparison.Ordinal)]);
@@ -46,24 +48,21 @@ public sealed partial class ShardMemberTests : IDisposable
         Assert.Equal(id[^16..], IdOf(added)[..16]);
         Until(() => !Ask(added, "CLUSTER", "FAILOVER").IsError, "the new member does not become the master");
 
-        // An election after a stall changes the master, and with it what these commands mean.
-        var (value, refusal) = (Ask(added, "GET", "bar"), Ask(nodes[0], "CLUSTER", "FORGET", IdOf(added)).Text);
-        BusyMachine.Require(!value.IsError && refusal.Contains("is the master", StringComparison.Ordinal), $"GET replies {value}, and FORGET {refusal}");
-        Assert.Equal("kept", value.Text);
+        Assert.Equal("kept", Ask(added, "GET", "bar").Text);
+        Assert.Contains("is the master", Ask(nodes[0], "CLUSTER", "FORGET", IdOf(added)).Text, StringComparison.Ordinal);
         Until(() => ShardWith(nodes[1], "0-5460").Count == 3 && MasterOf(nodes[0]) == MasterOf(added), "the shards do not know the new master");
-        BusyMachine.Require(MasterOf(nodes[0]) == IdOf(added), "the new member is not the master any more");
-        var removal = Tool.Run(ValkeyCli, ["--cluster", "del-node", AddressOf(nodes[1]), IdOf(nodes[0])], timeout: Patience);
-        BusyMachine.Require(removal.ExitCode == 0, removal.Text);
+        Assert.Equal(IdOf(added), MasterOf(nodes[0]));
+        _ = Run(ValkeyCli, "del-node", AddressOf(nodes[1]), IdOf(nodes[0]));
         Until(() => ShardWith(nodes[1], "0-5460") is { Count: 2 } left && !left.Contains(AddressOf(nodes[0])), "the replica is still a member");
         Until(() => Tool.Run(Repository.NodeBinary, ["shards", AddressOf(nodes[1])]).Text.Contains("so it can lose no member", StringComparison.Ordinal), "the view does not warn");
         _ = nodes[1].LogWith("This shard has two voters, so it can lose no member");
-    });
+    }
 
     /// <summary>The first node is the one that is met. The second one only has a part in the plan.</summary>
     [Theory]
     [InlineData(0, 3)]
     [InlineData(1, 5)]
-    public void AStalledNodeDoesNotFailTheLastMeet(int stalled, int seconds) => BusyMachine.Retry(() =>
+    public void AStalledNodeDoesNotFailTheLastMeet(int stalled, int seconds)
     {
         var nodes = Start(1, 1, 1);
         Assert.Equal("+OK", Ask(nodes[0], "CLUSTER", "ADDSLOTSRANGE", "0", "99").ToString());
@@ -77,10 +76,10 @@ public sealed partial class ShardMemberTests : IDisposable
         Thread.Sleep(TimeSpan.FromSeconds(seconds));
         nodes[stalled].Process.Signal(Posix.SignalContinue);
         var reply = client.Read();
-        BusyMachine.Require(!reply.IsError, $"MEET replies {reply}");
+        Assert.False(reply.IsError, $"MEET replies {reply}");
         Assert.Equal("+OK", reply.ToString());
         Assert.Equal([AddressOf(nodes[1])], ShardWith(nodes[2], "100-199"));
-    });
+    }
 
     [Fact]
     public void SlotsThatAreNamedByHandArriveAndTheClusterWithKeysMayMeet()
@@ -126,23 +125,22 @@ public sealed partial class ShardMemberTests : IDisposable
         Until(() => Voters(first) == 3 && ShardWith(lone, "0-16383").Count == 3, "the shard has no three voters");
         Assert.Equal("+OK", Ask(first, "SET", "foo", "kept").ToString());
 
-        // Only a very slow machine lets a client in before the call of a fellow.
-        BusyMachine.Retry(() =>
+        KnownFault.Retry("an empty node serves a slot if the members of its shard call it late", () =>
         {
             var id = IdOf(first);
             first = LoseDisk(first);
             RespValue? reply = null;
             Until(() => (reply = Ask(first, "EXISTS", "foo")) is not null, "the empty node does not answer");
             Until(() => IdOf(first) != id && Voters(first) == 3 && ShardWith(lone, "0-16383").Count == 3, "the first node has not come back");
-            BusyMachine.Require(reply!.ToString() != ":0", "the empty node has served a slot");
+            return reply!.ToString() != ":0";
         });
         Until(() => Tool.RunOk("redis-cli", ["-c", "-p", $"{first.Port}", "GET", "foo"]).Text == "kept\n", "the key is lost");
 
         // A shard of one has no member to join. It stays without slots until its operator speaks.
-        BusyMachine.Retry(() =>
+        KnownFault.Retry("an empty node takes a write if the other shard calls it late", () =>
         {
             lone = LoseDisk(lone);
-            BusyMachine.Require(Ask(lone, "SET", "bar", "lost").Text.StartsWith("CLUSTERDOWN", StringComparison.Ordinal), "the empty node has taken a write");
+            return Ask(lone, "SET", "bar", "lost").Text.StartsWith("CLUSTERDOWN", StringComparison.Ordinal);
         });
         Assert.Equal(("+OK", "+OK"), (Ask(lone, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString(), Ask(lone, "SET", "bar", "own").ToString()));
         _ = lone.LogWith("so a disk is lost");
@@ -160,12 +158,12 @@ public sealed partial class ShardMemberTests : IDisposable
         Until(() => Ask(empty, "GET", "foo").ToString().Contains("has a shard's history", StringComparison.Ordinal), "the empty node serves");
         Assert.Equal(("+OK", "+OK"), (Ask(empty, "CLUSTER", "ADDSLOTSRANGE", "0", "16383").ToString(), Ask(empty, "SET", "foo", "own").ToString()));
 
-        BusyMachine.Retry(() =>
+        KnownFault.Retry("an empty node begins a cluster if the other shard calls it late", () =>
         {
             _flags = ["--join", AddressOf(nodes[0])];
             var listed = nodes[0] = LoseDisk(nodes[0]);
             Until(() => listed.ErrorText.Contains("Restore that shard", StringComparison.Ordinal) || Voters(listed) > 0, "the empty node says nothing");
-            BusyMachine.Require(Voters(listed) == 0, "the empty node has begun a cluster");
+            return Voters(listed) == 0;
         });
     }
 

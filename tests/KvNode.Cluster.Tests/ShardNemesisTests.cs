@@ -6,7 +6,6 @@ using static KvNode.Cluster.Tests.Harness.Cluster;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Three shards of three nodes. Two slots move at once, and each move of the first one meets a fault. tests/soak.sh repeats that.</summary>
-[Collection<Timing>]
 public sealed class ShardNemesisTests : IDisposable
 {
     /// <summary>They fill several stretches of a copy.</summary>

@@ -1,6 +1,5 @@
 using System.Globalization;
 using KvNode.Cluster.Tests.Harness;
-using KvNode.Testing;
 using static KvNode.Cluster.Tests.Harness.Cluster;
 using static KvNode.Cluster.Tests.Harness.Moves;
 using static KvNode.Cluster.Tests.Harness.ShardedCluster;
@@ -117,7 +116,7 @@ public sealed class ShardRoomTests
     }
 
     [Fact]
-    public void AFullTargetDropsSealedSlotsAndNothingElseUnsealsThem() => BusyMachine.Retry(() =>
+    public void AFullTargetDropsSealedSlotsAndNothingElseUnsealsThem()
     {
         using var sharded = Start([1, 1], LargeBuffer with { DiskSize = "60m" });
         var (a, b) = (sharded[0].Nodes[0], sharded[1].Nodes[0]);
@@ -134,7 +133,7 @@ public sealed class ShardRoomTests
         sharded.Links.HealAll();
         WaitForEnd(sharded, a, "cancelled");
         Assert.Equal(":1", Text(a, "DEL", "{foo}0"));
-    });
+    }
 
     /// <summary>One flush of all deletions would write a copy of each page.</summary>
     [Fact]

@@ -8,20 +8,20 @@ public sealed class StallTests
 {
     /// <summary>The tests that keep the leader which they first found rely on this.</summary>
     [Fact]
-    public void AStallOfAllNodesCausesNoElection() => Seeds.Run(nameof(AStallOfAllNodesCausesNoElection), random => BusyMachine.Retry(() =>
+    public void AStallOfAllNodesCausesNoElection() => Seeds.Run(nameof(AStallOfAllNodesCausesNoElection), random =>
     {
-        using var cluster = Harness.Cluster.Start(3);
-        var load = new HistoryLoad(cluster, random).Start();
+        using var cluster = Harness.Cluster.Start(3, new ClusterOptions().WithElectionTimeout(ClusterOptions.MediumElectionMs));
+        var load = new HistoryLoad(cluster, random, new LoadOptions { Timeout = TimeSpan.FromMinutes(1) }).Start();
         load.WaitForProgress();
         var term = cluster.WaitForLeader().TryInfo()!.Term;
         cluster.Nodes.ToList().ForEach(static node => node.Pause());
-        Thread.Sleep(Stalls.Length);
+        Thread.Sleep(ClusterOptions.MediumElectionMs * 3 / 2);
         cluster.Heal();
         load.WaitForProgress();
         load.StopAndCheck();
-        cluster.RequireUnlessBusy(cluster.WaitForLeader().TryInfo()!.Term == term, $"an election after term {term}");
-        cluster.RequireUnlessBusy(load.Unknown == 0, $"{load.Unknown} operations have no answer");
-    }));
+        cluster.Require(cluster.WaitForLeader().TryInfo()!.Term == term, $"an election after term {term}");
+        cluster.Require(load.Unknown == 0, $"{load.Unknown} operations have no answer");
+    });
 
     [Fact]
     public void AProcessRunsOnlyWhenBothItsPauseAndTheStallHaveEnded()

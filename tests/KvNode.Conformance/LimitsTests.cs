@@ -1,12 +1,12 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using KvNode.Testing;
 
 namespace KvNode.Conformance;
 
 /// <summary>Large values, many connections, clients that do not read: bounded memory, and everybody else is served.</summary>
-[Collection<Timing>]
 public sealed class LimitsTests
 {
     private const int MiB = 1 << 20;
@@ -184,7 +184,7 @@ public sealed class LimitsTests
     }
 
     /// <summary>Floods over three connections that read nothing, while a fourth works.</summary>
-    private static void FloodWithoutReading(Action<RespClient> ask)
+    private static void FloodWithoutReading(Action<RespClient> ask, [CallerMemberName] string test = "")
     {
         using var directory = new TempDirectory("limits");
         using var node = StartWithData(directory);
@@ -205,7 +205,7 @@ public sealed class LimitsTests
         }
 
         Array.ForEach(senders, sender => sender.Join());
-        RequireQuickPings(witness, 50, TimeSpan.FromSeconds(1));
+        RequireQuickPings(witness, 50, TimeSpan.FromSeconds(1), test);
         Array.ForEach(flood, client => client.Dispose());
         // Three times the output limit of 16 MiB, the query buffers, and what the collector has not given back yet.
         Assert.True(most < 250L * MiB, $"three clients that do not read took {most / MiB} MiB");
@@ -255,15 +255,15 @@ public sealed class LimitsTests
         Assert.StartsWith("-ERR ", client.Read().ToString(), StringComparison.Ordinal);
     }
 
-    private static void RequireQuickPings(RespClient client, int count, TimeSpan most) => BusyMachine.Retry(() =>
+    private static void RequireQuickPings(RespClient client, int count, TimeSpan most, [CallerMemberName] string test = "") =>
+        BusyMachine.RequireInTime(() => [new("the slowest PING", Enumerable.Range(0, count).Max(_ => TimePing(client)), most)], test);
+
+    private static TimeSpan TimePing(RespClient client)
     {
-        for (var i = 0; i < count; i++)
-        {
-            var clock = Stopwatch.StartNew();
-            Assert.Equal("+PONG", client.Text("PING"));
-            BusyMachine.Require(clock.Elapsed < most, $"PING took {clock.ElapsedMilliseconds} ms");
-        }
-    });
+        var clock = Stopwatch.StartNew();
+        Assert.Equal("+PONG", client.Text("PING"));
+        return clock.Elapsed;
+    }
 
     private static Socket ConnectAndPing(int port)
     {

@@ -64,11 +64,11 @@ public sealed class FaultTests : IDisposable
         using var node = Start(faults);
         using var reader = node.Connect();
         Assert.Equal("+OK", reader.Text("MSET", "a", "1", "b", "2"));
-        var delay = TimeSpan.FromSeconds(2);
+        var delay = TimeSpan.FromSeconds(1);
         faults.Set($"fsync=delay:{delay.TotalMilliseconds}");
         Thread.Sleep(40); // the injector looks at its control file every 20 ms
         using var writer = node.Connect();
-        BusyMachine.Retry(() =>
+        BusyMachine.RequireInTime(() =>
         {
             var clock = Stopwatch.StartNew();
             var worst = TimeSpan.Zero;
@@ -84,7 +84,7 @@ public sealed class FaultTests : IDisposable
 
             Assert.Equal("+OK", writer.Read().ToString());
             Assert.True(clock.Elapsed >= delay, $"a durable write took {clock.ElapsedMilliseconds} ms");
-            BusyMachine.Require(worst < delay / 4, $"a read waited {worst.TotalMilliseconds} ms");
+            return [new("the slowest read", worst, delay / 2)];
         });
     }
 

@@ -15,6 +15,9 @@ public sealed class FirstDayTests : IDisposable
 
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(2);
 
+    /// <summary>A node warns from this lag on.</summary>
+    private static readonly TimeSpan ArchiveLagMax = TimeSpan.FromSeconds(15);
+
     private readonly Stage _stage = new();
     private readonly ConcurrentDictionary<string, byte[]> _acknowledged = new(StringComparer.Ordinal);
 
@@ -37,17 +40,18 @@ public sealed class FirstDayTests : IDisposable
         _stage.Note("the archive has more than 1,000 objects");
 
         var machines = JoinTwo(first.Start());
-        BusyMachine.Retry(() =>
+        WaitUntilArchived(machines);
+        BusyMachine.RequireInTime(() =>
         {
-            var warnings = WarningsOfALateArchive(machines);
+            var known = Array.ConvertAll(machines, static machine => ArchiveWarnings(machine).Length);
             using var application = new Application(machines, _acknowledged);
             RunTheLargestWrites(machines);
             Array.ForEach(machines, RestartCold);
             WaitUntilArchived(machines);
             var (wait, story) = application.Stop();
             _stage.Note($"the longest wait was {wait.TotalMilliseconds:F0} ms, {story}");
-            BusyMachine.Require(wait < WaitMax, $"a client has waited {wait.TotalMilliseconds:F0} ms, {story}");
-            BusyMachine.Require(WarningsOfALateArchive(machines) == warnings, "the archive was late");
+            var lag = machines.SelectMany((machine, i) => ArchiveWarnings(machine).Skip(known[i])).Select(LagIn).DefaultIfEmpty().Max();
+            return [new("the longest wait of a client", wait, WaitMax), new("the lag of the archive", lag, ArchiveLagMax)];
         });
 
         RequireEveryKey(machines[1]);
@@ -59,7 +63,16 @@ public sealed class FirstDayTests : IDisposable
 
     private static bool HasNoLeader(string reply) => reply.Split(' ')[0] is "-CLUSTERDOWN" or "-LOADING" or "-UNKNOWN";
 
-    private static int WarningsOfALateArchive(Machine[] machines) => machines.Sum(static machine => machine.Log.AsSpan().Count("The archive is not up to date"));
+    private static string[] ArchiveWarnings(Machine machine) =>
+        Array.FindAll(machine.Log.Split('\n'), static line => line.Contains("The archive is not up to date", StringComparison.Ordinal));
+
+    /// <summary>Load can delay the archive. Any other warning fails the test.</summary>
+    private static TimeSpan LagIn(string warning)
+    {
+        var end = warning.IndexOf(" s behind", StringComparison.Ordinal);
+        Assert.True(end > 0, warning);
+        return TimeSpan.FromSeconds(long.Parse(warning[..end].Split(' ')[^1]));
+    }
 
     /// <summary>A restored feed has the entries of the load, a reset, and the next change.</summary>
     private static void RequireFeedGoesOn(Machine restored)
@@ -85,6 +98,9 @@ public sealed class FirstDayTests : IDisposable
         machine.Settings["KVNODE_BACKUP_TO"] = Bucket.Location;
         machine.Settings["KVNODE_BACKUP_KEY_FILE"] = KeyFile;
         machine.Settings["KVNODE_WAL_SEGMENT_SIZE"] = "8mb";
+
+        // A slow election shows as a long wait, and not as an error.
+        machine.Settings["KVNODE_LEADER_WAIT"] = "60000";
         return machine;
     }
 
@@ -137,7 +153,6 @@ public sealed class FirstDayTests : IDisposable
         {
             var reply = client.Text(words);
             _stage.Note(reply);
-            BusyMachine.Require(!HasNoLeader(reply), reply);
             return reply;
         }
     }

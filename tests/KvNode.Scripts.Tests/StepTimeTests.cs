@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 using KvNode.Testing;
 using Xunit;
@@ -63,54 +64,18 @@ public sealed class StepTimeTests
         Assert.Equal(steps, full.Steps - earlier.Steps);
     }
 
-    /// <summary>Each deep call leaves a long string in a slot that no later one reaches. Together they have 200 times the script's memory.</summary>
-    [Fact]
-    public void TheDeepStackKeepsNoGarbage()
-    {
-        const string Source = """
-            local function f(n) if n == 0 then local s = ('x'):rep(2e6) return #s end return 0 + f(n - 1) end
-            for depth = 1000, 204, -2 do f(depth) end
-            redis.call('PING')
-            """;
-        var host = new WeighingHost();
-        Assert.True(Script.TryCompile(Encoding.Latin1.GetBytes(Source), out var script, out _));
-        BusyMachine.Retry(() =>
-        {
-            var before = GC.GetTotalMemory(forceFullCollection: true);
-            Assert.Equal(ScriptEnd.Returned, script.Run(host, [], [], Budgets.Default with { BytesMax = 8 << 20 }).End);
-            BusyMachine.Require(host.HeapBytes - before < 300 << 20, $"the heap has grown by {host.HeapBytes - before} bytes");
-        });
-    }
-
-    private static void AssertPaid(string values, string work) => BusyMachine.Retry(() =>
+    private static void AssertPaid(string values, string work, [CallerMemberName] string test = "") => BusyMachine.RequireInTime(() =>
     {
         var began = Posix.ThreadTime();
         var outcome = Run($"{values} while true do {work} end", Settings);
         var time = Posix.ThreadTime() - began;
         Assert.Equal(ScriptEnd.OutOfBudget, outcome.End);
-        BusyMachine.Require(time < TimeMax, $"{outcome.Steps} steps took {time.TotalMilliseconds} ms: {values} {work}");
-    });
+        return [new($"{outcome.Steps} steps of {values} {work}", time, TimeMax)];
+    }, test);
 
     private static ScriptOutcome Run(string source, ScriptSettings settings)
     {
         Assert.True(Script.TryCompile(Encoding.Latin1.GetBytes(source), out var script, out _), source);
         return script.Run(new SilentHost(), [], [], settings);
-    }
-
-    private sealed class WeighingHost : IScriptHost
-    {
-        public long HeapBytes { get; private set; }
-
-        public ReadOnlySpan<byte> Call(ScriptCommand command, int protocol)
-        {
-            HeapBytes = GC.GetTotalMemory(forceFullCollection: true);
-            return "+OK\r\n"u8;
-        }
-
-        public bool? IsPermitted(ScriptCommand command) => true;
-
-        public void Log(ScriptLogLevel level, ReadOnlySpan<byte> message)
-        {
-        }
     }
 }

@@ -15,6 +15,9 @@ namespace KvNode.Server.Tests;
 /// <summary>Nodes come, change their place and go: engines, stores and sockets as in a server, without clients.</summary>
 public sealed class ClusterLifeTests : IAsyncDisposable
 {
+    /// <summary>Load does not silence a node for so long.</summary>
+    private const int LongElectionMs = 10_000;
+
     private readonly ClusterRig _rig = new();
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
@@ -302,19 +305,22 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     }
 
     [Fact]
-    public Task ANodeThatWasAwayWhenItWasRemovedFindsOutAndDisturbsNobody() => BusyMachine.RetryAsync(async () =>
+    public async Task ANodeThatWasAwayWhenItWasRemovedFindsOutAndDisturbsNobody()
     {
-        await using var rig = new ClusterRig();
-        var (a, _, c) = await rig.StartThreeAsync();
+        _rig.ElectionMs = LongElectionMs;
+        var (a, _, c) = await _rig.StartThreeAsync();
         await c.UntilAsync(() => c.Notes.Any(static note => note.Contains("a voter", StringComparison.Ordinal)), () => "no note");
         await c.DisposeAsync();
         var removed = await a.Engine.ChangeMembershipAsync(new MembershipChange(MembershipChangeKind.Remove, 0, c.Address));
         Assert.True(removed.Ok, removed.Detail);
         var term = a.Status.Term;
-        c = await rig.StartAsync("c", port: c.Port);
+
+        // The removed node campaigns soon.
+        _rig.ElectionMs = 250;
+        c = await _rig.StartAsync("c", port: c.Port);
         await c.UntilAsync(() => c.Status.IsRemoved, () => "it does not find out");
-        BusyMachine.Require(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
-    });
+        Assert.True(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
+    }
 
     [Fact]
     public async Task AChangeThatWouldLeaveTooFewIsRefused()
@@ -465,14 +471,15 @@ public sealed class ClusterLifeTests : IAsyncDisposable
     [Theory]
     [InlineData(Durability.Low)]
     [InlineData(Durability.High)]
-    public Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDateUnlessItsDiskIsTrusted(Durability durability) => BusyMachine.RetryAsync(async () =>
+    public async Task ANodeWhoseDirectoryIsAnOlderOneIsBroughtUpToDateUnlessItsDiskIsTrusted(Durability durability)
     {
-        await using var rig = new ClusterRig { Durability = durability };
-        var (a, b, c) = await rig.StartThreeAsync();
+        _rig.Durability = durability;
+        _rig.ElectionMs = LongElectionMs;
+        var (a, b, c) = await _rig.StartThreeAsync();
         await c.DisposeAsync();
-        var copy = rig.Path("copy");
+        var copy = _rig.Path("copy");
         Copy(c.Directory, copy);
-        c = await rig.StartAsync("c", port: c.Port);
+        c = await _rig.StartAsync("c", port: c.Port);
         Assert.Equal("+OK\r\n", await a.SetAsync("lost"));
         await c.UntilAsync(() => c.Has("lost"), () => "the key does not arrive");
         await a.UntilAsync(
@@ -483,7 +490,7 @@ public sealed class ClusterLifeTests : IAsyncDisposable
         Directory.Delete(c.Directory, recursive: true);
         Copy(copy, c.Directory);
 
-        c = await rig.StartAsync("c", port: c.Port);
+        c = await _rig.StartAsync("c", port: c.Port);
         if (durability == Durability.High)
         {
             var reason = Assert.IsType<LogCorruptException>(await c.Fatal.WaitAsync(RigNode.Patience));
@@ -496,9 +503,9 @@ public sealed class ClusterLifeTests : IAsyncDisposable
             Assert.False(c.Fatal.IsCompleted);
         }
 
-        BusyMachine.Require(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
+        Assert.True(a.Status.Term == term && a.Status.Role == RaftRole.Leader, $"an election after term {term}");
         Assert.Equal("+OK\r\n", await b.SetAsync("goes on"));
-    });
+    }
 
     private static void Copy(string from, string to)
     {

@@ -19,6 +19,8 @@ namespace KvNode.Server.Tests;
 /// <summary>A node without clients: engine, store and state machine on a directory of its own, reached over loopback.</summary>
 internal sealed class RigNode : IAsyncDisposable
 {
+    public const int DefaultElectionMs = 1000;
+
     private readonly Store _store;
     private readonly KvStateMachine _machine;
     private readonly Socket _listener;
@@ -31,7 +33,7 @@ internal sealed class RigNode : IAsyncDisposable
     /// <param name="archive">As <c>--backup-to</c>, with a full backup each second.</param>
     public RigNode(
         string directory, string? join = null, int port = 0, Durability durability = Durability.Low, string? advertise = null,
-        ManualResetEventSlim? mayFlush = null, int level = ClusterLevel.OfThisProgram, string? archive = null)
+        ManualResetEventSlim? mayFlush = null, int level = ClusterLevel.OfThisProgram, string? archive = null, int electionMs = DefaultElectionMs)
     {
         Archiver = archive is null ? null : new Archiver(new ArchiveOptions { Location = archive, EverySeconds = 1 }, NullLogger.Instance);
         Directory = directory;
@@ -66,6 +68,7 @@ internal sealed class RigNode : IAsyncDisposable
                 Address = Address,
                 Join = join,
                 Durability = durability,
+                ElectionTimeout = TimeSpan.FromMilliseconds(electionMs),
                 LeaderWait = TimeSpan.FromSeconds(20),
                 SegmentBytes = 1 << 20,
             },
@@ -268,12 +271,15 @@ internal sealed class ClusterRig : IAsyncDisposable
     /// <summary>Of the nodes started from now on.</summary>
     public Durability Durability { get; set; } = Durability.Low;
 
+    /// <summary>The election timeout of the nodes started from now on.</summary>
+    public int ElectionMs { get; set; } = RigNode.DefaultElectionMs;
+
     public string Path(string name) => _directory.Sub(name);
 
     public Task<RigNode> StartAsync(
         string name, string? join = null, int port = 0, string? advertise = null, ManualResetEventSlim? mayFlush = null)
     {
-        var node = new RigNode(Path(name), join, port, Durability, advertise, mayFlush);
+        var node = new RigNode(Path(name), join, port, Durability, advertise, mayFlush, electionMs: ElectionMs);
         _nodes.Add(node);
         return node.StartAsync();
     }

@@ -1,46 +1,41 @@
-using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 
 namespace KvNode.Testing;
 
-/// <summary>Checks that only the wall clock can make, such as "no election" or "within three seconds".</summary>
-/// <remarks>A busy machine fails such a check now and then, and a fault fails it each time. Any other failure ends the test at once.</remarks>
+/// <summary>Checks limits on measured times. A busy machine exceeds such a limit now and then, and a fault exceeds it each time.</summary>
 public static class BusyMachine
 {
-    private const int Attempts = 5;
+    /// <summary>Measures again while a time reaches its limit, a few times at most. An exception fails the test at once.</summary>
+    /// <exception cref="TimeoutException">No attempt was within its limits.</exception>
+    public static void RequireInTime(Func<MeasuredTime[]> measure, [CallerMemberName] string test = "", [CallerFilePath] string file = "") =>
+        RequireInTimeAsync(() => Task.FromResult(measure()), test, file).GetAwaiter().GetResult();
 
-    /// <summary>Runs an attempt again while its <see cref="Require"/> fails, a few times at most.</summary>
-    public static void Retry(Action attempt) => RetryAsync(() =>
+    /// <inheritdoc cref="RequireInTime"/>
+    public static async Task RequireInTimeAsync(Func<Task<MeasuredTime[]>> measure, [CallerMemberName] string test = "", [CallerFilePath] string file = "")
     {
-        attempt();
-        return Task.CompletedTask;
-    }).GetAwaiter().GetResult();
-
-    /// <inheritdoc cref="Retry"/>
-    public static async Task RetryAsync(Func<Task> attempt)
-    {
-        for (var number = 1; ; number++)
+        for (var attempt = 1; ; attempt++)
         {
-            try
+            var late = Array.FindAll(await measure(), static time => time.IsLate);
+            if (late.Length == 0)
             {
-                await attempt();
                 return;
             }
-            catch (TooSlowException failure) when (number < Attempts)
-            {
-                Console.WriteLine($"attempt {number}: {failure.Message}");
-            }
-        }
-    }
 
-    /// <summary>Ends the attempt unless the condition holds.</summary>
-    public static void Require([DoesNotReturnIf(false)] bool condition, string otherwise)
-    {
-        if (!condition)
-        {
-            throw new TooSlowException(otherwise);
+            var reason = string.Join("; ", late);
+            if (attempt == Retries.AttemptsMax)
+            {
+                throw new TimeoutException($"{attempt} attempts were too slow. The last one: {reason}");
+            }
+
+            Retries.Note(reason, test, file);
         }
     }
 }
 
-/// <summary>A failure that a busy machine can cause.</summary>
-public sealed class TooSlowException(string message) : Exception(message);
+/// <summary>A time that must stay below its limit.</summary>
+public readonly record struct MeasuredTime(string Name, TimeSpan Time, TimeSpan Limit)
+{
+    public bool IsLate => Time >= Limit;
+
+    public override string ToString() => $"{Name}: {Time.TotalMilliseconds:F0} ms, limit {Limit.TotalMilliseconds:F0} ms";
+}

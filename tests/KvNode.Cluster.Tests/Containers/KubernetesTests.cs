@@ -21,14 +21,14 @@ public sealed partial class KubernetesTests
         ExpectRestrictedNamespace(release);
 
         using var load = release.StartLoad();
-        BusyMachine.Retry(() =>
+        BusyMachine.RequireInTime(() =>
         {
             _ = load.TakeLongestWait();
             var leader = LeaderOf(release);
             Assert.All([leader, (leader + 1) % 3, (leader + 2) % 3], pod => release.Lose(pod, withVolume: true));
             var wait = load.TakeLongestWait();
             release.Note($"the longest wait of a client was {wait.TotalMilliseconds:F0} ms");
-            BusyMachine.Require(wait < TimeSpan.FromSeconds(2), $"a client has waited {wait.TotalSeconds:F1} s");
+            return [new("the longest wait of a client", wait, TimeSpan.FromSeconds(2))];
         });
         var second = release.ExpectVoters(3);
         Assert.Empty(second.Intersect(first));

@@ -14,6 +14,13 @@ internal sealed record ClusterOptions
     public const string LeaderWaitFlag = "--leader-wait";
     public const string SecretFlag = "--cluster-secret";
     public const string AdvertiseFlag = "--advertise";
+    public const string ElectionTimeoutFlag = "--election-timeout";
+
+    /// <summary>An election timeout for a test that allows no election. Load does not silence a node for so long.</summary>
+    public const int LongElectionMs = 10_000;
+
+    /// <summary>The same for a test that must also wait until the timeout has passed.</summary>
+    public const int MediumElectionMs = 3_000;
 
     /// <summary>What peers outside loopback must know of each other.</summary>
     public const string SecretVariable = "KVNODE_CLUSTER_SECRET";
@@ -36,6 +43,10 @@ internal sealed record ClusterOptions
 
     /// <summary>Every second node runs the next version of the program.</summary>
     public bool WithNextProgram { get; init; }
+
+    /// <summary>Adds this election timeout. Commands wait five timeouts for a leader, as with the defaults.</summary>
+    public ClusterOptions WithElectionTimeout(int milliseconds) =>
+        this with { Arguments = [.. Arguments, ElectionTimeoutFlag, $"{milliseconds}", LeaderWaitFlag, $"{5 * milliseconds}"] };
 }
 
 /// <summary>Several nodes on loopback, each behind a proxy through which the others reach it. Killed on dispose.</summary>
@@ -369,9 +380,6 @@ internal sealed class Cluster : IDisposable
             throw new ClusterFailureException($"{otherwise}\n{Describe()}");
         }
     }
-
-    /// <summary>The same for a condition that a busy machine can break, within <see cref="BusyMachine.Retry"/>.</summary>
-    public void RequireUnlessBusy(bool condition, string otherwise) => BusyMachine.Require(condition, condition ? "" : $"{otherwise}\n{Describe()}");
 
     /// <summary>For a failed test: states and the ends of the logs.</summary>
     public string Describe()

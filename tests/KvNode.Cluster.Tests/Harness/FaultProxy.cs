@@ -209,7 +209,7 @@ internal sealed class FaultProxy : IDisposable
         {
             await foreach (var (bytes, due) in chunks.ReadAllAsync(stop.Token))
             {
-                while (link.IsCut || Door.IsCut || Stopwatch.GetTimestamp() < due)
+                while (link.IsCut || link.IsHeld || Door.IsCut || Stopwatch.GetTimestamp() < due)
                 {
                     await Task.Delay(Poll, stop.Token);
                 }

@@ -6,6 +6,7 @@ namespace KvNode.Cluster.Tests.Harness;
 internal sealed class Link
 {
     private volatile bool _isCut;
+    private volatile bool _isHeld;
     private volatile int _delayMilliseconds;
     private volatile int _bytesPerSecond;
 
@@ -14,6 +15,13 @@ internal sealed class Link
     {
         get => _isCut;
         set => _isCut = value;
+    }
+
+    /// <summary>Bytes wait as on a cut link, but new connections succeed.</summary>
+    public bool IsHeld
+    {
+        get => _isHeld;
+        set => _isHeld = value;
     }
 
     /// <summary>Every byte arrives so much later.</summary>
@@ -33,6 +41,7 @@ internal sealed class Link
     public void Heal()
     {
         IsCut = false;
+        IsHeld = false;
         DelayMilliseconds = 0;
         BytesPerSecond = 0;
     }

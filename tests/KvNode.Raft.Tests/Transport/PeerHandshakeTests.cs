@@ -256,19 +256,17 @@ public sealed class PeerHandshakeTests
         Assert.Empty(await TalkAsync(called, PeerMagic.Value.ToArray(), end: false).WaitAsync(TestNode.Patience / 2));
 
         // What comes after the hello has the rest of the time.
-        await BusyMachine.RetryAsync(async () =>
-        {
-            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            await socket.ConnectAsync(IPAddress.Loopback, called.Port);
-            _ = await socket.SendAsync(Hello(7, 2));
-            BusyMachine.Require(await EndAsync(socket) > 0, "the hello came too late");
-            var buffer = new byte[200];
-            Assert.Equal(64 - 1, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
-            await Task.Delay(600);
-            _ = await socket.SendAsync(new byte[32]);
-            Assert.Equal(40, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
-            Assert.Equal((byte)PeerRefusal.None, buffer[0]);
-        });
+        var time = new ManualTime();
+        using var stepped = new TestNode(1, configure: options => options with { HelloTimeout = called.Options.HelloTimeout, Time = time });
+        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, stepped.Port);
+        _ = await socket.SendAsync(Hello(7, 2));
+        var buffer = new byte[200];
+        Assert.Equal(64, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
+        time.Advance(3 * stepped.Options.HelloTimeout);
+        _ = await socket.SendAsync(new byte[32]);
+        Assert.Equal(40, await socket.ReceiveAsync(buffer).WaitAsync(TestNode.Patience));
+        Assert.Equal((byte)PeerRefusal.None, buffer[0]);
     }
 
     [Fact]

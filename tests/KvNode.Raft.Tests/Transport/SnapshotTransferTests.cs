@@ -1,5 +1,4 @@
 using KvNode.Raft.Transport;
-using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Raft.Tests.Transport;
@@ -241,21 +240,35 @@ public sealed class SnapshotTransferTests
     }
 
     [Fact]
-    public Task ReceiverThatTakesItsTimeIsWaitedForWhileItLives() => BusyMachine.RetryAsync(async () =>
+    public async Task ReceiverThatTakesItsTimeIsWaitedForWhileItLives()
     {
-        using var one = new TestNode(1, configure: static options => Quick(options) with { SilentIntervalsMax = 25 });
+        var time = new ManualTime();
+        using var one = new TestNode(1, configure: options => Quick(options) with { Time = time });
         using var two = new TestNode(2, configure: static options => options with { PingInterval = TimeSpan.FromMilliseconds(20) });
-        TestNode.Join(one, two);
+
+        // The receiver knows the sender before its first call, so the sender needs no backoff.
+        TestNode.Join(two, one);
         var store = new MemoryReceiver { Install = new SemaphoreSlim(0) };
         two.Sink.Offer = (_, _) => store;
         var transfer = one.Transport.SendSnapshotAsync(2, Offer(MiB), new MemorySource(Content(MiB)), default).AsTask();
-        await Task.WhenAny(transfer, Task.Delay(TimeSpan.FromSeconds(1.5)));
-        var disposals = store.Disposals;
+        await store.Installing.Task.WaitAsync(TestNode.Patience);
+
+        // The sender's time passes no faster than the receiver's pings arrive.
+        using var patience = new CancellationTokenSource(TestNode.Patience);
+        for (var interval = 0; interval < 3 * one.Options.SilentIntervalsMax; interval++)
+        {
+            while (!one.Transport.IsHeard(2))
+            {
+                await Task.Delay(2, patience.Token);
+            }
+
+            time.Advance(one.Options.PingInterval);
+        }
+
+        Assert.Equal(0, store.Disposals);
         _ = store.Install.Release();
-        _ = await Task.WhenAny(transfer);
-        BusyMachine.Require(disposals == 0 && transfer.IsCompletedSuccessfully, $"the sender has given up: {transfer.Exception}");
-        Assert.Equal(SnapshotVerdict.Installed, await transfer);
-    });
+        Assert.Equal(SnapshotVerdict.Installed, await transfer.WaitAsync(TestNode.Patience));
+    }
 
     [Fact]
     public async Task DisplacedTransferEndsWithItsConnection()
@@ -335,6 +348,8 @@ public sealed class SnapshotTransferTests
 
         public SemaphoreSlim? Install { get; init; }
 
+        public TaskCompletionSource Installing { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
         public List<long> Writes { get; } = [];
 
         public int MostAtOnce { get; private set; }
@@ -371,6 +386,7 @@ public sealed class SnapshotTransferTests
 
         public async ValueTask<SnapshotVerdict> CompleteAsync(CancellationToken cancellation)
         {
+            _ = Installing.TrySetResult();
             if (Install is not null)
             {
                 await Install.WaitAsync(cancellation);

@@ -1,4 +1,6 @@
+using System.Diagnostics;
 using KvNode.Commands.Types.SortedSets;
+using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
@@ -76,14 +78,14 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
     public void OthersAreServedDuringALargeRead(string command)
     {
         const int ServedMin = 15;
-        var served = 0;
-        for (var tries = 20; served < ServedMin && tries > 0; tries--)
+        BusyMachine.RequireInTime(() =>
         {
-            // A busy machine may leave the other client no time. It does not do so each time.
-            served = ServedDuring(command);
-        }
-
-        Assert.True(served >= ServedMin, $"another client had {served} turns");
+            // The turns divide the read's time. The limit holds if there are at least so many of them.
+            var clock = Stopwatch.StartNew();
+            var served = ServedDuring(command);
+            clock.Stop();
+            return [new($"the mean wait for a turn during {command}", clock.Elapsed / (served + 1), clock.Elapsed / ServedMin)];
+        });
     }
 
     /// <summary>Each new score leaves a deleted item in the write buffer.</summary>
@@ -104,16 +106,13 @@ public sealed class CollectionCostTests(LargeCollections collections) : IClassFi
         }
 
         // Other work of the machine costs the thread time too: only what is slow each time is slow.
-        var wait = TimeSpan.MaxValue;
-        for (var tries = 20; wait > waitMax && tries > 0; tries--)
+        BusyMachine.RequireInTime(() =>
         {
             using var client = _node.Connect();
             _node.Forget();
             Assert.Equal("*2\r\n", client.Ask("ZRANGE", "scores", "500", "501")[..4]);
-            wait = _node.Turns.Longest < wait ? _node.Turns.Longest : wait;
-        }
-
-        Assert.True(wait <= waitMax, $"others waited {wait.TotalMilliseconds} ms for their turn");
+            return [new("the longest turn", _node.Turns.Longest, waitMax)];
+        });
     }
 
     /// <summary>No single round decides, neither a costly one nor a cheap one.</summary>

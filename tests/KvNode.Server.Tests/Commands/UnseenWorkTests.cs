@@ -41,7 +41,7 @@ public sealed class UnseenWorkTests : IDisposable
     [InlineData("'m' .. i", true)]
     [InlineData("long .. i", false)]
     [InlineData("long .. i", true)]
-    public void WalksOverDeadRecordsAreCheap(string name, bool isUndone) => BusyMachine.Retry(() =>
+    public void WalksOverDeadRecordsAreCheap(string name, bool isUndone) => BusyMachine.RequireInTime(() =>
     {
         // The long name keeps the collections out of their heads.
         SetBudgets(milliseconds: 5000);
@@ -50,13 +50,13 @@ public sealed class UnseenWorkTests : IDisposable
         var end = Eval($"{each}{Add} end " + (isUndone ? "local s = ('x'):rep(1e9)" : $"{each}{Remove} end"));
         Assert.Equal(isUndone, end.Contains("script-memory", StringComparison.Ordinal));
         SetBudgets(milliseconds: 5);
-        foreach (var walk in Walks)
+        return Array.ConvertAll(Walks, walk =>
         {
             _ = Eval($"c({walk})");
             _node.Forget();
             Assert.Matches("script-steps|work-budget", Eval($"while true do c({walk}) end"));
-            BusyMachine.Require(_node.LongestApply < TimeMax, $"{walk} took {_node.LongestApply.TotalMilliseconds} ms");
-        }
+            return new MeasuredTime(walk, _node.LongestApply, TimeMax);
+        });
     });
 
     /// <summary>Each of them does work that only level 3 charges in full.</summary>
