@@ -108,9 +108,14 @@ public sealed partial class LatencyTests
     private static void RequireReports(Harness.Cluster cluster, RespClient admin, string kind, string cause, int milliseconds)
     {
         var noun = kind == "write" ? "commit" : "read";
-        var slow = admin.Call("SLOWLOG", "GET", "1");
-        cluster.Require(slow.ToString().Contains($"(slow {noun}, cause {cause}: ", StringComparison.Ordinal), $"SLOWLOG has {slow}");
-        Assert.Equal(6, slow[0].Count);
+
+        // On a busy machine SLOWLOG also has ordinary entries.
+        var text = $"(slow {noun}, cause {cause}: ";
+        RespValue? slow = null;
+        cluster.WaitUntil(
+            () => (slow = admin.Call("SLOWLOG", "GET", "128").Items!.FirstOrDefault(entry => entry.ToString().Contains(text, StringComparison.Ordinal))) is not null,
+            $"SLOWLOG has no {text}");
+        Assert.Equal(6, slow!.Count);
         Assert.Contains(admin.Call("LATENCY", "LATEST").Items!, each => each[0].Text == $"{noun}-{cause}" && each[2].Integer >= 0.9 * milliseconds && each.Count == 4);
         Assert.Equal(1, admin.Call("LATENCY", "HISTORY", $"{noun}-{cause}").Count);
         Assert.Contains($"{noun}-{cause}: 1 slow seconds", admin.Call("LATENCY", "DOCTOR").Text, StringComparison.Ordinal);
