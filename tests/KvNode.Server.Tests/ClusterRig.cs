@@ -58,6 +58,7 @@ internal sealed class RigNode : IAsyncDisposable
         var executor = new Executor(CommandTable.Default, Stats);
         Cursors = executor.Cursors;
         _machine = new KvStateMachine(_store, executor);
+        _machine.LoadState();
         Engine = new RaftEngine(
             new RaftOptions
             {
