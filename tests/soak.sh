@@ -120,7 +120,8 @@ for class in $classes; do
             KVNODE_RELEASE_0_1_0=$(tests/releases/build.sh 0.1.0)
             KVNODE_RELEASE_1_0_0=$(tests/releases/build.sh 1.0.0)
             KVNODE_RELEASE_1_1_0=$(tests/releases/build.sh 1.1.0)
-            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0
+            KVNODE_RELEASE_1_2_0=$(tests/releases/build.sh 1.2.0)
+            export KVNODE_RELEASE_0_1_0 KVNODE_RELEASE_1_0_0 KVNODE_RELEASE_1_1_0 KVNODE_RELEASE_1_2_0
             ;;
         Image) tests/image.sh || failed+=("$class"); continue ;;
         Containers.KubernetesTests)

@@ -92,7 +92,7 @@ public enum RaftRole
 /// <param name="Id">The node's number in the cluster; the address is only data.</param>
 /// <param name="Role">Null when the node cannot be reached from here.</param>
 /// <param name="Match">Last index that the node is known to have durably; null where that is not known: only a leader knows.</param>
-/// <param name="Level">The cluster level of the program that it ran when the leader heard of it last.</param>
+/// <param name="Level">The cluster level of its program, or of its hold, when the leader heard of it last.</param>
 public readonly record struct RaftMember(ulong Id, string Address, bool Voter, RaftRole? Role, ulong? Match = null, int Level = 1);
 
 /// <summary>A node's view of itself at one moment.</summary>
@@ -108,6 +108,10 @@ public sealed record NodeStatus
 
     /// <summary>The cluster level of this program.</summary>
     public int ProgramLevel { get; init; }
+
+    /// <summary>The level at which the operator has told this node to hold the cluster; 0: none.</summary>
+    public int LevelHold { get; init; }
+
     public required RaftRole Role { get; init; }
     public required ulong Term { get; init; }
 

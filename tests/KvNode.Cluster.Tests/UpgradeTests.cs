@@ -62,6 +62,17 @@ public sealed class UpgradeTests
         AnOlderProgramIsToldWhatItNeeds(cluster);
     }
 
+    [Fact]
+    public void TheErrorOfANewCommandNamesTheHold()
+    {
+        using var directory = new TempDirectory("hold");
+        using var node = NodeProcess.Start(
+            new NodeOptions { DataDirectory = directory.Path, Program = Repository.NextNodeBinary, Arguments = ["--hold-cluster-level", $"{Level}"] });
+        using var client = node.Connect();
+        Assert.Matches(
+            $"^-ERR 'setlevel' needs cluster level {NextLevel}; node .* is at {Level}; this node runs with --hold-cluster-level {Level}$", client.Text("SETLEVEL", "k"));
+    }
+
     private static void AnOlderProgramIsToldWhatItNeeds(Harness.Cluster cluster)
     {
         var member = cluster.SomeFollower(cluster.WaitForLeader());
@@ -70,6 +81,7 @@ public sealed class UpgradeTests
         member.Spawn();
         Assert.Equal(JoinRefused, member.WaitForExit());
         Assert.Contains($"the cluster is at level {NextLevel} and this program knows level {Level}", member.AllLog(), StringComparison.Ordinal);
+        Assert.Equal(JoinRefused, Tool.Run(Repository.NodeBinary, ["recover", "--force-new-cluster", "--data", member.Data]).ExitCode);
 
         var joiner = cluster.Add();
         joiner.Spawn(cluster.WaitForLeader().Advertised);

@@ -6,13 +6,13 @@ namespace KvNode.Crash.Tests;
 internal static class Waiting
 {
     /// <summary>Waits for something that must happen; fails after the limit.</summary>
-    public static void Until(Func<bool> happened, string otherwise, int seconds = 60)
+    public static void Until(Func<bool> happened, string otherwise, int seconds = 60, int pauseMs = 2)
     {
         var clock = Stopwatch.StartNew();
         while (!happened())
         {
             Assert.True(clock.Elapsed < TimeSpan.FromSeconds(seconds), otherwise);
-            Thread.Sleep(2);
+            Thread.Sleep(pauseMs);
         }
     }
 

@@ -99,6 +99,9 @@ env:
   - name: KVNODE_MEET
     valueFrom: { configMapKeyRef: { name: {{ include "kvnode.shardName" . }}, key: meet } }
   - { name: KVNODE_REJOIN, value: "true" }
+  {{- with .Values.holdClusterLevel }}
+  - { name: KVNODE_HOLD_CLUSTER_LEVEL, value: {{ quote . }} }
+  {{- end }}
   - name: KVNODE_REQUIREPASS
     valueFrom: { secretKeyRef: { name: {{ include "kvnode.authSecret" . }}, key: password } }
   - { name: KVNODE_CLUSTER_SECRET_FILE, value: /etc/kvnode/auth/cluster-secret }

@@ -43,6 +43,7 @@ public sealed partial class RaftEngine
                 ClusterId = _identity?.ClusterId ?? 0,
                 Level = _driver?.Membership.Level ?? 1,
                 ProgramLevel = _options.Level,
+                LevelHold = _options.LevelHold,
                 Role = role,
                 Term = view.Term,
                 LeaderAddress = over ? null : AddressOf(view.Leader),

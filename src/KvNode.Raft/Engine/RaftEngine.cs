@@ -286,8 +286,11 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         }
 
         _isNewcomer = !state.Membership.Contains(start.NodeId);
-        Build(machine, log, apply, start, state);
+        Build(machine, log, apply, start with { Level = ReportedLevel(state.Membership.Level) }, state);
     }
+
+    /// <summary>The level that the other nodes take for this program's. A hold that comes too late keeps the level in force.</summary>
+    private int ReportedLevel(int inForce) => _options.LevelHold == 0 ? _options.Level : Math.Min(_options.Level, Math.Max(_options.LevelHold, inForce));
 
     private WriteAheadLog OpenFiles(IReplicatedStateMachine machine, out NodeIdentity identity)
     {
@@ -320,7 +323,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             },
             OnPersisted);
         var identity = _identity!;
-        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, _options.Level));
+        _links = _connect(new PeerIdentity(identity.ClusterId, start.NodeId, start.Incarnation, _options.Address, start.Level));
         _transfers = new SnapshotTransfers(
             _options.DataDirectory, machine, _core, apply, _links, DiskRoom.Of(_options.DataDirectory),
             Note, Fail, TimeProvider.System)
@@ -351,7 +354,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             },
             Now());
         _transfers.Attach(driver);
-        _entrance = new Entrance(_options, identity, driver, _core, _links, new EntranceHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke()), _end);
+        _entrance = new Entrance(
+            _options with { Level = start.Level }, identity, driver, _core, _links, new EntranceHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke()), _end);
         if (driver.IsAlone)
         {
             core.Campaign();

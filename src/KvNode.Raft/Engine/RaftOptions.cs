@@ -18,6 +18,9 @@ public sealed record RaftOptions
     /// </summary>
     public int Level { get; init; } = 1;
 
+    /// <summary>The node reports this level in place of <see cref="Level"/>, so that no leader raises the cluster's beyond it; 0: no hold.</summary>
+    public int LevelHold { get; init; }
+
     /// <summary>The memory that this node can afford for one write.</summary>
     public WriteMemory Memory { get; init; }
 

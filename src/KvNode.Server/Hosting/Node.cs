@@ -178,6 +178,7 @@ internal sealed class Node : IAsyncDisposable
         DataDirectory = options.DataDirectory,
         Address = options.Advertise,
         Level = ClusterLevel.OfThisProgram,
+        LevelHold = options.LevelHold,
         Memory = new WriteMemory(options.Memory.WriteMiB),
         NewNodeId = options.NewNodeId,
         Join = options.Join,

@@ -5,7 +5,7 @@ using KvNode.Server.Sessions;
 
 namespace KvNode.Server.Hosting;
 
-/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, and of writes that were refused.</summary>
+/// <summary>Tells the operator of slow syncs of the log, of connections that were turned away or evicted, of refused writes, and of a held cluster level.</summary>
 internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientList clients, ILogger log)
 {
     private readonly LogRateLimiter _someRefused = new(TimeSpan.FromMinutes(1), TimeProvider.System);
@@ -13,6 +13,7 @@ internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientL
     private long _rejectedLogged;
     private long _evictedLogged;
     private EngineMetrics _measured;
+    private int _heldLevelLogged;
 
     /// <summary>Once a second.</summary>
     public void Poll(NodeStatus status)
@@ -20,6 +21,27 @@ internal sealed class TroubleWatch(RaftEngine engine, ServerStats stats, ClientL
         MeasureLog();
         WatchConnections();
         WatchRefusals(status.WriteRefusal);
+        WatchLevelHold(status);
+    }
+
+    /// <summary>A node that was down may learn only from the leader that its hold comes too late.</summary>
+    private void WatchLevelHold(NodeStatus status)
+    {
+        var level = Math.Max(status.LevelHold, status.Level);
+        if (status.LevelHold == 0 || level == _heldLevelLogged)
+        {
+            return;
+        }
+
+        _heldLevelLogged = level;
+        if (level > status.LevelHold)
+        {
+            Log.LevelHoldPassed(log, status.LevelHold, level);
+        }
+        else
+        {
+            Log.LevelHeld(log, level, status.ProgramLevel);
+        }
     }
 
     /// <summary>Notes for LATENCY how long the log's syncs of the last second took on average.</summary>

@@ -290,7 +290,8 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
     {
         Reject(spec);
         var status = services.Engine.Status;
+        var hold = status.LevelHold > 0 && status.LevelHold < level ? $"; this node runs with --hold-cluster-level {status.LevelHold}" : "";
         return reply.Refuse(Encoding.UTF8.GetBytes(
-            $"ERR {part}'{spec.DisplayName}' needs cluster level {level}; {MemberCommands.OldestOf(status)} is at {status.Level}"));
+            $"ERR {part}'{spec.DisplayName}' needs cluster level {level}; {MemberCommands.OldestOf(status)} is at {status.Level}{hold}"));
     }
 }

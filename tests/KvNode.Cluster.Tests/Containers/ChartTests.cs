@@ -10,6 +10,9 @@ public sealed class ChartTests
     [InlineData("members=0", "members")]
     [InlineData("members=10", "members")]
     [InlineData("replicas=5", "replicas")]
+    [InlineData("holdClusterLevel=2", "holdClusterLevel")]
+    [InlineData("holdClusterLevel=true", "holdClusterLevel")]
+    [InlineData("settings.hold-cluster-level=3", "the chart sets this flag")]
     [InlineData("memory=1gb", "memory")]
     [InlineData("auth.clusterSecret=short", "clusterSecret")]
     [InlineData("auth.existingSecret=a,auth.password=b", "remove auth.password")]
@@ -29,6 +32,21 @@ public sealed class ChartTests
         var result = Helm.Template("--set", values);
         Assert.Equal(1, result.ExitCode);
         Assert.Contains(cause, result.Errors, StringComparison.Ordinal);
+    }
+
+    /// <summary>An older image ignores the variable, and would refuse the flag. The values of an older chart lack the key.</summary>
+    [Theory]
+    [InlineData("3", 2)]
+    [InlineData("0", 0)]
+    [InlineData("null", 0)]
+    public void TheHoldIsAVariableOfEachShard(string level, int count)
+    {
+        var result = Helm.Template("--set", $"shards=2,holdClusterLevel={level}");
+        Assert.Equal(0, result.ExitCode);
+        Assert.Equal(
+            Enumerable.Repeat("- { name: KVNODE_HOLD_CLUSTER_LEVEL, value: \"3\" }", count),
+            result.Text.Split('\n', StringSplitOptions.TrimEntries).Where(static line => line.Contains("KVNODE_HOLD", StringComparison.Ordinal)),
+            StringComparer.Ordinal);
     }
 
     [Fact]

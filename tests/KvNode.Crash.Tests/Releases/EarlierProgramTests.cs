@@ -1,5 +1,6 @@
 using KvNode.Testing;
 using static KvNode.Crash.Tests.RecordedRelease;
+using static KvNode.Crash.Tests.UpgradeSteps;
 
 namespace KvNode.Crash.Tests;
 
@@ -13,6 +14,7 @@ public sealed class EarlierProgramTests
     [InlineData(First)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ClusterIsUpgradedNodeByNodeAndLosesNoWrite(string version)
     {
         using var release = new RecordedRelease(version);
@@ -51,11 +53,13 @@ public sealed class EarlierProgramTests
     }
 
     /// <summary>A move needs a target whose level is at least the source's.</summary>
-    [Fact(Explicit = true)]
-    public void SlotsMoveFromAnEarlierShardToAnUpgradedOne()
+    [Theory(Explicit = true)]
+    [InlineData(Third)]
+    [InlineData(Fourth)]
+    public void SlotsMoveFromAnEarlierShardToAnUpgradedOne(string version)
     {
-        using var release = new RecordedRelease(Third);
-        using var source = release.StartShard(1, ProgramOf(Third));
+        using var release = new RecordedRelease(version);
+        using var source = release.StartShard(1, ProgramOf(version));
         using var target = release.StartShard(2);
         WaitForTodaysLevel(target);
         RecordedShardTests.FinishMove(source);
@@ -65,6 +69,7 @@ public sealed class EarlierProgramTests
     /// <summary>The recorded move is under way all the time.</summary>
     [Theory(Explicit = true)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ShardsAreUpgradedUnderLoad(string version)
     {
         using var release = new RecordedRelease(version);
@@ -88,6 +93,7 @@ public sealed class EarlierProgramTests
     /// <summary>Leaders of both versions write to one archive, the earlier one also after today's.</summary>
     [Theory(Explicit = true)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ArchiveHasEveryWriteOfAnUpgradeUnderLoad(string version)
     {
         using var release = new RecordedRelease(version);
@@ -120,6 +126,7 @@ public sealed class EarlierProgramTests
     [Theory(Explicit = true)]
     [InlineData(Second)]
     [InlineData(Third)]
+    [InlineData(Fourth)]
     public void ValuesOfAllSizesSurviveAnUpgradeUnderLoad(string version) => Seeds.Run(nameof(ValuesOfAllSizesSurviveAnUpgradeUnderLoad), random =>
     {
         string[] flags = ["--write-buffer", "2mb"];
@@ -237,33 +244,12 @@ public sealed class EarlierProgramTests
 
     private static void LeadAndArchive(NodeProcess node, NumberedLoad load)
     {
-        Waiting.Until(
-            () =>
-            {
-                using var client = node.Connect(TimeSpan.FromSeconds(60));
-                _ = client.Call("RAFT", "TRANSFER", $"{node.Options.Address}:{node.Port}");
-                return client.Call("RAFTSTATE").Text == "Leader";
-            },
-            "the node does not become the leader");
+        Lead(node);
         load.WaitForMore();
-        var index = Info(node, "raft_applied_index");
-        Waiting.Until(() => Info(node, "archive_index") >= index && Info(node, "archive_last_backup_time") > 0, "the leader does not archive");
-    }
-
-    private static void WaitForTodaysLevel(params NodeProcess[] nodes) =>
-        Waiting.Until(() => Array.TrueForAll(nodes, static node => Info(node, "raft_cluster_level") == Info(node, "raft_program_level")), "the level does not rise");
-
-    private static long Info(NodeProcess node, string field)
-    {
-        using var client = node.Connect(TimeSpan.FromSeconds(60));
-        return long.Parse(client.Call("INFO", "everything").Text.Split("\r\n").Single(line => line.StartsWith($"{field}:", StringComparison.Ordinal))[(field.Length + 1)..]);
+        WaitForArchive(node);
     }
 
     private static string ValueOf(int number) => $"{number}".PadRight(500, 'v');
-
-    private static string ProgramOf(string version) =>
-        Environment.GetEnvironmentVariable($"KVNODE_RELEASE_{version.Replace('.', '_')}")
-            ?? throw new InvalidOperationException("tests/soak.sh 1 EarlierProgramTests builds the earlier programs");
 
     /// <summary>A node ends the connection after CLUSTERDOWN or UNKNOWN, so each try has its own.</summary>
     private static void Write(NodeProcess node, string key) => Waiting.Until(

@@ -22,6 +22,19 @@ internal sealed class RecordedRelease : IDisposable
 
     public string this[string name] => _directory.Sub(name);
 
+    /// <summary>The program of a release. The test is skipped without it.</summary>
+    public static string ProgramOf(string version)
+    {
+        var variable = $"KVNODE_RELEASE_{version.Replace('.', '_')}";
+        var program = Environment.GetEnvironmentVariable(variable);
+        if (string.IsNullOrEmpty(program))
+        {
+            TestSkip.Because($"release {version} is missing: set {variable}=$(tests/releases/build.sh {version})");
+        }
+
+        return program;
+    }
+
     public void Dispose()
     {
         _addresses?.Dispose();
@@ -41,7 +54,8 @@ internal sealed class RecordedRelease : IDisposable
     public NodeProcess StartMember(int number, string? program = null, params string[] flags) => StartAtAddress(number, Options($"node{number}", flags), program);
 
     /// <inheritdoc cref="StartMember"/>
-    public NodeProcess StartShard(int number, string? program = null) => StartAtAddress(number, Options($"shard{number}", "--cluster-mode"), program);
+    public NodeProcess StartShard(int number, string? program = null, params string[] flags) =>
+        StartAtAddress(number, Options($"shard{number}", ["--cluster-mode", .. flags]), program);
 
     public ToolResult Check(string name) => Tool.Run(Repository.NodeBinary, ["check", this[name], .. LogFlags(name)]);
 

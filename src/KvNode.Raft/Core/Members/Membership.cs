@@ -122,6 +122,10 @@ internal sealed partial class Membership : IEquatable<Membership>
 
     public bool Contains(ulong node) => Addresses.ContainsKey(node);
 
+    /// <summary>The leader cannot tell an older program from one that holds the level, so the text names both remedies.</summary>
+    public string RefusalOfLevel(int level) =>
+        $"the cluster is at level {Level}, and the node reports level {level}: start a newer version of kvnode there, or remove its --hold-cluster-level";
+
     internal ReadOnlySpan<ulong> VoterSpan => _voters;
 
     internal ReadOnlySpan<ulong> OutgoingSpan => _outgoing;
@@ -345,8 +349,7 @@ internal sealed partial class Membership : IEquatable<Membership>
             }
 
             return id == 0 ? "0 is not a node id"
-                : Levels.TryGetValue(id, out var level) && level < before.Level
-                    ? $"the cluster is at level {before.Level}, and that node's program knows level {level}: it needs a newer version of kvnode"
+                : Levels.TryGetValue(id, out var level) && level < before.Level ? before.RefusalOfLevel(level)
                 : null;
         }
 

@@ -419,5 +419,5 @@ internal sealed class ApplyStage
     }
 }
 
-/// <summary>This node's id, the number of its start, and the cluster level of its program.</summary>
+/// <summary>This node's id, the number of its start, and the cluster level of its program. The driver gets the level that the node reports.</summary>
 internal readonly record struct NodeStart(ulong NodeId, ulong Incarnation, int Level = 1);

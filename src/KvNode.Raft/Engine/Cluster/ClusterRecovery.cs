@@ -42,12 +42,14 @@ public static class ClusterRecovery
     /// <param name="machine">The node's state machine as it is on disk; nothing is applied to it.</param>
     /// <param name="address">The node's address from then on.</param>
     /// <param name="level">The cluster level of this program.</param>
+    /// <param name="levelMin">The new cluster keeps the old one's level, or gets this one if it is higher. Its node may raise it when it starts.</param>
     /// <param name="firstWrite">The payload of the new cluster's first proposal.</param>
     /// <exception cref="DirectoryNotFoundException">No node was ever started in the directory, or its log is missing.</exception>
     /// <exception cref="InvalidDataException">The identity is damaged, or the node never had a part in a cluster.</exception>
     /// <exception cref="LogCorruptException">The log is damaged, or not this machine's.</exception>
+    /// <exception cref="LevelTooLowException">A newer program has raised the level. The node stays in its cluster.</exception>
     public static RecoveredCluster Run(
-        string dataDirectory, string logDirectory, IReplicatedStateMachine machine, string address, int level, byte[] firstWrite)
+        string dataDirectory, string logDirectory, IReplicatedStateMachine machine, string address, int level, int levelMin, byte[] firstWrite)
     {
         var identity = NodeIdentity.TryRead(dataDirectory)
             ?? throw new DirectoryNotFoundException(
@@ -61,6 +63,8 @@ public static class ClusterRecovery
             throw new InvalidDataException("the log is empty: this node has nothing to recover, start it without --join");
         }
 
+        var keptLevel = Math.Max(levelMin, LevelAtEnd(log, machine));
+        LevelTooLowException.ThrowIfBelow(keptLevel, level);
         var before = (identity.ClusterId, log.Last, Uncommitted: log.Last.Index - Math.Min(log.Last.Index, log.Commit));
         ulong cluster;
         do
@@ -75,7 +79,24 @@ public static class ClusterRecovery
         // The write needs an incarnation of its own: otherwise it would pass for a copy of an earlier one.
         identity = NodeIdentity.OpenOrCreate(FileDisk.OpenOrCreate(dataDirectory), identity.NodeId, (ulong)DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
         EngineStart.BeginAlone(
-            log, identity.NodeId, address, level, ChangeTransition.Reset, new EntryPart(identity.NodeId, identity.Incarnation, Sequence: 1, firstWrite));
+            log, identity.NodeId, address, keptLevel, ChangeTransition.Reset, new EntryPart(identity.NodeId, identity.Incarnation, Sequence: 1, firstWrite));
         return new RecoveredCluster(identity.NodeId, before.ClusterId, cluster, before.Last, before.Uncommitted);
+    }
+
+    /// <summary>The cluster level once the whole log is applied.</summary>
+    private static int LevelAtEnd(WriteAheadLog log, IReplicatedStateMachine machine)
+    {
+        var members = EngineState.Decode(machine.EngineState.Span).Membership;
+        log.Replay(machine.Durable, ulong.MaxValue, span =>
+        {
+            foreach (ref readonly var entry in span)
+            {
+                if (entry.Kind == EntryKind.Configuration)
+                {
+                    members = members.TryApply(ConfigurationChange.Decode(entry.Payload.Span), out _) ?? members;
+                }
+            }
+        });
+        return members.Level;
     }
 }

@@ -91,9 +91,10 @@ public sealed class ClusterRestore
     }
 
     /// <summary>Writes the log and the identity of a node that goes on from the applied state. Everything is durable afterwards.</summary>
+    /// <param name="levelMin">The new cluster keeps the old one's level, or gets this one if it is higher. Its node may raise it when it starts.</param>
     /// <param name="firstWrite">The payload of the new cluster's first proposal. It is applied too.</param>
     /// <returns>The new cluster's id.</returns>
-    public ulong BeginCluster(string dataDirectory, string logDirectory, ulong node, string address, byte[] firstWrite)
+    public ulong BeginCluster(string dataDirectory, string logDirectory, ulong node, string address, int levelMin, byte[] firstWrite)
     {
         _machine.Checkpoint();
         var last = _machine.Durable;
@@ -103,7 +104,8 @@ public sealed class ClusterRestore
         log.Append([WalRecord.SnapshotMarker(last)]);
         var identity = NodeIdentity.OpenOrCreate(FileDisk.OpenOrCreate(dataDirectory), node, nowMs: 0);
         identity.BeginAnew(NodeIdentity.RandomId());
-        EngineStart.BeginAlone(log, node, address, _level, ChangeTransition.Reset, new EntryPart(node, identity.Incarnation, Sequence: 1, firstWrite));
+        var level = Math.Max(levelMin, _state.Membership.Level);
+        EngineStart.BeginAlone(log, node, address, level, ChangeTransition.Reset, new EntryPart(node, identity.Incarnation, Sequence: 1, firstWrite));
         EngineStart.Replay(log, last, log.Commit, _apply, CancellationToken.None);
         _machine.Checkpoint();
         return identity.ClusterId;

@@ -271,18 +271,20 @@ internal sealed partial class RaftDriver
             return;
         }
 
+        // The lowest comes first. Otherwise the level could rise just before a member's hold or downgrade is noted.
+        NodeChange? lowest = null;
         foreach (var (node, level) in _levels)
         {
-            if (_membership.Levels.TryGetValue(node, out var known) && known != level
-                && _core.ProposeChange(
-                    new ConfigurationChange(
-                        ChangeTransition.Auto, [new NodeChange(MembershipChangeKind.NoteLevel, node, "", level)]),
-                    out _,
-                    out _) == ProposeResult.Accepted)
+            var isNews = _membership.Levels.TryGetValue(node, out var known) && known != level && level >= _membership.Level;
+            if (isNews && level < (lowest?.Level ?? int.MaxValue))
             {
-                Drain();
-                return;
+                lowest = new NodeChange(MembershipChangeKind.NoteLevel, node, "", level);
             }
+        }
+
+        if (lowest is { } change && _core.ProposeChange(new ConfigurationChange(ChangeTransition.Auto, [change]), out _, out _) == ProposeResult.Accepted)
+        {
+            Drain();
         }
     }
 

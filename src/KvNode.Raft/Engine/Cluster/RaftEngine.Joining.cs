@@ -57,7 +57,7 @@ public sealed partial class RaftEngine
     {
         if (_options is { Join: null, JoinList.Count: 0 } && !identity.IsJoining)
         {
-            EngineStart.Bootstrap(log, identity.NodeId, _options.Address, _options.Level);
+            EngineStart.Bootstrap(log, identity.NodeId, _options.Address, ReportedLevel(inForce: 1));
         }
         else if (_options.Join is not (null or RaftOptions.WaitToBeAdded) || _options.JoinList.Count > 0)
         {
@@ -73,7 +73,7 @@ public sealed partial class RaftEngine
         var members = _driver!.Membership;
         if (ask.Level < members.Level)
         {
-            return AskAnswer.Refused(new LevelTooLowException(members.Level, ask.Level).Message);
+            return AskAnswer.Refused(members.RefusalOfLevel(ask.Level));
         }
 
         if (!members.Contains(ask.Node) && options.HasFlag(AskOptions.WasMember))

@@ -132,7 +132,7 @@ internal sealed partial class RaftDriver
     private bool IsQuiet => _persist.Refusal is null && _parts.Pending.Count == 0 && _mailbox.ProposalCount == 0 && !HasNewLevel;
 
     /// <summary>The configuration does not know yet which build this node runs.</summary>
-    private bool HasNewLevel => _membership.Levels.TryGetValue(_core.NodeId, out var known) && known != _parts.Start.Level;
+    private bool HasNewLevel => _membership.Levels.TryGetValue(_core.NodeId, out var known) && known != _parts.Start.Level && _parts.Start.Level >= _membership.Level;
 
     private void TakeEvents()
     {

@@ -63,7 +63,7 @@ internal static class MemberCommands
         CommandHelp.Row("RAFT", "raft", "1.0.0"),
     ];
 
-    /// <summary>A member with the oldest program, as a person names it; empty when there is none.</summary>
+    /// <summary>A member with the oldest program or the lowest hold, as a person names it; empty when there is none.</summary>
     public static string OldestOf(NodeStatus status)
     {
         RaftMember? oldest = null;

@@ -89,6 +89,9 @@ internal sealed record NodeOptions
     /// <summary><c>--rejoin</c>.</summary>
     public bool Rejoins { get; init; }
 
+    /// <summary><c>--hold-cluster-level</c>; 0: none.</summary>
+    public int LevelHold { get; init; }
+
     /// <summary>An empty directory does not become a cluster at once.</summary>
     public bool HasJoin => Join is not null || JoinList.Length > 0;
 

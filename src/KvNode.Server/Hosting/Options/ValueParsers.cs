@@ -96,6 +96,12 @@ internal static class ValueParsers
         return null;
     }
 
+    /// <summary>A level beyond this program's is refused, because a mistyped number would hold nothing.</summary>
+    public static string? LevelHold(string text, out int value) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out value) && value is 0 or (>= ClusterLevel.HoldMin and <= ClusterLevel.OfThisProgram)
+            ? null
+            : $"'{text}' is not a cluster level from {ClusterLevel.HoldMin} to {ClusterLevel.OfThisProgram}, or 0 for no hold. INFO raft shows raft_cluster_level";
+
     /// <summary>A whole number within bounds, both allowed.</summary>
     public static ValueParser<int> Number(Bounds bounds) => (string text, out int value) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out value) && bounds.Contain(value)

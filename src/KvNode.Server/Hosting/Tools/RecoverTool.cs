@@ -44,7 +44,7 @@ internal static class RecoverTool
         });
         using var machine = new KvStateMachine(store, new Executor(CommandTable.Default, new ServerStats()));
         var jump = new RevisionJump(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), store.ClockMs);
-        var found = ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, jump.FirstWrite(isRestored: false));
+        var found = ClusterRecovery.Run(dataDirectory, logDirectory, machine, address, ClusterLevel.OfThisProgram, ClusterLevel.HoldMin, jump.FirstWrite(isRestored: false));
         Origin.Write(dataDirectory, found.NewClusterId, found.OldClusterId);
         output.WriteLine($"node {found.NodeId:x16} was in cluster {found.OldClusterId:x16}");
         output.WriteLine($"it is now cluster {found.NewClusterId:x16}, alone");

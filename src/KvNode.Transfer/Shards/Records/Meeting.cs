@@ -136,7 +136,8 @@ internal static class Meeting
         var (host, record) = (request.Host, ShardRecord.Parse(request.Args[2]));
         await host.CatchUpAsync();
         var obstacle = await Obstacles.OfMembersAsync(host, request.Gone)
-            ?? (request.Number(1) == (ulong)host.Level ? null : $"it is at cluster level {host.Level}, and this cluster at {request.Number(1)}: upgrade the older one");
+            ?? (request.Number(1) == (ulong)host.Level ? null
+                : $"it is at cluster level {host.Level}, and this cluster at {request.Number(1)}: upgrade the older one, or remove its --hold-cluster-level");
         await (obstacle is null ? ScriptRuleFeature.ChooseForFirstShardAsync(host, request.Gone) : throw new IOException(obstacle));
         var shared = SharedState.Read(host);
         var draft = ShardRecord.Draft(host, RecordsFeature.NewId(), SharedState.Digest(host));

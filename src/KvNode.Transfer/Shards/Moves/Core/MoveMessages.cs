@@ -67,7 +67,7 @@ internal readonly record struct ShardTraits(long ClockMs, int Level, string Dige
     public string? MismatchWith(ShardTraits target, long askedMs)
     {
         var (ahead, behind) = (target.ClockMs - ClockMs, askedMs - target.ClockMs);
-        return target.Level < Level ? $"the target has cluster level {target.Level}, and the source {Level}: upgrade the target's nodes"
+        return target.Level < Level ? $"the target has cluster level {target.Level}, and the source {Level}: upgrade the target's nodes, or remove their --hold-cluster-level"
             : target.Digest != Digest && DifferenceTo(target.Inventory) is { } difference ? $"the target has other users or functions than the source: {difference}"
             : Math.Max(ahead, behind) > TransferLimits.MoveClockSkewMilliseconds
                 ? $"the target's clock is {Math.Max(ahead, behind)} ms {(ahead > behind ? "ahead of" : "behind")} the source's, and keys would expire early: set the clocks"

@@ -1,0 +1,192 @@
+using System.Text;
+using KvNode.Commands;
+using KvNode.Testing;
+using static KvNode.Crash.Tests.RecordedRelease;
+using static KvNode.Crash.Tests.UpgradeSteps;
+
+namespace KvNode.Crash.Tests;
+
+/// <summary>Up, back and up again with the real program of the last release. While the level is held, it reads all that today's program stores.</summary>
+/// <remarks>The tests begin with the release's recorded files, and write <see cref="RollbackSamples"/> in each round.</remarks>
+public sealed class RollbackTests : IDisposable
+{
+    private const string Version = Fourth;
+    private const int Level = ClusterLevel.Third;
+
+    private static readonly string[] Hold = ["--hold-cluster-level", $"{Level}"];
+
+    private readonly string _earlier = ProgramOf(Version);
+    private readonly RecordedRelease _release = new(Version);
+    private string[] _expected = [];
+    private int _rounds;
+
+    public void Dispose() => _release.Dispose();
+
+    [Fact]
+    public void EarlierProgramReadsTheStoreAndTheLogUntilTheHoldIsReleased()
+    {
+        // The variable stays through the rollback, as it does in a chart.
+        var released = _release.Options("killed");
+        var held = released with { Environment = new Dictionary<string, string>(StringComparer.Ordinal) { ["KVNODE_HOLD_CLUSTER_LEVEL"] = $"{Level}" } };
+        var earlier = held with { Program = _earlier };
+        using var slot = new NodeSlot(NodeProcess.Start(held));
+        _release.AssertHasAll(slot.Current);
+
+        // A clean stop leaves a round in the store, and a kill leaves it in the log.
+        foreach (var (isKilled, next) in ((bool, NodeOptions)[])[(false, earlier), (true, held), (true, earlier), (false, released)])
+        {
+            WriteRound(slot.Current);
+            Stop(slot.Current, isKilled);
+            if (next == earlier)
+            {
+                _ = Tool.RunOk(_earlier, ["check", next.DataDirectory]);
+            }
+
+            slot.Replace(NodeProcess.Start(next));
+            AssertHasAllRounds(slot.Current);
+        }
+
+        WaitForTodaysLevel(slot.Current);
+        Assert.DoesNotContain(Run(slot.Current, RollbackSamples.OfNewestLevel), IsError);
+        Stop(slot.Current, isKilled: false);
+        Assert.Equal(ExitCodes.JoinRefused, Assert.Throws<NodeStartException>(() => NodeProcess.Start(earlier)).ExitCode);
+    }
+
+    [Fact]
+    public void EarlierProgramReadsTheBackupTheArchiveAndARestoredNode()
+    {
+        var (archive, backup) = (_release["new-archive"], _release["state.bin"]);
+        string[] key = ["--backup-key-file", _release["backup.key"]];
+        using (var node = _release.Start("stopped", ["--backup-to", archive, .. key, .. Hold]))
+        {
+            // The second round comes after the full backup.
+            for (var i = 0; i < 2; i++)
+            {
+                WriteRound(node);
+                WaitForArchive(node);
+            }
+
+            _ = Tool.RunOk(Repository.NodeBinary, ["backup", $"127.0.0.1:{node.Port}", backup]);
+            Stop(node, isKilled: false);
+        }
+
+        _ = Tool.RunOk(_earlier, ["--parse-snapshot", backup]);
+        AssertRestores(_earlier, "from-backup", backup);
+        AssertRestores(_earlier, "from-archive", [archive, .. key]);
+        AssertRestores(Repository.NodeBinary, "by-today", [archive, .. key]);
+    }
+
+    [Fact]
+    public void ClusterGoesUpBackAndUpAgainNodeByNode()
+    {
+        string[] flags = ["--backup-to", _release["new-archive"]];
+        using var second = new NodeSlot(_release.StartMember(2, _earlier, flags));
+        using var third = new NodeSlot(_release.StartMember(3, program: null, flags));
+        _release.AssertHasAll(second.Current);
+        using var first = new NodeSlot(_release.StartMember(1, program: null, [.. flags, .. Hold]));
+        NodeSlot[] slots = [first, second, third];
+        LeadRound(second);
+
+        // One member's hold is enough.
+        Restart(2, program: null);
+        LeadRound(third);
+
+        // This member comes back without its disk. The leader's log lacks its beginning, so today's program sends a snapshot.
+        Stop(second.Current, isKilled: true);
+        Directory.Delete(_release["node2"], recursive: true);
+        second.Replace(_release.StartMember(2, _earlier, [.. flags, "--join", $"{third.Current.Options.Address}:{third.Current.Port}"]));
+        _ = second.Current.LogWith("took over a snapshot");
+        _ = second.Current.LogWith("is a voter");
+        AssertHasAllRounds(second.Current);
+        Restart(1, _earlier);
+        Restart(3, _earlier);
+        LeadRound(first);
+        _ = Tool.RunOk(_earlier, ["check", _release["new-archive"]]);
+
+        Restart(3, program: null);
+        Restart(2, program: null);
+        Restart(1, program: null);
+        WaitForTodaysLevel(first.Current, second.Current, third.Current);
+        RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
+
+        void Restart(int number, string? program)
+        {
+            var slot = slots[number - 1];
+            Stop(slot.Current, isKilled: number == 1);
+            slot.Replace(_release.StartMember(number, program, flags));
+            AssertHasAllRounds(slot.Current);
+        }
+
+        void LeadRound(NodeSlot leader)
+        {
+            Lead(leader.Current);
+            WriteRound(leader.Current);
+            WaitForArchive(leader.Current);
+            RecordedClusterTests.AssertOneState(first.Current, second.Current, third.Current);
+        }
+    }
+
+    /// <summary>Without the hold, the source would have a higher level than the target, and the move would fail.</summary>
+    [Fact]
+    public void HeldShardMovesSlotsToAnEarlierOneAndGoesBack()
+    {
+        using var target = _release.StartShard(2, _earlier);
+        using (var held = _release.StartShard(1, program: null, Hold))
+        {
+            RecordedShardTests.FinishMove(held);
+            Stop(held, isKilled: false);
+        }
+
+        using var source = _release.StartShard(1, _earlier);
+        Waiting.Until(() => Ask(source, "CLUSTER", "INFO").Text.Contains("cluster_state:ok", StringComparison.Ordinal), "the shards do not find each other");
+        _release.AssertShardsHaveAll(source);
+    }
+
+    private static void Stop(NodeProcess node, bool isKilled)
+    {
+        if (isKilled)
+        {
+            node.Kill9();
+        }
+        else
+        {
+            Assert.Equal(ExitCodes.Success, node.Terminate());
+        }
+    }
+
+    private static bool IsError(string reply) => reply.StartsWith("ERROR", StringComparison.Ordinal) || reply.StartsWith("Invalid argument", StringComparison.Ordinal);
+
+    private static string InRound(string command, int round) => command.Replace("#", $"{round}", StringComparison.Ordinal);
+
+    private string[] Run(NodeProcess node, IEnumerable<string> commands)
+    {
+        Waiting.Until(() => !Ask(node, "DBSIZE").IsError, "the node finds no leader");
+        return [.. AskAllShards(node, Encoding.UTF8.GetBytes(string.Concat(commands.Select(command => $"{InRound(command, _rounds)}\n"))))];
+    }
+
+    private void WriteRound(NodeProcess node)
+    {
+        _rounds++;
+        Assert.DoesNotContain(Run(node, RollbackSamples.OfBothPrograms.Select(static sample => sample.Write)), IsError);
+        Assert.All(Run(node, RollbackSamples.OfNewestLevel), static reply => Assert.StartsWith("ERROR", reply, StringComparison.Ordinal));
+        _expected = ReadAll(node);
+        Assert.DoesNotContain(_expected, IsError);
+        Assert.Equal(Level, Info(node, "raft_cluster_level"));
+    }
+
+    private string[] ReadAll(NodeProcess node) =>
+    [
+        .. Run(node, Enumerable.Range(1, _rounds).SelectMany(static round => RollbackSamples.OfBothPrograms.Select(sample => InRound(sample.Read, round)))),
+        .. AskAllShards(node, File.ReadAllBytes(_release["reads"])),
+    ];
+
+    private void AssertHasAllRounds(NodeProcess node) => Assert.Equal(_expected, ReadAll(node), StringComparer.Ordinal);
+
+    /// <summary>This program restores, and the earlier one serves the result.</summary>
+    private void AssertRestores(string program, string name, params string[] source)
+    {
+        _ = Tool.RunOk(program, ["restore", .. source, "--data", _release[name]]);
+        using var node = NodeProcess.Start(_release.Options(name) with { Program = _earlier });
+        AssertHasAllRounds(node);
+    }
+}
