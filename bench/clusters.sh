@@ -5,9 +5,12 @@ set -euo pipefail
 group[kvnode]="kvnode-1 kvnode-2 kvnode-3"
 group[dotnext]="dotnext-1 dotnext-2 dotnext-3"
 
+# By name: a function that gets the command, and execs it.
+declare -A launcher
+
 launch() { # name command...
     mkdir -p "$work/$1"
-    "${@:2}" >>"$work/$1.log" 2>&1 &
+    ${launcher[$1]:+"${launcher[$1]}"} "${@:2}" >>"$work/$1.log" 2>&1 &
     pid[$1]=$!
 }
 

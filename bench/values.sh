@@ -10,14 +10,7 @@ COLLECTIONS=${COLLECTIONS:-100000}
 
 SERVERS=${SERVERS:-kvnode cluster redis valkey}
 
-# A word behind an underscore names a variant. "large" is one sorted set of KEYS members.
-rows+="
-MGET_10      100000 16 $KEYS MGET $(printf 'key:__rand_int__ %.0s' {1..10})
-XADD         200000 16 1 XADD stream * field $value
-ZADD_large   100000 16 $KEYS ZADD large __rand_int__ __rand_int__
-ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
-SCAN         200000 16 1 SCAN 0
-PUBLISH      400000 16 1 PUBLISH channel $value
+rows+="$further_rows
 SET_-c_1       3000  1 $KEYS -c 1 SET key:__rand_int__ $value
 GET_-c_1      15000  1 $KEYS -c 1 GET key:__rand_int__
 "
@@ -57,7 +50,7 @@ set_up holdcache
 c_tools
 for server in $SERVERS; do
     start_loaded "$server"
-    awk -v keys="$KEYS" 'BEGIN {for (i = 0; i < keys; i++) printf "ZADD large %d %012d\r\n", i, i}' | ask "$leader" --pipe >/dev/null
+    load_large_set
     flush "$server"
 done
 hold_stores

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The data and the loads of values.sh, cost.sh and feed.sh. Sourced after stores.sh, once COLLECTIONS is set.
+# The data and the loads of values.sh, cost.sh, counts.sh and feed.sh. Sourced after stores.sh, once COLLECTIONS is set.
 set -euo pipefail
 
 data=$work/data # each run begins empty, because its lists grow
@@ -20,6 +20,20 @@ ZRANGE   600000 16 $COLLECTIONS ZRANGE board:__rand_int__ 0 9
 LPUSH    500000 16 $COLLECTIONS LPUSH list:__rand_int__ __rand_int__
 EVALSHA  300000 16 $COLLECTIONS EVALSHA $sha 1 limit:__rand_int__ 60000
 "
+
+# A word behind an underscore names a variant. "large" is one sorted set of KEYS members.
+further_rows="
+MGET_10      100000 16 $KEYS MGET $(printf 'key:__rand_int__ %.0s' {1..10})
+XADD         200000 16 1 XADD stream * field $value
+ZADD_large   100000 16 $KEYS ZADD large __rand_int__ __rand_int__
+ZRANGE_large 200000 16 1 ZRANGE large $((KEYS / 2)) $((KEYS / 2 + 9))
+SCAN         200000 16 1 SCAN 0
+PUBLISH      400000 16 1 PUBLISH channel $value
+"
+
+load_names() { awk 'NF {print tolower($1) "-" $3}' <<<"$rows" | xargs; }
+
+row_of() { awk -v wanted="$1" 'tolower($1) "-" $3 == wanted' <<<"$rows"; } # one of load_names
 
 collections() {
     awk -v keys="$COLLECTIONS" -v fields="$fields" 'BEGIN {
@@ -74,6 +88,10 @@ start_loaded() { # server
     collections | ask "$leader" --pipe >/dev/null
     ask "$leader" script load "$script" >/dev/null
     say "$1: loaded $KEYS strings, and $COLLECTIONS hashes and sorted sets"
+}
+
+load_large_set() {
+    awk -v keys="$KEYS" 'BEGIN {for (i = 0; i < keys; i++) printf "ZADD large %d %012d\r\n", i, i}' | ask "$leader" --pipe >/dev/null
 }
 
 # Leaves nothing in the write buffers that the next load would pay for.
