@@ -6,7 +6,6 @@
 #   REPS=3                 repetitions; the tables have the mean time and the median rate
 #   LENGTH=1               multiplies the requests of each load
 #   KVNODE=...             the program; without it, that of ./build.sh release
-#   BASELINE=...           another program: node and leader get a second row
 #   PEERS="redis valkey"
 #   KEYS=200000
 #   COLLECTIONS=50000
@@ -25,7 +24,6 @@ COLLECTIONS=${COLLECTIONS:-50000}
 ROWS=${ROWS:-node leader loops}
 OPERATIONS=${OPERATIONS:-get-1 set-1 get-16 set-16 zadd-16 evalsha-16}
 LENGTH=${LENGTH:-1}
-BASELINE=${BASELINE:-}
 PEERS=${PEERS:-redis valkey}
 CLIENTS=${CLIENTS:-50}
 CLIENT_THREADS=${CLIENT_THREADS:-1}
@@ -36,10 +34,9 @@ LOOP_CLIENTS=${LOOP_CLIENTS:-400}
 # Sets the servers that get CLIENTS connections (few), those that get LOOP_CLIENTS (many), and all of them.
 choose_servers() {
     few='' many='' one_loop=kvnode
-    group[old-cluster]="old-cluster-1 old-cluster-2 old-cluster-3"
     [ "$LOOP_NODES" = 1 ] || one_loop=cluster group[loops]="loops-1 loops-2 loops-3"
-    ! has "$ROWS" node || few+=" kvnode ${BASELINE:+old}"
-    ! has "$ROWS" leader || few+=" cluster ${BASELINE:+old-cluster}"
+    ! has "$ROWS" node || few+=" kvnode"
+    ! has "$ROWS" leader || few+=" cluster"
     ! has "$ROWS" loops || many="loops $one_loop $PEERS"
     few=${few:+$few $PEERS}
     # shellcheck disable=SC2086
@@ -48,7 +45,7 @@ choose_servers() {
 
 choose_programs() {
     need_release_program
-    program+=([kvnode]=$KVNODE [cluster]=$KVNODE [loops]=$KVNODE [old]=$BASELINE [old-cluster]=$BASELINE)
+    program+=([kvnode]=$KVNODE [cluster]=$KVNODE [loops]=$KVNODE)
 }
 
 # The first turn is short and does not count: it makes the keys that the load adds, and warms the code.
@@ -89,8 +86,8 @@ tables() {
         function ratios(   l, who) {
             printf "| server |"; for (l = 1; l <= count; l++) printf " %s |", labels[l]
             printf "\n|---|"; for (l = 1; l <= count; l++) printf "---|"; print ""
-            if (chosen ~ / node /) { row("one node, one loop", cpu, "kvnode", few, "peer"); row("one node, baseline", cpu, "old", few, "peer") }
-            if (chosen ~ / leader /) { row("the leader of three", cpu, "cluster", few, "peer"); row("the leader of three, baseline", cpu, "old-cluster", few, "peer") }
+            if (chosen ~ / node /) row("one node, one loop", cpu, "kvnode", few, "peer")
+            if (chosen ~ / leader /) row("the leader of three", cpu, "cluster", few, "peer")
             who = (one_loop == "cluster" ? "the leader" : "one node") " with " loops " loops," many
             row(who ": raft, wal and apply", serial, "loops", many, "peer")
             row(who ": all threads, as a ratio to one loop", cpu, "loops", many, one_loop)
@@ -109,7 +106,7 @@ tables() {
 check_words "node leader loops" "$ROWS"
 check_words "redis valkey" "$PEERS"
 check_words "1 3" "$LOOP_NODES"
-check_words "$(awk 'NF {print tolower($1) "-" $3}' <<<"$rows" | xargs)" "$OPERATIONS"
+check_words "$(load_names)" "$OPERATIONS"
 require redis-benchmark redis-tools
 choose_servers
 choose_programs
@@ -122,7 +119,7 @@ hold_stores
 
 : >"$results"
 for operation in $OPERATIONS; do
-    read -ra row < <(awk -v wanted="$operation" 'tolower($1) "-" $3 == wanted' <<<"$rows")
+    read -ra row < <(row_of "$operation")
     in_turns "$few" "$CLIENTS" "${row[@]}"
     in_turns "$many" "$LOOP_CLIENTS" "${row[@]}"
     say "  $operation done"

@@ -20,6 +20,7 @@ measure() { # part [variable=value...] command...
 measure_all() {
     measure values bench/run.sh values
     measure cost REPS=2 bench/run.sh cost
+    measure counts bench/counts.sh
     measure feed REPS=5 ROW_SECONDS=1 bench/feed.sh
     measure search bench/search.sh
     measure latency SERVERS="redis valkey kvnode cluster" RUNS=3 STEADY_SECONDS=10 bench/latency.sh steady snapshot
@@ -48,13 +49,16 @@ place() { # name
     sed -i -e "/^<!-- table: $1 -->/r $outputs/table" -e "/^<!-- table: $1 -->/,/^<!-- end -->/{/^|/d}" "$page"
 }
 
+# The manual says "CPU", and tests/KvNode.Tidy rejects the other word.
+cpu_model() { lscpu | sed -n 's/^Model name: *//p' | sed -E 's/\((R|TM)\)| *\bprocessors?\b//gI; s/ @/,/'; }
+
 setup() {
     local peer
     printf '| part | version |\n| --- | --- |\n| KvNode | %s, the native program |\n' "$("$KVNODE" --version | cut -d ' ' -f 2)"
     for peer in Redis Valkey Kvrocks etcd; do
         printf '| %s | %s |\n' $peer "$("$(printenv "${peer^^}")" --version | grep -oE '[0-9]+(\.[0-9]+){2}' | sed -n 1p)"
     done
-    printf '| machine | %s CPUs (%s), %s |\n' "$(nproc)" "$(lscpu | sed -n 's/^Model name: *//p')" "$(findmnt -no FSTYPE --target "${TMPDIR:-/tmp}")"
+    printf '| machine | %s CPUs (%s), %s |\n' "$(nproc)" "$(cpu_model)" "$(findmnt -no FSTYPE --target "${TMPDIR:-/tmp}")"
 }
 
 write_page() {
@@ -62,6 +66,7 @@ write_page() {
     setup | place setup
     table values 1 | sed -E 's/, [0-9.]+ s\/M//g; s/p99 //g' | place throughput
     table cost 1 | place cpu
+    table counts 1 | place counts
     table etcd 1 "1 7" | place etcd
     table latency 2 "1 2 3 5" | place latency
     table failover 1 "1 2 3 5" | place failover
