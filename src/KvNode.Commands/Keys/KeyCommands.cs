@@ -172,8 +172,8 @@ internal static class KeyCommands
 
     private static void Flush(ref WriteContext cx)
     {
-        // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size.
-        MassDeletion.Report(ref cx, static db => $"FLUSHDB of database {db.Database} with {db.Count} keys");
+        // ASYNC and SYNC make no difference here: emptying a database is cheap whatever its size. Counting its keys would not be.
+        MassDeletion.Report(ref cx, $"FLUSHDB of database {cx.Db.Database}");
         cx.State.Indexes.NoteFlush();
         cx.Db.Clear();
         cx.Reply.Ok();
@@ -181,7 +181,7 @@ internal static class KeyCommands
 
     private static void FlushAll(ref WriteContext cx)
     {
-        MassDeletion.Report(ref cx, static _ => "FLUSHALL");
+        MassDeletion.Report(ref cx, "FLUSHALL");
         cx.State.Indexes.NoteFlush();
         cx.Db.ClearAll();
         cx.Reply.Ok();

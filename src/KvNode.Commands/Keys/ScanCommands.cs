@@ -106,7 +106,7 @@ internal static class ScanCommands
         cx.Reply.Integer(deleted);
         if (deleted >= CommandLimits.ReportedDeletionKeysMin)
         {
-            MassDeletion.Report(ref cx, db => $"PDEL of {deleted} keys in database {db.Database}");
+            MassDeletion.Report(ref cx, $"PDEL of {deleted} keys in database {cx.Db.Database}");
         }
     }
 }
