@@ -15,7 +15,7 @@ internal static class WalReplay
     public static void Run(IDisk disk, ulong logId, LogMap map, ulong after, ulong through, ReplaySink sink)
     {
         byte[] window = [];
-        var entries = new CommittedEntry[SpanEntriesMax];
+        var entries = new CommittedEntry[Math.Clamp(map.Last.Index - map.BeforeFirst.Index, 1, SpanEntriesMax)];
         var first = Math.Max(after, map.BeforeFirst.Index) + 1;
         foreach (var piece in map.Find(first, through))
         {
