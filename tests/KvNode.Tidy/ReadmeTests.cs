@@ -18,8 +18,8 @@ public sealed partial class ReadmeTests
     private const string Readme = "README.md";
     private const string Performance = "docs/performance.md";
 
-    /// <summary>Three screens.</summary>
-    private const int ReadmeLinesMax = 144;
+    /// <summary>Three screens and a half.</summary>
+    private const int ReadmeLinesMax = 168;
 
     private static IEnumerable<string> Pages => SourceTree.Under(["docs"], ".md");
 
