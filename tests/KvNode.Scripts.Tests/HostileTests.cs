@@ -40,7 +40,8 @@ public sealed class HostileTests
     [InlineData("local t = {} while true do t[#t + 1] = {} end", ScriptEnd.OutOfBudget)]
     [InlineData("local function f() return 1 + f() end f()", ScriptEnd.Failed)]
     [InlineData("return 1", ScriptEnd.Returned)]
-    public void OutcomeSaysHowTheRunEnded(string source, ScriptEnd end) => Assert.Equal(end, Run(source, Budgets.Default).End);
+    public void OutcomeSaysHowTheRunEnded(string source, ScriptEnd end) =>
+        Assert.Equal(end, Run(source, Budgets.Default with { StepsMax = 10_000_000, BytesMax = 16 << 20 }).End);
 
     /// <summary>Each living coroutine has a thread, and the system may refuse the process another one.</summary>
     [Fact]

@@ -253,8 +253,11 @@ internal sealed class LoneNode : IDisposable
         {
             try
             {
+                var bytes = new MemoryStream(commands.Sum(static command => command.Length));
+                Array.ForEach(commands, command => bytes.Write(command));
+
                 // As a socket would bring it.
-                foreach (var piece in commands.SelectMany(static command => command).Chunk(PieceBytes))
+                foreach (var piece in bytes.GetBuffer().Chunk(PieceBytes))
                 {
                     _ = await _commands.Writer.WriteAsync(piece);
                 }

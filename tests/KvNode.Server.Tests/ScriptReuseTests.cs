@@ -4,12 +4,15 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Protocol.Resp;
 using KvNode.Scripts;
+using KvNode.Storage.Tests;
 using KvNode.Testing;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
 /// <summary>A node keeps compiled scripts, and the memory of its last call. No reply may depend on them.</summary>
+/// <remarks>It runs alone, because the JIT compiler optimizes nothing while other tests keep calling new methods.</remarks>
+[Collection(nameof(WholeProcess))]
 public sealed class ScriptReuseTests
 {
     [Fact]

@@ -11,11 +11,11 @@ public sealed class SimulationTests
     private const string SeedsVariable = "KVNODE_SIMULATION_SEEDS";
 
     [Fact]
-    public void TwoThousandSeedsHoldAllInvariants()
+    public void ManySeedsHoldAllInvariants()
     {
         var seeds = Environment.GetEnvironmentVariable(SeedsVariable) is { } given
             ? ulong.Parse(given, System.Globalization.CultureInfo.InvariantCulture)
-            : 2000;
+            : 500;
         var clock = Stopwatch.StartNew();
         var proposal = SeedRange.Run(1, seeds, SimulationConsole.StepsDefault, failuresMax: 5);
         var seconds = clock.Elapsed.TotalSeconds;

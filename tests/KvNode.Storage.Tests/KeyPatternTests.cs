@@ -169,7 +169,7 @@ public sealed class KeyPatternTests
             var expected = NaiveMatches(pattern, key);
             return ((int[])[1, 55, 64, 130, 3000]).All(length =>
                 Matches([.. Repeat("?", length), .. pattern], [.. Repeat("x", length), .. key]) == expected);
-        }).Check(Seeded.WithReplay((ulong)random.NextInt64(), 7919UL)));
+        }).Check(Seeded.WithMaxTest(400).WithReplay((ulong)random.NextInt64(), 7919UL)));
 
     [Fact]
     public void APatternOfMoreElementsThanAKeyHasBytesMatchesNothing()

@@ -39,7 +39,7 @@ public sealed class WornBufferTests : IDisposable
         Walk();
         Change(added: [Members], removed: []);
         Assert.Equal(Members + 1, Steps());
-        for (var i = 0; i < 2000; i++)
+        for (var i = 0; i < 2000 && !IsWornOut(); i++)
         {
             Walk();
         }
@@ -105,6 +105,12 @@ public sealed class WornBufferTests : IDisposable
         {
             _ = set.Remove(Name(number));
         }
+    }
+
+    private bool IsWornOut()
+    {
+        using var view = _store.OpenView();
+        return view.Layers.Top.IsWornOut;
     }
 
     private void Walk()

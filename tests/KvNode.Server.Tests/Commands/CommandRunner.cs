@@ -24,7 +24,15 @@ internal static class Wire
     /// <summary>The multibulk form of a command and where its arguments are.</summary>
     public static (byte[] Raw, ArgRange[] Ranges) Encode(params ReadOnlySpan<byte[]> args)
     {
-        var raw = new List<byte>(Bytes($"*{args.Length}\r\n"));
+        const int FrameBytesMax = 16;
+        var capacity = FrameBytesMax;
+        foreach (var arg in args)
+        {
+            capacity += arg.Length + FrameBytesMax;
+        }
+
+        var raw = new List<byte>(capacity);
+        raw.AddRange(Bytes($"*{args.Length}\r\n"));
         var ranges = new ArgRange[args.Length];
         for (var i = 0; i < args.Length; i++)
         {
@@ -233,10 +241,10 @@ internal sealed class CommandRunner(int protocol = 2) : IDisposable
         using var piece = new RespWriter(protocol);
         var read = new ReadContext(args, view, piece, Cursors) { State = _state, Level = Level };
         using var rest = command.Long(ref read);
-        var pieces = "";
+        var pieces = new StringBuilder();
         do
         {
-            pieces += Wire.Text(piece.Written);
+            pieces.Append(Wire.Text(piece.Written));
             piece.Reset();
         }
         while (rest is not null && rest.MoveNext());

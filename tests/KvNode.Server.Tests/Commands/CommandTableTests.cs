@@ -35,6 +35,7 @@ public class CommandTableTests
     [Fact]
     public void NothingButTheNameIsFound()
     {
+        var rows = CommandTable.Default.Rows.ToArray().ToDictionary(static row => row.Name, StringComparer.OrdinalIgnoreCase);
         foreach (var row in CommandTable.Default.Rows)
         {
             var name = Encoding.ASCII.GetBytes(row.Name);
@@ -53,24 +54,11 @@ public class CommandTableTests
 
         Assert.False(CommandTable.Default.TryFind(ReadOnlySpan<byte>.Empty, out _));
 
-        static void Same(byte[] name)
+        void Same(byte[] name)
         {
             var text = Wire.Text(name);
             CommandTable.Default.TryFind(name, out var found);
-            Assert.True(ReferenceEquals(Expected(text), found), text);
-        }
-
-        static CommandSpec? Expected(string text)
-        {
-            foreach (var row in CommandTable.Default.Rows)
-            {
-                if (string.Equals(row.Name, text, StringComparison.OrdinalIgnoreCase))
-                {
-                    return row;
-                }
-            }
-
-            return null;
+            Assert.True(ReferenceEquals(rows.GetValueOrDefault(text), found), text);
         }
     }
 

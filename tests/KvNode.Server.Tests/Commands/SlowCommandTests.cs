@@ -277,6 +277,12 @@ public sealed class SlowCommandTests
         var (turn, apply) = (TimeSpan.MaxValue, TimeSpan.MaxValue);
         for (var i = 0; i < 20 && (turn > turnMax || apply > applyMax); i++)
         {
+            if (i > 0)
+            {
+                var (turnTime, applyTime) = (new MeasuredTime("turn", turn, turnMax), new MeasuredTime("entry", apply, applyMax));
+                Retries.Note($"{Wire.Text(commands[^1][0])}: {(turnTime.IsLate ? turnTime : applyTime)}");
+            }
+
             node.Forget();
             using (var client = node.Connect())
             {

@@ -5,10 +5,13 @@ using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Sessions;
 using KvNode.Storage;
+using KvNode.Storage.Tests;
 using Xunit;
 
 namespace KvNode.Server.Tests;
 
+/// <remarks>It runs alone, because the JIT compiler optimizes nothing while other tests keep calling new methods.</remarks>
+[Collection(nameof(WholeProcess))]
 public sealed class DispatcherTests
 {
     private const int Commands = 1000;
