@@ -2,6 +2,7 @@
 # Builds KvNode: system libraries if they are missing, packages, a Release build. Leaves the program at
 # artifacts/kvnode/kvnode. Says nothing and takes no time when nothing has changed.
 #   ./build.sh            that
+#   ./build.sh native     the native program, at artifacts/native/kvnode
 #   ./build.sh release    what people install, in artifacts/release: see src/KvNode.Server/Packaging/release.sh
 #
 # run.sh and test.sh source this file for its functions.
@@ -16,6 +17,11 @@ no_servers=(-nodeReuse:false -p:UseSharedCompilation=false)
 # Such a build may have the lowest priority, at which a further MSBuild process could time out while it starts.
 share_compiler() { no_servers=(-nodeReuse:false -maxCpuCount:1 -p:SharedCompilationId="$1"); }
 [ -z "${KVNODE_COMPILER:-}" ] || share_compiler "$KVNODE_COMPILER"
+
+# A command of the SDK. Its processes end too soon to repay the JIT's profiling, and a large first generation saves the compiler most collections.
+dotnet_tool() {
+    DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=0x400 DOTNET_gcServer=0 DOTNET_gcConcurrent=0 DOTNET_GCgen0size=0x10000000 dotnet "$@"
+}
 
 say() { printf 'build: %s\n' "$*" >&2; }
 
@@ -126,8 +132,8 @@ publish() {
     local picture
     picture=$(sources)
     say "building (a minute the first time)"
-    quietly dotnet restore "$root/src/KvNode.Server" --locked-mode "${no_servers[@]}" &&
-        quietly dotnet publish "$root/src/KvNode.Server" --no-restore --configuration Release -p:RunAnalyzers=false \
+    quietly dotnet_tool restore "$root/src/KvNode.Server" --locked-mode "${no_servers[@]}" &&
+        quietly dotnet_tool publish "$root/src/KvNode.Server" --no-restore --configuration Release -p:RunAnalyzers=false \
             --output "$root/artifacts/kvnode.new" "${no_servers[@]}" ||
         die 1 "failed (see above)"
     # A node that runs keeps its old files open; the new ones take their place under the name.
@@ -151,16 +157,10 @@ build() {
     exec 9>&-
 }
 
-# The program as its next version might be, for upgrades from one to the other.
-build_next() {
-    dotnet publish src/KvNode.Server --configuration Release -p:NextClusterLevel=true -p:RunAnalyzers=false \
-        --output "$root/artifacts/kvnode-next" "${no_servers[@]}"
-}
-
 if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     case "$*" in
         "") build ;;
-        release) exec "$root/src/KvNode.Server/Packaging/release.sh" ;;
-        *) die 64 "usage: ./build.sh [release]" ;;
+        native | release) exec "$root/src/KvNode.Server/Packaging/release.sh" "$1" ;;
+        *) die 64 "usage: ./build.sh [native|release]" ;;
     esac
 fi

@@ -1,178 +1,244 @@
 #!/usr/bin/env bash
-# Everything the tests need, then all tests. Last line: "N passed, N failed" (and ", N skipped" where some were).
-#   ./test.sh                       everything
-#   ./test.sh lint                  one stage: the format check, the analyzers, the workflows, and the tests of the pages
-#   ./test.sh unit                  one stage: each project from inside, and the simulation
-#   ./test.sh cluster               one stage: processes under faults, and client libraries
-#   ./test.sh rehearsal             one stage: the packaged program as production runs it, and the conformance suite on it
-#   ./test.sh release               one stage: the packages of ./build.sh release, installed as people do
-#   ./test.sh Storage Tidy          only the test projects whose name contains one of these words
+# Installs what the tests need, builds, and runs them. The last line is "N passed, N failed" (and ", N skipped" if some were).
+#   ./test.sh                       the stages unit and smoke
+#   ./test.sh ci                    also lint and cluster
+#   ./test.sh all                   every stage
+#   ./test.sh STAGE...              unit        each project from inside, and the simulation
+#                                   smoke       real processes: redis-cli, --join, a failover, kill -9, power loss, a snapshot
+#                                   lint        the format check, the analyzers, shellcheck, the workflows, and the tests of the pages
+#                                   cluster     Conformance, Cluster and Crash
+#                                   clients     client libraries
+#                                   containers  the image, the Compose file and the chart
+#                                   rehearsal   the packaged program as production runs it, and Conformance on it
+#                                   release     the packages, installed as people do, and the way back to the last release
+#   ./test.sh Storage Tidy          the test projects whose name contains one of these words
 #   ./test.sh quick Server [CLASS]  the loop of edit and test: see tests/quick.sh
 set -euo pipefail
 
+# shellcheck source=tests/tools.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tests/tools.sh"
 cd "$root"
 [ "${1:-}" != quick ] || exec tests/quick.sh "${@:2}"
+source tests/processes.sh
 source tests/report.sh
 
-wanted=("$@")
-compiler=kvnode-$$
+all_stages=(unit smoke lint cluster clients containers rehearsal release)
+process_projects=(KvNode.Conformance KvNode.Crash.Tests KvNode.Cluster.Tests)
+stages=()
+projects=()
+started_jobs=()
 
-stage_of() { # project
-    case $1 in
-        KvNode.Tidy) echo lint ;;
-        KvNode.Cluster.Tests | KvNode.Crash.Tests | KvNode.Clients.Tests) echo cluster ;;
-        KvNode.Conformance | KvNode.Rehearsal) echo rehearsal ;;
-        *) echo unit ;;
-    esac
+read_arguments() {
+    local word found
+    [ $# != 0 ] || stages=(unit smoke)
+    for word in "$@"; do
+        if [[ $word == @(-h|--help|help) ]]; then
+            sed -n '2,/^[^#]/s/^# //p' test.sh
+            exit
+        elif [ "$word" = ci ]; then
+            stages+=(unit smoke lint cluster)
+        elif [ "$word" = all ]; then
+            stages+=("${all_stages[@]}")
+            export KVNODE_SIMULATION_SEEDS=${KVNODE_SIMULATION_SEEDS:-2000}
+        elif [[ " ${all_stages[*]} " == *" $word "* ]]; then
+            stages+=("$word")
+        else
+            found=$(project_names | grep -F -e "$word") || die 64 "'$word' is neither a stage nor a test project: see ./test.sh --help"
+            mapfile -t -O "${#projects[@]}" projects <<<"$found"
+        fi
+    done
 }
 
-has_stage() { [ "${#wanted[@]}" = 0 ] || [[ " ${wanted[*]} " == *" $1 "* ]]; }
+project_names() { test_projects | cut -d / -f 2; }
 
-is_wanted() { # project
-    local word
-    has_stage "$(stage_of "$1")" && return 0
-    for word in "${wanted[@]}"; do
-        [[ $1 == *"$word"* ]] && return 0
+# wants name...: whether one of these stages or projects was asked for.
+wants() {
+    local name
+    for name in "$@"; do
+        [[ " ${stages[*]} ${projects[*]} " != *" $name "* ]] || return 0
     done
     return 1
 }
 
-# await job: a job that dies before its last step must not pass for a success.
-await() { wait "$1" || step build "job-$1" false || true; }
+install_tools() {
+    need_basic_tools
+    if wants cluster clients containers rehearsal "${process_projects[@]}" KvNode.Clients.Tests KvNode.Rehearsal; then
+        need_test_tools
+    fi
+    ! wants lint KvNode.Tidy || need_lint_tools
+    ! wants containers KvNode.Cluster.Tests || need_container_tools
+    if wants clients KvNode.Clients.Tests; then
+        need_client_interpreters
+        tests/clients.sh || true
+    fi
+    # A test fails for a missing tool only if this run has tried to install it. The stage unit alone installs no server of conda-forge.
+    if [ "${CI:-}" = true ] && { wants cluster || ! wants unit; }; then
+        export KVNODE_REQUIRE_TOOLS=1
+    fi
+    note installation $SECONDS 0 0 0
+}
 
-# in_idle_time command...: it has no deadline, so it takes only the CPU time that the tests leave.
+start() { # command...
+    "$@" <&0 &
+    started_jobs+=($!)
+}
+
+# await job...: a job that dies before its last step must not pass for a success.
+await() {
+    local job
+    for job in "$@"; do
+        wait "$job" || step build "job-$job" false || true
+    done
+}
+
+await_started() {
+    await "${started_jobs[@]}"
+    started_jobs=()
+}
+
+# in_idle_time command...: it has no deadline, so it takes only the CPU time that the other tests leave.
 in_idle_time() {
     renice -n 19 -p "$BASHPID" >/dev/null || true
     "$@"
 }
 
-need_tools() {
-    need_test_tools
-    ! has_stage lint || need_actionlint
-    ! is_wanted KvNode.Clients.Tests || need_client_interpreters
-    ! is_wanted KvNode.Cluster.Tests || need_container_tools
-}
+compile() { dotnet_tool build --configuration Release "${no_servers[@]}" "$@"; }
 
-# Without the client libraries their tests fail in continuous integration, and are skipped elsewhere.
-fetch_packages() {
-    ! is_wanted KvNode.Clients.Tests || quietly tests/clients.sh || true
-    ! has_stage release || tests/packages.sh prepare "$debian" >/dev/null 2>&1 || true
-    note downloads $SECONDS 0 0 0
-}
-
-# with_compiler command...: all builds share one compiler process, which saves half of their time.
-with_compiler() {
-    share_compiler "$compiler"
-    DOTNET_TieredPGO=0 KVNODE_COMPILER=$compiler "$@"
-}
-
-stop_compiler() {
-    dotnet exec "$DOTNET_ROOT/sdk/$(dotnet --version)/Roslyn/bincore/VBCSCompiler.dll" -shutdown -pipename:"$compiler" >/dev/null 2>&1 || true
-}
-
-compile() { dotnet build --configuration Release "${no_servers[@]}" "$@"; }
+compile_variant() { compile src/KvNode.Server -p:RunAnalyzers=false "-p:$1=true"; }
 
 # The program, the packages and the variants take their assemblies from this build.
 build_solution() {
-    step build restore dotnet restore KvNode.sln --locked-mode "${no_servers[@]}" &&
-        step build build compile KvNode.sln --no-restore -maxCpuCount -p:RunAnalyzers=false &&
+    local with_analyzers=false
+    ! wants lint || with_analyzers=true
+    step build restore dotnet_tool restore KvNode.sln --locked-mode "${no_servers[@]}" &&
+        step build build compile KvNode.sln --no-restore -maxCpuCount -p:RunAnalyzers=$with_analyzers -p:WithNextProgram=false &&
         step build program ./build.sh
 }
 
+# The tests of processes start thousands of nodes, and the native program starts ten times as fast. That repays its build.
 build_variants() {
-    ! { has_stage cluster || has_stage release || is_wanted KvNode.Rehearsal; } || step build release ./build.sh release || return
-    ! is_wanted KvNode.Cluster.Tests || step build next-program build_next || return
-    ! has_stage lint || step lint without-transfer compile src/KvNode.Server -p:WithoutTransfer=true -p:RunAnalyzers=false || true
-}
-
-check_workflows() {
-    [ -n "${ACTIONLINT:-}" ] || { echo "skipped: actionlint missing: ./test.sh installs it if micromamba is there" && return; }
-    PATH=$PATH:$(dirname "$ACTIONLINT") "$ACTIONLINT" .github/workflows/*.yml
-}
-
-# The analyzers take several times as long as the compiler, so they have a build of their own, which no test waits for.
-lint() {
-    step lint format dotnet format whitespace . --folder --verify-no-changes --exclude artifacts || true
-    step lint workflows check_workflows || true
-    step lint analyzers with_compiler compile KvNode.sln -p:ArtifactsPath="$root/artifacts/lint" || true
-    stop_compiler
-}
-
-# run project [suffix filter...]: a stage that starts processes tests the program that people install, which also starts ten times as fast.
-# Where no process can be confined, the tests of KvNode.Rehearsal say why. They fail in continuous integration, and are skipped elsewhere.
-run() {
-    is_wanted "$1" || return 0
-    local stage command
-    stage=$(stage_of "$1")
-    command=(run_tests "$stage" "$1${2:-}" "$1" "${@:3}")
-    if ! has_stage "$stage" || [[ $stage != cluster && $1 != KvNode.Conformance ]]; then
-        "${command[@]}"
-    elif [ "$1" = KvNode.Conformance ] && tests/confine.sh --share "$results" true 2>/dev/null; then
-        with_confined_program "${command[@]}" || step "$stage" confinement false || true
-    else
-        KVNODE_BIN=$root/artifacts/release/kvnode "${command[@]}"
+    if wants containers rehearsal release KvNode.Rehearsal; then
+        step build release ./build.sh release || return
+    elif wants cluster clients; then
+        step build native ./build.sh native || return
     fi
+    ! wants cluster KvNode.Cluster.Tests || step build next-program compile_variant NextClusterLevel || return
+    ! wants lint || step lint without-transfer compile_variant WithoutTransfer || true
 }
 
+# Any project that has no other stage tests from inside.
 run_unit_tests() {
     local project
-    for project in $(test_projects | cut -d / -f 2); do
-        [[ $(stage_of "$project") != @(unit|lint) || $project == KvNode.Simulation ]] || run "$project"
+    for project in $(project_names | grep -vE 'Clients|Cluster|Conformance|Crash|Rehearsal|Server|Simulation|Tidy'); do
+        run_tests unit "$project" "$project"
     done
 }
 
-# These tests wait for most of their time, so two projects share the machine. Their collections Timing follow, one at a time.
-run_process_tests() {
-    local cluster project
-    for project in KvNode.Cluster.Tests KvNode.Crash.Tests; do run "$project" "" -trait- Kind=Timing; done &
-    cluster=$!
-    run KvNode.Conformance "" -trait- Kind=Timing
-    ! has_stage release || { step release packages tests/packages.sh "$debian" && note release 0 1 0 0; } || true
-    await "$cluster"
-    for project in KvNode.Cluster.Tests KvNode.Conformance KvNode.Crash.Tests; do
-        ! grep -rqF --include='*.cs' '[Collection<Timing>' "tests/$project" || run "$project" .Timing -trait Kind=Timing
+# If the program fails at its main job, hundreds of other tests would only wait for their timeouts.
+run_smoke_tests() {
+    local project
+    for project in "${process_projects[@]}"; do
+        KVNODE_BIN=${KVNODE_BIN:-$program} run_tests smoke "$project.Smoke" "$project" -trait Stage=Smoke
+        if has_failed smoke; then
+            echo "the run has stopped early, because the stage smoke failed" >>"$results/failures"
+            return 1
+        fi
     done
-    run KvNode.Clients.Tests
-    run KvNode.Rehearsal
 }
 
 run_without_deadline() {
-    ! has_stage lint || lint
-    run KvNode.Simulation
+    ! wants unit || run_tests unit KvNode.Simulation KvNode.Simulation
+    if wants lint; then
+        step lint format dotnet_tool format whitespace . --folder --verify-no-changes --exclude artifacts || true
+        step lint scripts tests/lint-scripts.sh || true
+        run_tests lint KvNode.Tidy KvNode.Tidy
+    fi
 }
 
-finish() {
-    wait
-    print_report
-    exit
+# run_conformance name filter...: confined in the rehearsal. If no process can be confined, the tests of KvNode.Rehearsal say why.
+run_conformance() {
+    if wants rehearsal && tests/confine.sh --share "$results" true 2>/dev/null; then
+        with_confined_program run_tests rehearsal "$1" KvNode.Conformance "${@:2}" || step rehearsal confinement false || true
+    elif wants cluster rehearsal; then
+        run_tests cluster "$1" KvNode.Conformance "${@:2}"
+    fi
 }
 
-need_dotnet
-export_dotnet_root
+run_conformance_and_crash() {
+    run_conformance KvNode.Conformance -trait- Kind=Timing
+    ! wants cluster || run_tests cluster KvNode.Crash.Tests KvNode.Crash.Tests -class- '*.RollbackTests'
+}
+
+# These tests wait for much of their time, so two projects share the machine. Their collections Timing follow, one at a time.
+run_process_tests() {
+    local cluster=(KvNode.Cluster.Tests -namespace- '*.Containers')
+    ! wants cluster || start run_tests cluster KvNode.Cluster.Tests "${cluster[@]}" -trait- Kind=Timing
+    start run_conformance_and_crash
+    await_started
+    ! wants cluster || run_tests cluster KvNode.Cluster.Tests.Timing "${cluster[@]}" -trait Kind=Timing
+    run_conformance KvNode.Conformance.Timing -trait Kind=Timing
+}
+
+try_image() {
+    if [ "$(id -u)" = 0 ]; then
+        tests/image.sh
+    else
+        echo "skipped: root is missing: the image cannot be built"
+    fi
+}
+
+try_packages() {
+    ! wants release || run_script release packages tests/packages.sh
+    ! wants containers || run_script containers image try_image
+    ! wants release || step release last-release tests/releases/build.sh 1.2.0 || true
+}
+
+run_deployment_tests() {
+    start in_idle_time try_packages
+    ! wants containers || run_tests containers KvNode.Cluster.Tests.Containers KvNode.Cluster.Tests -namespace '*.Containers'
+    ! wants clients || run_tests clients KvNode.Clients.Tests KvNode.Clients.Tests
+    ! wants rehearsal || run_tests rehearsal KvNode.Rehearsal KvNode.Rehearsal
+    await_started
+    if wants release; then
+        KVNODE_RELEASE_1_2_0=$(tests/releases/build.sh 1.2.0) run_tests release KvNode.Crash.Tests.Rollback KvNode.Crash.Tests -class '*.RollbackTests'
+    fi
+}
+
+run_stages() {
+    local building idle project
+    build_solution || return 0
+    in_idle_time run_without_deadline &
+    idle=$!
+    build_variants <&0 &
+    building=$!
+    ! wants unit || start run_tests unit KvNode.Server.Tests KvNode.Server.Tests
+    ! wants smoke || run_smoke_tests || return 0
+    ! wants unit || run_unit_tests
+    await_started
+    wait "$building" || step build variants false || return 0
+
+    ! wants rehearsal KvNode.Rehearsal || export_package
+    for project in "${projects[@]}"; do
+        run_tests projects "$project" "$project"
+    done
+    export KVNODE_BIN=${KVNODE_BIN:-$root/artifacts/native/kvnode}
+    run_process_tests
+    run_deployment_tests
+    await "$idle"
+}
+
+read_arguments "$@"
 begin_report
-debian=$(mktemp -d)
-trap 'stop_compiler; rm -rf --one-file-system "$debian"' EXIT
+install_tools
+begin_run
 
-# Downloads run during the build. They keep the terminal, where sudo may ask for a password.
-need_tools <&0 &
-installing=$!
-fetch_packages <&0 &
-fetching=$!
-with_compiler build_solution || finish
-wait "$installing"
-# They are installed by now. This sets their variables.
-need_tools
+# All builds share one compiler process, which saves half of their time.
+export KVNODE_COMPILER=kvnode-$$
+share_compiler "$KVNODE_COMPILER"
 
-in_idle_time with_compiler build_variants <&0 &
-building=$!
-run_unit_tests
-wait "$building" || step build variants false || finish
-stop_compiler
-await "$fetching"
-
-in_idle_time run_without_deadline &
-idle=$!
-run_process_tests
-await "$idle"
-finish
+show_progress &
+# In the background, because bash handles a signal only after the command in its foreground has ended.
+start run_stages
+await_started
+end_processes
+print_report

@@ -2,7 +2,7 @@
 # The tests that are too long or too random for each commit. The output also goes to artifacts/nightly.log.
 #   .ci/nightly.sh seeds        all stages with a new seed
 #   .ci/nightly.sh simulation   20,000 new seeds of the consensus simulation
-#   .ci/nightly.sh stalls       the stage cluster, while all nodes freeze for 2 s at random
+#   .ci/nightly.sh stalls       the stages cluster, clients and containers, while all nodes freeze for 2 s at random
 #   .ci/nightly.sh soaks        five minutes of each open-ended test
 #   .ci/nightly.sh upgrades     rolling upgrades from the programs of earlier releases
 set -euo pipefail
@@ -12,9 +12,9 @@ cd "$root"
 
 seed=${KVNODE_SEED:-$((SRANDOM % 2000000000 + 1))}
 case "$*" in
-    seeds) command=(KVNODE_SEED="$seed" .ci/run) ;;
+    seeds) command=(KVNODE_SEED="$seed" .ci/run all) ;;
     simulation) command=(dotnet run -c Release --project tests/KvNode.Simulation -- --seeds "$seed..$((seed + 19999))") ;;
-    stalls) command=(KVNODE_SEED="$seed" KVNODE_STALLS=1 .ci/run cluster) ;;
+    stalls) command=(KVNODE_SEED="$seed" KVNODE_STALLS=1 .ci/run cluster clients containers) ;;
     soaks) command=(tests/soak.sh 5 Soaks) ;;
     upgrades) command=(tests/soak.sh 1 Upgrades) ;;
     *) die 64 "usage: .ci/nightly.sh seeds|simulation|stalls|soaks|upgrades" ;;

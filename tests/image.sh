@@ -5,9 +5,11 @@
 #   --save FILE   writes the tested image as an archive for "docker load"
 set -euo pipefail
 
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+# shellcheck source=tests/tools.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 
-port=$((20000 + RANDOM % 10000))
+# Above the ports of the tests that run at the same time, and below the kernel's ephemeral ports.
+port=$((32000 + RANDOM % 768))
 work=$(mktemp -d)
 node=
 export BUILDAH_ISOLATION=chroot BUILDAH_FORMAT=docker
@@ -49,7 +51,7 @@ stop_node() {
 
 make_base() {
     local base
-    quietly debootstrap --variant=minbase bookworm "$work/debian"
+    unpack_debian "$work/debian"
     base=$(buildah from scratch)
     quietly buildah add "$base" "$work/debian" /
     quietly buildah commit --rm "$base" docker.io/library/debian:bookworm-slim
@@ -71,7 +73,6 @@ while [ $# != 0 ]; do
 done
 [ "$(id -u)" = 0 ] || die 77 "only root can build the image without a container engine"
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
-need_command debootstrap debootstrap
 need_command redis-cli redis-tools
 type -P buildah >/dev/null || install_packages buildah buildah
 [ "$pull" = --pull-always ] || make_base

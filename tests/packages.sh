@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
 # Installs what ./build.sh release made, as people do: the .deb in a Debian without .NET, the tarball, and the .NET tool.
-# Debian is made by debootstrap in a temporary directory, which takes root and a minute.
-#   tests/packages.sh prepare DIR   only makes that Debian, in DIR
-#   tests/packages.sh [DIR]         takes the one in DIR, if there is one
+# The .deb takes root.
 set -euo pipefail
 
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+# shellcheck source=tests/tools.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 
 # Above the ports of the tests that run at the same time, and below the kernel's ephemeral ports.
 port=$((32000 + RANDOM % 768))
@@ -38,13 +37,13 @@ expect_no_dead_link() { # package directory
     expect "dead links in $1" "" "$dead"
 }
 
-inside() { chroot "$debian" env PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
+inside() { chroot "$debian" env -u TMPDIR PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
 
 redis() { redis-cli -p "$port" "$@"; }
 
 # Runs the service's command as its unit does: the same user, variables and settings.
 start_node() {
-    chroot "$debian" /bin/sh -c \
+    env -u TMPDIR chroot "$debian" /bin/sh -c \
         'cd /var/lib/kvnode && set -a && KVNODE_DATA=$PWD && . /etc/default/kvnode && KVNODE_ADDR=127.0.0.1:$1 &&
         exec setpriv --reuid=kvnode --regid=kvnode --clear-groups kvnode' \
         sh "$port" 2>"$work/log" &
@@ -128,27 +127,12 @@ try_tarball() {
     expect_no_dead_link "the tarball" "$work/tarball"
 }
 
-make_debian() {
-    [ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
-    need_command debootstrap debootstrap
-    quietly debootstrap --variant=minbase bookworm "$debian" || skip "debootstrap cannot make a Debian here (see above)"
-}
-
-if [ "${1:-}" = prepare ]; then
-    make_debian
-    mv "$debian" "$2/debian"
-    exit
-fi
-
 [ -x "$root/artifacts/release/kvnode" ] || die 66 "there is no artifacts/release: run ./build.sh release first"
 need_dotnet
 try_tool
 try_tarball
-if [ -d "${1:-$work}/debian" ]; then
-    mv "$1/debian" "$debian"
-else
-    make_debian
-fi
+[ "$(id -u)" = 0 ] || skip "only root can make a Debian to try the .deb in"
+unpack_debian "$debian" || skip "debootstrap cannot make a Debian here (see above)"
 need_command redis-cli redis-tools
 need_command systemd-analyze systemd
 try_deb "$root"/artifacts/release/kvnode_*.deb

@@ -7,6 +7,7 @@
 #   ./test.sh quick lint Server ...         the format check, and the analyzers on these test projects and their references
 set -euo pipefail
 
+# shellcheck source=tests/tools.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/tools.sh"
 cd "$root"
 
@@ -28,7 +29,7 @@ compile() {
     local restored=$folder/$(basename "$project").restored
     shift 2
     [ -f "$restored" ] && [ -z "$(find Directory.*.props {src,tests}/*/*.csproj -newer "$restored")" ] || restore=()
-    DOTNET_TieredPGO=0 quietly dotnet build "$project" "${restore[@]}" --configuration Release --nologo --verbosity quiet -maxCpuCount:1 \
+    quietly dotnet_tool build "$project" "${restore[@]}" --configuration Release --nologo --verbosity quiet -maxCpuCount:1 \
         -p:ArtifactsPath="$folder" -p:NuGetAudit=false "$@" || die 1 "$project failed (see above)"
     touch "$restored"
 }
@@ -42,7 +43,7 @@ fi
 if [ "$1" = lint ]; then
     for word in "${@:2}"; do
         project=$(project_of "$word")
-        compile "$project" "$quick/lint"
+        compile "$project" "$quick/lint" -p:WithNextProgram=false
     done
     exec dotnet format whitespace . --folder --verify-no-changes --exclude artifacts
 fi
@@ -51,20 +52,18 @@ launcher=()
 [ "$1" != confined ] || { launcher=(with_confined_program) && shift; }
 project=$(project_of "$1")
 name=$(basename "$project" .csproj)
-compile "$project" "$quick" "${without_analyzers[@]}"
-case ${launcher[0]:-$name} in
-    with_confined_program | KvNode.Rehearsal)
-        [ -n "${KVNODE_DEB:-}" ] || ./build.sh release
-        ;;
-    KvNode.Clients.Tests | KvNode.Cluster.Tests | KvNode.Conformance)
-        [ -n "${KVNODE_BIN:-}" ] || compile "$server" "$quick" "${without_analyzers[@]}"
-        ;;
-esac
-export KVNODE_BIN=${KVNODE_BIN:-$quick/bin/KvNode.Server/release/kvnode}
-if [ "$name" = KvNode.Cluster.Tests ] && [[ $# = 1 || $* =~ Upgrade|Nemesis|DataType ]]; then
-    compile "$server" "$quick/next" "${without_analyzers[@]}" -p:NextClusterLevel=true
-    export KVNODE_NEXT_BIN=$quick/next/bin/KvNode.Server.next/release/kvnode
+with_next_program=false
+if [[ $# = 1 || $* =~ Upgrade|Nemesis|DataType ]]; then
+    with_next_program=true
 fi
+compile "$project" "$quick" "${without_analyzers[@]}" -p:WithNextProgram=$with_next_program
+# A test must not find one that is older than the code.
+[ $with_next_program = true ] || export KVNODE_NEXT_BIN=${KVNODE_NEXT_BIN:-$quick/not-built}
+if [ "${#launcher[@]}" != 0 ] || [ "$name" = KvNode.Rehearsal ]; then
+    [ -n "${KVNODE_DEB:-}" ] || ./build.sh release
+    export_package
+fi
+[ "$name" != KvNode.Tidy ] || need_headers
 [ "$name" != KvNode.Cluster.Tests ] || need_container_tools
 [ "$name" != KvNode.Clients.Tests ] || [ -f artifacts/clients/installed ] || tests/clients.sh || true
 [ "$name" != KvNode.Clients.Tests ] || need_client_interpreters

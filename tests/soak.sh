@@ -102,10 +102,7 @@ fuzz_parsers() {
 source tests/tools.sh
 need_test_tools
 build
-if [ "$classes" != Parsers ]; then
-    build_next
-    ./build.sh release
-fi
+[ "$classes" = Parsers ] || ./build.sh release
 export KVNODE_SOAK_MINUTES=$minutes
 mkdir -p artifacts/soak
 failed=()

@@ -2,18 +2,11 @@
 # Installs what the tests need beside the .NET SDK. The test scripts source this file for its functions and those of build.sh.
 set -euo pipefail
 
+# shellcheck source=build.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../build.sh"
+tools=$root/artifacts/tools
 
 test_projects() { (cd "$root" && grep -l '<IsTestProject>true' tests/*/*.csproj); }
-
-# The servers that we compare with run from artifacts/tools: their Debian packages would start services.
-need_peers() {
-    local tools=$root/artifacts/tools
-    export PATH=$PATH:$tools:$tools/webdis/usr/bin
-    mkdir -p "$tools"
-    command -v redis-server >/dev/null || ln -sf "$(command -v redis-check-rdb)" "$tools/redis-server"
-    command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis"
-}
 
 # need_oracle variable package version [program [pins...]]: unless the variable names a server, it gets conda-forge's, installed once for all checkouts.
 need_oracle() {
@@ -32,8 +25,6 @@ need_oracle() {
     export "$1=$folder/bin/${4:-$2}"
 }
 
-need_actionlint() { need_oracle ACTIONLINT actionlint 1.7 actionlint shellcheck || true; }
-
 need_helm() { need_oracle HELM kubernetes-helm 4.2 helm; }
 
 # For the tests of deploy/. Without these they fail in continuous integration, and are skipped elsewhere.
@@ -46,7 +37,7 @@ need_container_tools() {
 
 # The npm packages need Node.js 20.19, and Debian 12 has 18. Only node and npm of conda-forge's come onto the PATH.
 need_node() {
-    local links=$root/artifacts/tools/nodejs
+    local links=$tools/nodejs
     command -v npm >/dev/null && printf 'v20.19\n%s\n' "$(node --version)" | sort --version-sort --check=quiet && return 0
     need_oracle NODEJS nodejs 20 node || return
     mkdir -p "$links"
@@ -86,21 +77,59 @@ with_confined_program() {
     return "$code"
 }
 
-need_test_tools() {
-    need_library liblmdb.so.0 liblmdb0
+# unpack_debian directory: a minimal Debian 12. debootstrap takes root and a minute, so all checkouts share its result for a month.
+unpack_debian() (
+    local archive=${XDG_CACHE_HOME:-$HOME/.cache}/kvnode/debian-12.tar
+    mkdir -p "$1" "$(dirname "$archive")"
+    exec 9>"$archive.lock"
+    flock 9
+    if [ -n "$(find "$archive" -mtime -30 2>/dev/null)" ]; then
+        tar --extract --numeric-owner --file "$archive" --directory "$1"
+    else
+        need_command debootstrap debootstrap
+        quietly env -u TMPDIR debootstrap --variant=minbase bookworm "$1" &&
+            tar --create --numeric-owner --exclude='*.deb' --file "$archive.new" --directory "$1" . &&
+            mv "$archive.new" "$archive"
+    fi
+)
+
+# Names the .deb of ./build.sh release to the rehearsal.
+export_package() {
+    KVNODE_DEB=${KVNODE_DEB:-$(compgen -G "$root/artifacts/release/kvnode_*.deb")}
+    export KVNODE_DEB
+}
+
+# All that the stages unit and smoke need. Debian's redis-server would start a service, and is only a link to a program of redis-tools.
+need_basic_tools() {
     need_dotnet
+    need_library liblmdb.so.0 liblmdb0
+    need_library liblua5.1.so.0 liblua5.1-0
     need_command redis-cli redis-tools
     need_command lz4 lz4
+    need_command gcc gcc libc6-dev
+    [ -f /usr/include/stdio.h ] || install_packages stdio.h libc6-dev
+    mkdir -p "$tools"
+    export PATH=$PATH:$tools
+    command -v redis-server >/dev/null || ln -sf "$(command -v redis-check-rdb)" "$tools/redis-server" || true
+    export_dotnet_root
+}
+
+need_lint_tools() {
+    need_headers
+    need_command shellcheck shellcheck
+    need_oracle ACTIONLINT actionlint 1.7 || true
+}
+
+# Also the servers that the tests of processes compare with. Webdis is only unpacked, because its package would start a service.
+need_test_tools() {
+    need_basic_tools
     need_command ip iproute2
     need_command curl curl
     need_command openssl openssl
-    need_command gcc gcc libc6-dev
-    need_library liblua5.1.so.0 liblua5.1-0
-    need_headers
-    need_peers || true
+    export PATH=$PATH:$tools/webdis/usr/bin
     # Without these their tests fail in continuous integration, and are skipped elsewhere.
+    command -v webdis >/dev/null || quietly unpack_package webdis "$tools/webdis" || true
     need_oracle REDIS redis-server 8.8 || true
     need_oracle VALKEY valkey-server 9.1 || true
     need_oracle SEAWEEDFS seaweedfs 4.18 weed || true
-    export_dotnet_root
 }

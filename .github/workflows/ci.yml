@@ -14,7 +14,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, unit, cluster, rehearsal, release]
+        # Together they are "./test.sh all".
+        stage: [ci, clients, containers, rehearsal, release]
     uses: ./.github/workflows/job.yml
     with:
       name: ${{ matrix.stage }}

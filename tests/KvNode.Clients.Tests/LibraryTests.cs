@@ -112,12 +112,10 @@ public sealed class Libraries : IAsyncLifetime
 
     internal static void RequireInstalled()
     {
-        if (!AreInstalled && Environment.GetEnvironmentVariable("CI") != "true")
+        if (!AreInstalled)
         {
-            TestSkip.Because("client libraries missing: tests/clients.sh installs them if Node.js 20.19 or micromamba is there");
+            TestSkip.ForMissingTool("client libraries missing: tests/clients.sh installs them if Node.js 20.19 or micromamba is there");
         }
-
-        Assert.True(AreInstalled, "tests/clients.sh has not installed the client libraries");
     }
 
     /// <summary>Runs a script with the libraries that it may need.</summary>

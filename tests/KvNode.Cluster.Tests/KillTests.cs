@@ -7,6 +7,7 @@ namespace KvNode.Cluster.Tests;
 public sealed class KillTests
 {
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void ClusterSurvivesKill9OfLeaderFollowerAndMajority()
     {
         Seeds.Run(nameof(ClusterSurvivesKill9OfLeaderFollowerAndMajority), random =>

@@ -106,10 +106,12 @@ public sealed class LinearizabilityTests
                     Depth = bug == PlantedBug.OvertakingRead ? 4 : 1,
                 };
                 var made = RandomHistory.Make(shape, random);
-                var result = LinearizabilityChecker.Check(made.Operations, new CheckLimits { ExplanationStepsMax = 500_000 });
+
+                // An explanation takes longer than the verdict, and only the first one is shown.
+                var result = LinearizabilityChecker.Check(made.Operations, new CheckLimits { ExplanationStepsMax = found == 0 ? 500_000 : 10_000 });
+                example = found == 0 ? result.Explanation : example;
                 struck += made.Strikes > 0 ? 1 : 0;
                 found += result.Verdict == Verdict.Violation ? 1 : 0;
-                example = result.Verdict == Verdict.Violation ? result.Explanation : example;
             }
 
             Console.WriteLine($"{name}: {found} of {struck} histories\n{example}");

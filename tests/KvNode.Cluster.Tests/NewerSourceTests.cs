@@ -12,7 +12,7 @@ public sealed class NewerSourceTests
     [InlineData(Oracle.Valkey9)]
     public async Task AllTypesArriveUnderLoadWhileTheLeaderDies(Oracle oracle)
     {
-        using var redis = RedisProcess.Start(oracle, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
+        using var redis = RedisProcess.Start(oracle, "--repl-backlog-size", "256mb");
         using var cluster = Harness.Cluster.Start(3);
         using var source = redis.Connect(Patience);
         var rounds = 0;

@@ -12,6 +12,7 @@ public sealed class PartitionTests
     private static readonly TimeSpan UnheardMax = TimeSpan.FromSeconds(45);
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void ThreeNodesSurvivePartitionsOfTheLeader()
     {
         Seeds.Run(nameof(ThreeNodesSurvivePartitionsOfTheLeader), random =>

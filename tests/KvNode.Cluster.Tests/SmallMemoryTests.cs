@@ -108,7 +108,7 @@ public sealed class SmallMemoryTests : IDisposable
     [Fact]
     public void AFollowedRedisLosesNoWrite()
     {
-        using var redis = RedisProcess.Start(Oracle.Redis8, "--repl-diskless-sync-delay", "0");
+        using var redis = RedisProcess.Start(Oracle.Redis8);
         using var source = redis.Connect(Patience);
         using var node = StartSmall("one");
         using var client = node.Connect(Patience);

@@ -14,7 +14,7 @@ public sealed class SourceTests
     public void NothingIsLostOrStoredTwiceWhenLeadersDie()
     {
         // The source remembers more than it writes while the cluster elects a leader.
-        using var redis = RedisProcess.TryStart("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
+        using var redis = RedisProcess.TryStart("--repl-backlog-size", "256mb");
         if (redis is null)
         {
             TestSkip.Because("redis-server missing: nothing to follow");
@@ -55,7 +55,7 @@ public sealed class SourceTests
     [Fact]
     public void ACopyBetweenOtherServersGoesOnWhenLeadersDie()
     {
-        using var redis = RedisProcess.TryStart("--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
+        using var redis = RedisProcess.TryStart("--repl-backlog-size", "256mb");
         using var target = RedisProcess.TryStart();
         if (redis is null || target is null)
         {

@@ -53,10 +53,9 @@ public sealed class ClusterModeTests : IDisposable
     public void TheKeysOfASlotAreFoundAmongAll()
     {
         using var client = _node.Connect();
-        for (var i = 0; i < 3000; i++)
+        foreach (var tag in (string[])["{foo}", "{bar}"])
         {
-            Assert.Equal("+OK", client.Text("SET", $"{{foo}}:{i}", "1"));
-            Assert.Equal("+OK", client.Text("SET", $"{{bar}}:{i}", "1"));
+            Assert.Equal("+OK", client.Text(["MSET", .. Enumerable.Range(0, 3000).SelectMany(i => (RespArgument[])[$"{tag}:{i}", "1"])]));
         }
 
         // 6,000 keys take more than one stretch of the walk.

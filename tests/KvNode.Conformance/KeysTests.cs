@@ -3,6 +3,7 @@ using KvNode.Testing;
 namespace KvNode.Conformance;
 
 /// <summary>KEYS with its options, PDEL and DELIF: what the node has and Redis has not.</summary>
+[Trait("Stage", "Smoke")]
 public sealed class KeysTests(NodeFixture fixture) : IClassFixture<NodeFixture>
 {
     /// <summary>On the keys <c>'' a a* a1 a2 ab b key key1 key2 kez z</c> and the bytes <c>c3 a9 31</c> and <c>ff</c>.</summary>

@@ -5,7 +5,8 @@ namespace KvNode.Conformance;
 /// <summary>A reply may be larger than what a client's replies may take in memory: the client gets it in pieces.</summary>
 public sealed class LargeReplyTests
 {
-    private const int Items = 100_000;
+    // The shortest reply is then a fifth longer than the output buffer.
+    private const int Items = 48_000;
 
     [Fact]
     public void LargeRepliesGoToTheClientInPieces()

@@ -183,6 +183,7 @@ public sealed class NodeCommandsTests(NodeFixture fixture) : IClassFixture<NodeF
     }
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void RaftCommandsOfASingleNode()
     {
         using var client = fixture.ConnectEmptied();

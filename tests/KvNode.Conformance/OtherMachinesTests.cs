@@ -69,7 +69,7 @@ public sealed class OtherMachinesTests : IDisposable
     public void SyncReachesBothServersAtTheirSecondAddress()
     {
         _ = Tool.Require("redis-server");
-        using var source = RedisProcess.TryStart("--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0")!;
+        using var source = RedisProcess.TryStart("--bind", "127.0.0.1")!;
         using var target = RedisProcess.TryStart("--bind", "127.0.0.1")!;
         Listen(source.Port, accepts: false);
         Listen(target.Port, accepts: false);

@@ -13,11 +13,10 @@ public sealed class ReadmeTests : IDisposable
 
     private string _path = Environment.GetEnvironmentVariable("PATH") ?? "";
 
-    /// <summary>The documents that have transcripts, except the one whose transcripts need other servers.</summary>
+    /// <summary>The pages that have transcripts, except the one whose transcripts need other servers.</summary>
     public static TheoryData<string> Documents =>
     [
         .. Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md")
-            .Append(Path.Combine(Repository.Root, "README.md"))
             .Where(static file => ReadTranscripts(file).Count > 0 && file != RecipeTests.Page)
             .Select(static file => Path.GetRelativePath(Repository.Root, file))
             .Order(StringComparer.Ordinal),
@@ -33,9 +32,14 @@ public sealed class ReadmeTests : IDisposable
     public void TheReadmeAndSixPagesHaveTranscripts()
     {
         // A document without transcripts is not typed by the test below.
-        string[] expected = ["README.md", "docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
+        string[] expected = ["docs/backup.md", "docs/commands.md", "docs/feed.md", "docs/operation.md", "docs/search.md", "docs/shards.md"];
         Assert.Equal(expected, Documents.Select(static row => row.Data));
+        Assert.NotEmpty(ReadTranscripts(Path.Combine(Repository.Root, "README.md")));
     }
+
+    [Fact]
+    [Trait("Stage", "Smoke")]
+    public void TourPrintsWhatTheReadmeSays() => TourPrintsWhatTheDocumentSays("README.md");
 
     [Theory]
     [MemberData(nameof(Documents))]
@@ -43,8 +47,7 @@ public sealed class ReadmeTests : IDisposable
     {
         _ = Tool.Require("redis-cli");
         _ = Tool.Require("lz4");
-        File.CreateSymbolicLink(_directory.Sub("run.sh"), Path.Combine(Repository.Root, "run.sh"));
-        File.CreateSymbolicLink(_directory.Sub("artifacts"), Path.Combine(Repository.Root, "artifacts"));
+        LinkPrograms();
         var blocks = ReadTranscripts(Path.Combine(Repository.Root, document));
         if (blocks.Exists(static block => block.Steps.Any(static step => step.Command.StartsWith("valkey-cli ", StringComparison.Ordinal))))
         {
@@ -85,6 +88,17 @@ public sealed class ReadmeTests : IDisposable
     {
         var port = $"{Ports.Free()}";
         return port.Contains("492", StringComparison.Ordinal) ? FreePort() : port;
+    }
+
+    /// <summary>The real run.sh builds and starts the program of build.sh, so any other program under test stands in for it.</summary>
+    private void LinkPrograms()
+    {
+        const string Built = "artifacts/kvnode/kvnode";
+        var program = Repository.UnconfinedNodeBinary;
+        var isBuilt = program == Path.Combine(Repository.Root, Built);
+        File.CreateSymbolicLink(_directory.Sub("run.sh"), isBuilt ? Path.Combine(Repository.Root, "run.sh") : program);
+        Directory.CreateDirectory(_directory.Sub("artifacts/kvnode"));
+        File.CreateSymbolicLink(_directory.Sub(Built), program);
     }
 
     private string WithOurPorts(string line) =>

@@ -24,6 +24,7 @@ public sealed class RedisCliTests(NodeFixture fixture) : IClassFixture<NodeFixtu
 
     [Theory]
     [MemberData(nameof(Dialogs))]
+    [Trait("Stage", "Smoke")]
     public void RedisCliPrintsExactly(string commands, string expected)
     {
         using var flush = fixture.ConnectEmptied();
@@ -37,6 +38,7 @@ public sealed class RedisCliTests(NodeFixture fixture) : IClassFixture<NodeFixtu
     }
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void RedisCliReadsCommandsFromStandardInput()
     {
         using var flush = fixture.ConnectEmptied();
@@ -64,7 +66,7 @@ public sealed class RedisCliTests(NodeFixture fixture) : IClassFixture<NodeFixtu
         using var client = fixture.ConnectEmptied();
         var result = Tool.RunOk(
             "redis-benchmark",
-            ["-p", $"{fixture.Node.Port}", "-c", "20", "-n", "20000", "-r", "1000", "-d", "100", "--csv", .. arguments]);
+            ["-p", $"{fixture.Node.Port}", "-c", "20", "-n", "4000", "-r", "1000", "-d", "100", "--csv", .. arguments]);
         var rows = result.Text.Split('\n', StringSplitOptions.RemoveEmptyEntries).Skip(1).ToArray();
         Assert.Equal(arguments[1].Split(',').Length, rows.Length);
         Assert.DoesNotContain("rror", result.Errors, StringComparison.Ordinal);

@@ -52,7 +52,7 @@ public sealed class RedisConfTests : IDisposable
     [Fact]
     public void ReplicaOfCopiesOnceAndARestartDoesNotUndoTheSwitch()
     {
-        using var redis = StartRedis("--requirepass", "theirs", "--repl-diskless-sync-delay", "0");
+        using var redis = StartRedis("--requirepass", "theirs");
         using var source = redis.Connect();
         Assert.Equal(("+OK", "+OK"), (source.Text("AUTH", "theirs"), source.Text("SET", "k", "old")));
         var text = $"replicaof 127.0.0.1 {redis.Port}\nmasterauth theirs";

@@ -15,6 +15,7 @@ public sealed class SnapshotTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void SnapshotPipedIntoAnEmptyNodeGivesEqualKeysAndValues()
     {
         using var first = NodeProcess.Start(Data);
@@ -37,6 +38,7 @@ public sealed class SnapshotTests : IDisposable
     }
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void MetaTellsIndexTermSizeAndCount()
     {
         using var node = NodeProcess.Start(Data);

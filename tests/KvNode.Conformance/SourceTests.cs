@@ -114,6 +114,8 @@ public sealed class SourceTests : IDisposable
                 Assert.Equal("[:0, :200000]", state);
                 return;
             }
+
+            Thread.Sleep(2);
         }
     }
 
@@ -289,7 +291,7 @@ public sealed class SourceTests : IDisposable
 
     private static RedisProcess Start(params string[] arguments)
     {
-        var redis = RedisProcess.TryStart(["--repl-diskless-sync-delay", "0", "--enable-debug-command", "yes", .. arguments]);
+        var redis = RedisProcess.TryStart(["--enable-debug-command", "yes", .. arguments]);
         if (redis is null)
         {
             TestSkip.Because("redis-server missing: nothing to follow");

@@ -21,7 +21,7 @@ public sealed class SyncHttpTests : IDisposable
     public SyncHttpTests()
     {
         _ = Tool.Require("redis-server");
-        _source = RedisProcess.TryStart("--repl-diskless-sync-delay", "0")!;
+        _source = RedisProcess.TryStart()!;
         _target = RedisProcess.TryStart()!;
         var port = Ports.Free();
         _node = NodeProcess.Start(_directory.Sub("data"), "--sync-http", $"127.0.0.1:{port}");

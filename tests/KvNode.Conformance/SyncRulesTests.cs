@@ -19,7 +19,7 @@ public sealed class SyncRulesTests : IClassFixture<NodeFixture>, IDisposable
         (_node, _redis) = (fixture.Node, fixture.Redis);
         _source = _redis.Connect();
         _target = fixture.ConnectEmptied();
-        Do(_source, "FLUSHALL", "CONFIG SET repl-diskless-sync-delay 0");
+        Do(_source, "FLUSHALL");
     }
 
     public void Dispose()
@@ -146,7 +146,7 @@ public sealed class SyncRulesTests : IClassFixture<NodeFixture>, IDisposable
         Assert.Equal(74, Run("/dev/null"));
 
         RedisProcess Start(int port) => RedisProcess.TryStart(
-            "--tls-port", $"{port}", "--tls-cert-file", certificateFile, "--tls-key-file", keyFile, "--tls-auth-clients", "no", "--repl-diskless-sync-delay", "0")!;
+            "--tls-port", $"{port}", "--tls-cert-file", certificateFile, "--tls-key-file", keyFile, "--tls-auth-clients", "no")!;
 
         int Run(string trusted)
         {

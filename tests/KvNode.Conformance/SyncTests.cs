@@ -17,7 +17,7 @@ public sealed class SyncTests : IDisposable
     public SyncTests()
     {
         // The source remembers more than it writes while nobody follows.
-        _source = _servers.Start("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "256mb");
+        _source = _servers.Start("--repl-diskless-sync", "yes", "--repl-backlog-size", "256mb");
         _target = _servers.Start();
     }
 
@@ -61,6 +61,7 @@ public sealed class SyncTests : IDisposable
         {
             // On a slow machine some of them expire here too.
             _ = ForEachSession("return redis.call('PEXPIRE', KEYS[1] .. i, 500)");
+            Thread.Sleep(20);
         }
 
         _ = ForEachSession("return redis.call('PEXPIRE', KEYS[1] .. i, 1000000)");

@@ -1,5 +1,5 @@
 global using Xunit;
 
-// Two nodes at a time: each waits for its disk most of the time.
-[assembly: CollectionBehavior(MaxParallelThreads = 2)]
+// Three nodes at a time: each waits for its disk most of the time.
+[assembly: CollectionBehavior(MaxParallelThreads = 3)]
 [assembly: CaptureConsole]

@@ -159,16 +159,10 @@ public sealed class DiskFullTests : IDisposable
 
     private void Mount(string size)
     {
-        TestSkip.UnlessRoot("a tmpfs must be mounted");
         Directory.CreateDirectory(_mount);
-        var result = Tool.Run("mount", ["-t", "tmpfs", "-o", $"size={size}", "kvnode-test", _mount]);
-        if (result.ExitCode != 0)
-        {
-            TestSkip.Because($"tmpfs cannot be mounted here: {result.Errors.Trim()}");
-        }
-
+        Tmpfs.Mount(_mount, size);
         _mounted = true;
     }
 
-    private void Remount(string size) => _ = Tool.RunOk("mount", ["-o", $"remount,size={size}", _mount]);
+    private void Remount(string size) => Tmpfs.Resize(_mount, size);
 }

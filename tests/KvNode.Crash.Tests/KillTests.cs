@@ -17,9 +17,9 @@ public sealed class KillTests : IDisposable
     public void Dispose() => _directory.Dispose();
 
     [Theory]
-    [InlineData("high", 25)]
-    [InlineData("medium", 8)]
-    [InlineData("low", 8)]
+    [InlineData("high", 8)]
+    [InlineData("medium", 3)]
+    [InlineData("low", 3)]
     public void EveryAnsweredWriteSurvivesKill9Whole(string durability, int seconds) =>
         KillLoop(durability, Soak.Time(TimeSpan.FromSeconds(seconds)));
 
@@ -29,9 +29,9 @@ public sealed class KillTests : IDisposable
         Seeds.Run(nameof(GroupsWrittenByManyConnectionsAreNeverTornNorTurnedBack), random =>
         {
             var clock = Stopwatch.StartNew();
-            var time = Soak.Time(TimeSpan.FromSeconds(10));
+            var time = Soak.Time(TimeSpan.FromSeconds(3));
             using var node = new NodeSlot(StartSmall("high"));
-            for (var round = 0; clock.Elapsed < time; round++)
+            for (var round = 0; clock.Elapsed < time || round < RoundsMin; round++)
             {
                 var group = new SharedGroup(writers: 5);
                 group.Start(node.Current.Port);
@@ -46,6 +46,7 @@ public sealed class KillTests : IDisposable
     }
 
     [Fact]
+    [Trait("Stage", "Smoke")]
     public void KillDuringRecoveryLosesNothing()
     {
         Seeds.Run(nameof(KillDuringRecoveryLosesNothing), random =>

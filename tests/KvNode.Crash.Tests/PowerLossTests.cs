@@ -34,6 +34,21 @@ public sealed class PowerLossTests : IDisposable
     [Fact]
     public void EveryAnsweredWriteSurvivesPowerLoss() => LosePower("high", images: 32, everyAnswer: true);
 
+    /// <summary>The kernel keeps what a killed process has written, so only a power loss shows a missing fsync.</summary>
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    [Trait("Stage", "Smoke")]
+    public void AnsweredWritesNeedNoByteThatWasNotSynced(int threads) => Seeds.Run(nameof(AnsweredWritesNeedNoByteThatWasNotSynced), random =>
+    {
+        var load = RunUnderJournal("high", random, answers: 1200, clean: false, threads);
+        var journal = PowerLossJournal.Read(JournalPath);
+        var image = new CrashImage(journal);
+        var place = _directory.Sub("image");
+        image.Build(place, journal.Records.Count, LossMode.AllLost, random);
+        OrKeep(place, "the last moment", () => CheckImage(place, "high", load, image.AnswersAt(journal.Records.Count, Writers)));
+    });
+
     /// <summary>Nothing has been answered yet, and nobody wants to be told that the store is damaged.</summary>
     [Fact]
     public void PowerLossDuringTheFirstStartLeavesADirectoryToStartIn()
@@ -127,7 +142,7 @@ public sealed class PowerLossTests : IDisposable
     }
 
     /// <summary>Runs a node with flushes, segment changes, snapshots and log shrinking, then ends it.</summary>
-    private WriteLoad RunUnderJournal(string durability, Random random, int answers, bool clean)
+    private WriteLoad RunUnderJournal(string durability, Random random, int answers, bool clean, int? threads = null)
     {
         Directory.CreateDirectory(Data);
         using var notes = Posix.OpenAppend(JournalPath);
@@ -136,7 +151,7 @@ public sealed class PowerLossTests : IDisposable
             ValueBytesMax = 600,
             AfterAnswer = (writer, count) => PowerLossJournal.NoteAnswer(notes, writer, count),
         };
-        using var node = NodeProcess.Start(Options(Data, durability) with
+        using var node = NodeProcess.Start(Options(Data, durability, threads) with
         {
             Environment = new Dictionary<string, string>(StringComparer.Ordinal)
             {
@@ -153,6 +168,8 @@ public sealed class PowerLossTests : IDisposable
             Assert.False(admin.Call(step % 2 == 0 ? "RAFTSNAPSHOT" : "RAFTSHRINKLOG").IsError);
         }
 
+        // These writes are only in the log.
+        Waiting.ForAnswers(load, answers / 12, node);
         if (clean)
         {
             load.Stop();
@@ -205,10 +222,10 @@ public sealed class PowerLossTests : IDisposable
         return result.Text + result.Errors;
     }
 
-    private static NodeOptions Options(string data, string durability) => new()
+    private static NodeOptions Options(string data, string durability, int? threads = null) => new()
     {
         // A single loop syncs the log itself.
-        Threads = durability == "high" ? 1 : 3,
+        Threads = threads ?? (durability == "high" ? 1 : 3),
         DataDirectory = data,
         Arguments = ["--durability", durability, "--wal-segment-size", "1mb", "--write-buffer", "1mb"],
     };

@@ -78,7 +78,7 @@ public sealed class OutsidePartyTests : IDisposable
     /// <returns>A client of the test's, and the port of the proxy.</returns>
     private (RespClient Client, int Port) StartRedis(params string[] arguments)
     {
-        var redis = _stage.Keep(RedisProcess.Start(Oracle.Redis8, ["--repl-diskless-sync-delay", "0", .. arguments]));
+        var redis = _stage.Keep(RedisProcess.Start(Oracle.Redis8, arguments));
         return (_stage.Keep(redis.Connect()), _stage.Behind(redis.Port));
     }
 }

@@ -17,7 +17,7 @@ public sealed class RedisProcess : IDisposable
             Arguments =
             [
                 "--port", $"{port}", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-                "--dir", _directory.Path, "--daemonize", "no", .. arguments,
+                "--dir", _directory.Path, "--daemonize", "no", "--repl-diskless-sync-delay", "0", .. arguments,
             ],
         });
     }
@@ -31,7 +31,7 @@ public sealed class RedisProcess : IDisposable
     /// <param name="arguments">Further arguments, such as <c>--cluster-enabled yes</c>.</param>
     public static RedisProcess? TryStart(params string[] arguments) => Tool.Find("redis-server") is null ? null : Start(Oracle.Redis7, arguments);
 
-    /// <summary>Skips the test where the server is not installed. With CI=true a missing Redis 8 or Valkey 9 fails it.</summary>
+    /// <summary>Skips the test where the server is not installed.</summary>
     public static RedisProcess Start(Oracle oracle, params string[] arguments)
     {
         var program = ProgramOf(oracle);

@@ -56,7 +56,7 @@ public sealed class S3Server : IDisposable
         ["no_proxy"] = "127.0.0.1",
     };
 
-    /// <summary>Skips the test where the server is not installed. With CI=true that fails it.</summary>
+    /// <summary>Skips the test where the server is not installed.</summary>
     /// <param name="tls">PEM files for <see cref="TlsPort"/>.</param>
     public static S3Server Start((string Certificate, string Key)? tls = null)
     {

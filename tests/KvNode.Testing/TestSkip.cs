@@ -14,6 +14,18 @@ public static class TestSkip
     [DoesNotReturn]
     public static void Because(string reason) => throw new TestSkippedException(DynamicSkipMark + "skipped: " + reason);
 
+    /// <summary>Fails instead if the run has installed all tools and says so by <c>KVNODE_REQUIRE_TOOLS=1</c>, as <c>.ci/run</c> does.</summary>
+    [DoesNotReturn]
+    public static void ForMissingTool(string reason)
+    {
+        if (Environment.GetEnvironmentVariable("KVNODE_REQUIRE_TOOLS") == "1")
+        {
+            throw new InvalidOperationException(reason);
+        }
+
+        Because(reason);
+    }
+
     /// <summary>Skips unless the test runs as root.</summary>
     public static void UnlessRoot(string why)
     {

@@ -25,27 +25,22 @@ public static class Tool
         var path = Find(name);
         if (path is null)
         {
-            TestSkip.Because($"{name} missing");
+            TestSkip.ForMissingTool($"{name} missing");
         }
 
         return path;
     }
 
-    /// <summary>A program from conda-forge, which a variable names. Without it the test is skipped, or fails if CI=true.</summary>
+    /// <summary>A program from conda-forge, which a variable names. Without it the test is skipped.</summary>
     public static string OfVariable(string variable, string name)
     {
-        if (Environment.GetEnvironmentVariable(variable) is { Length: > 0 } program)
+        var program = Environment.GetEnvironmentVariable(variable);
+        if (string.IsNullOrEmpty(program))
         {
-            return Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
+            TestSkip.ForMissingTool($"{name} missing: ./test.sh all installs it if micromamba is there, or set {variable} to its program");
         }
 
-        var reason = $"{name} missing: ./test.sh installs it if micromamba is there, or set {variable} to its program";
-        if (Environment.GetEnvironmentVariable("CI") != "true")
-        {
-            TestSkip.Because(reason);
-        }
-
-        throw new FileNotFoundException(reason);
+        return Find(program) ?? (File.Exists(program) ? program : throw new FileNotFoundException($"{variable} names {program}, which is not there"));
     }
 
     /// <summary>Runs a program to its end; skips the test when it is not installed.</summary>

@@ -131,7 +131,7 @@ public sealed partial class NativeConstantTests
         var isCross = processor != RuntimeInformation.ProcessArchitecture;
         if (!File.Exists(isCross ? crossHeaders + "/fcntl.h" : LmdbHeader) || !File.Exists(LmdbHeader))
         {
-            TestSkip.Because($"the C headers of LMDB or of {ours} are missing: test.sh installs them");
+            TestSkip.ForMissingTool($"the C headers of LMDB or of {ours} are missing: ./test.sh lint installs them");
         }
 
         var source = new StringBuilder("#define _GNU_SOURCE\n");

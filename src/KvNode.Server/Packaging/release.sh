@@ -4,12 +4,13 @@
 #   kvnode-VERSION-linux-ARCH.tar.gz    the program, its systemd unit, its settings, and the files of deploy/
 #   kvnode_VERSION_ARCH.deb             the same, installed as a service
 #   kvnode.VERSION.nupkg                for "dotnet tool install", where there is a .NET
-# "./build.sh release" runs this file. It takes no time when nothing has changed.
+# "./build.sh release" runs this file, and "./build.sh native" only its first step. It takes no time when nothing has changed.
 set -euo pipefail
 
 packaging=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)
 source "$packaging/../../../build.sh"
 
+native=$root/artifacts/native
 release=$root/artifacts/release
 new=$root/artifacts/release.new
 release_stamp=$root/artifacts/release.stamp
@@ -29,10 +30,12 @@ need_tools() {
     need_archive libssl.a libssl-dev
 }
 
-options=(--configuration Release --output "$new" -p:RunAnalyzers=false "${no_servers[@]}")
+options=(--configuration Release -p:RunAnalyzers=false "${no_servers[@]}")
 
 make_program() {
-    quietly dotnet publish "$root/src/KvNode.Server" "${options[@]}" -p:ReleaseKind=native
+    say "compiling to native code (a minute or two)"
+    quietly dotnet_tool publish "$root/src/KvNode.Server" "${options[@]}" --output "$native" -p:ReleaseKind=native ||
+        die 1 "the native program failed (see above)"
 }
 
 # A link to a file that the package lacks becomes text, with the file's path in the sources.
@@ -49,7 +52,7 @@ unlink_sources() ( # directory
 make_tool() {
     install -D -m 644 --target-directory "$new/tool" "$root/README.md" &&
         unlink_sources "$new/tool" &&
-        quietly dotnet pack "$root/src/KvNode.Server" "${options[@]}" -p:ReleaseKind=tool -p:PackagedReadme="$new/tool/README.md" &&
+        quietly dotnet_tool pack "$root/src/KvNode.Server" "${options[@]}" --output "$new" -p:ReleaseKind=tool -p:PackagedReadme="$new/tool/README.md" &&
         rm -r "$new/tool"
 }
 
@@ -133,8 +136,8 @@ make_deb() { # version
 make_release() {
     local version
     rm -rf "$new"
-    say "compiling to native code (a minute or two)"
-    make_program || die 1 "the native program failed (see above)"
+    make_program
+    cp -r "$native" "$new"
     make_tool || die 1 "the .NET tool failed (see above)"
     version=$("$new/kvnode" --version)
     version=${version#kvnode }
@@ -150,7 +153,7 @@ contents() {
     (cd "$root" && stat --format='%n %s %Y' ./*.md LICENSE docs/* && find deploy -type f -printf '%p %s %T@\n' | LC_ALL=C sort)
 }
 
-is_released() { [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
+is_released() { [ -d "$native" ] && [ -d "$release" ] && [ -f "$release_stamp" ] && contents | cmp -s - "$release_stamp"; }
 
 mkdir -p "$root/artifacts"
 # The lock of ./build.sh, whose assemblies this build shares.
@@ -158,6 +161,10 @@ exec 9>"$root/artifacts/build.lock"
 flock 9
 is_released && exit 0
 need_tools
+if [ "${1:-}" = native ]; then
+    make_program 9>&-
+    exit
+fi
 nuget_packages=$(dotnet nuget locals global-packages --list | sed 's/^[^/]*//')
 picture=$(contents)
 # A shared compiler process outlives this script, and must not inherit the lock.

@@ -70,8 +70,7 @@ internal sealed class ClusterNode : IDisposable
         Directory.CreateDirectory(Data);
         if (options.DiskSize is { } size)
         {
-            TestSkip.UnlessRoot("a tmpfs must be mounted");
-            _ = Tool.RunOk("mount", ["-t", "tmpfs", "-o", $"size={size}", "kvnode-test", Data]);
+            Tmpfs.Mount(Data, size);
         }
 
         Proxy = new FaultProxy(index, links, callerOf);
@@ -199,7 +198,7 @@ internal sealed class ClusterNode : IDisposable
     }
 
     /// <summary>Gives its disk another size, under the running node.</summary>
-    public void ResizeDisk(string size) => _ = Tool.RunOk("mount", ["-o", $"remount,size={size}", Data]);
+    public void ResizeDisk(string size) => Tmpfs.Resize(Data, size);
 
     /// <summary>What it says of itself; null when it does not answer.</summary>
     public RaftInfo? TryInfo()

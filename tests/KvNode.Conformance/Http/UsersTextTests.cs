@@ -94,7 +94,7 @@ public sealed class UsersTextTests(UsersTextTests.Fixture fixture) : IClassFixtu
     public void TheClustersOwnSourceHasItsOffsets()
     {
         _ = Tool.Require("redis-server");
-        using var redis = RedisProcess.TryStart("--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600")!;
+        using var redis = RedisProcess.TryStart("--repl-ping-replica-period", "3600")!;
         using var source = redis.Connect(Patience);
         try
         {

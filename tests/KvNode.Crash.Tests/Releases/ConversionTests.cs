@@ -53,9 +53,8 @@ public sealed class ConversionTests : IDisposable
     [Fact]
     public void DiskWithoutRoomIsRefusedAndNothingChanges()
     {
-        TestSkip.UnlessRoot("a small tmpfs is mounted");
         var disk = Directory.CreateDirectory(_release["disk"]).FullName;
-        _ = Tool.RunOk("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", disk]);
+        Tmpfs.Mount(disk, "3m");
         try
         {
             _ = Tool.RunOk("cp", ["-a", "--sparse=never", _release["killed"], disk]);
@@ -63,7 +62,7 @@ public sealed class ConversionTests : IDisposable
             AssertRefused("disk/killed", ExitCodes.InputOutput, "needs about 2 MiB of free space");
             Assert.Equal(before, _release.Listing("disk/killed"));
 
-            _ = Tool.RunOk("mount", ["-o", "remount,size=6m", disk]);
+            Tmpfs.Resize(disk, "6m");
             using var node = _release.Start("disk/killed");
             _release.AssertHasAll(node);
         }

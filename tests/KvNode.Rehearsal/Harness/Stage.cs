@@ -25,13 +25,18 @@ internal sealed class Stage : IDisposable
     // Each child's output keeps two threads of the pool waiting.
     static Stage() => ThreadPool.SetMinThreads(64, 64);
 
-    /// <summary>Skips the test where no process can be confined. With CI=true that fails it.</summary>
+    /// <summary>Skips the test where no process can be confined.</summary>
     public Stage()
     {
+        // A package that merely lies in artifacts may be of older code.
+        if (Environment.GetEnvironmentVariable("KVNODE_DEB") is null)
+        {
+            TestSkip.ForMissingTool("package missing: ./test.sh rehearsal builds it, or set KVNODE_DEB to a .deb");
+        }
+
         if (Trial.Value.ExitCode != 0)
         {
-            Assert.False(Environment.GetEnvironmentVariable("CI") == "true", Trial.Value.Errors);
-            TestSkip.Because(Trial.Value.Errors.Trim());
+            TestSkip.ForMissingTool(Trial.Value.Errors.Trim());
         }
 
         _directory = new TempDirectory("rehearsal");
