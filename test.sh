@@ -96,8 +96,9 @@ await_started() {
     started_jobs=()
 }
 
-# in_idle_time command...: it has no deadline, so it takes only the CPU time that the other tests leave.
+# in_idle_time command...: it takes only the CPU time that the other tests leave, so it may take as long as the whole run.
 in_idle_time() {
+    project_seconds_max=$((4 * project_seconds_max))
     renice -n 19 -p "$BASHPID" >/dev/null || true
     "$@"
 }
@@ -151,7 +152,6 @@ run_without_deadline() {
     if wants lint; then
         step lint format dotnet_tool format whitespace . --folder --verify-no-changes --exclude artifacts || true
         step lint scripts tests/lint-scripts.sh || true
-        run_tests lint KvNode.Tidy KvNode.Tidy
     fi
 }
 
@@ -214,6 +214,7 @@ run_stages() {
     ! wants unit || start run_tests unit KvNode.Server.Tests KvNode.Server.Tests
     ! wants smoke || run_smoke_tests || return 0
     ! wants unit || run_unit_tests
+    ! wants lint || run_tests lint KvNode.Tidy KvNode.Tidy
     await_started
     wait "$building" || step build variants false || return 0
 

@@ -135,7 +135,7 @@ public sealed partial class CheckToolTests : IDisposable
         var refusal = Failure.Of(await Assert.ThrowsAnyAsync<IOException>(() => RunNodeAsync()));
         Assert.Equal(refusal.ExitCode, code);
         Assert.Equal(what.EndsWith("directory", StringComparison.Ordinal) || what == "no log" ? ExitCodes.NoInput : ExitCodes.BadData, code);
-        Assert.Contains(refusal.Message.Split('.', 2)[1], text, StringComparison.Ordinal);
+        Assert.Contains(refusal.Message.Split(". ", 2)[1], text, StringComparison.Ordinal);
         Assert.Contains("remove this node from its cluster and let it join again", text, StringComparison.Ordinal);
         Assert.ThrowsAny<IOException>(() => RecoverTool.Run(Data, Log, "n:1", TextWriter.Null));
     }
