@@ -62,7 +62,7 @@ wants() {
 
 install_tools() {
     need_basic_tools
-    if wants cluster clients containers rehearsal "${process_projects[@]}" KvNode.Clients.Tests KvNode.Rehearsal; then
+    if wants cluster clients containers rehearsal release "${process_projects[@]}" KvNode.Clients.Tests KvNode.Rehearsal; then
         need_test_tools
     fi
     ! wants lint KvNode.Tidy || need_lint_tools

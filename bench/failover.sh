@@ -10,7 +10,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 [ -n "${KVNODE_BIN:-}" ] || ./build.sh >&2
-dotnet build tests/KvNode.Cluster.Tests -c Release -nodeReuse:false -p:UseSharedCompilation=false -p:RunAnalyzers=false >&2
+dotnet build tests/KvNode.Cluster.Tests -c Release -nodeReuse:false -p:UseSharedCompilation=false -p:RunAnalyzers=false -p:WithNextProgram=false >&2
 KVNODE_BIN=$(readlink -f "${KVNODE_BIN:-artifacts/kvnode/kvnode}") KVNODE_ROUNDS=${1:-10} \
     dotnet exec artifacts/bin/KvNode.Cluster.Tests/release/KvNode.Cluster.Tests.dll -noLogo -noColor -explicit only -showLiveOutput \
     -method '*.FailoverTests.PrintsTheTimesOfAllFaults' | awk '/\[OUTPUT\] \|/ { sub(/.*\[OUTPUT\] /, ""); print; fflush(); next } { print >"/dev/stderr" }'
