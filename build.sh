@@ -131,7 +131,7 @@ is_current() { [ -x "$program" ] && [ -f "$stamp" ] && [ "$(sources)" = "$(cat "
 publish() {
     local picture
     picture=$(sources)
-    say "building (a minute the first time)"
+    say "building (a minute or two the first time)"
     quietly dotnet_tool restore "$root/src/KvNode.Server" --locked-mode "${no_servers[@]}" &&
         quietly dotnet_tool publish "$root/src/KvNode.Server" --no-restore --configuration Release -p:RunAnalyzers=false \
             --output "$root/artifacts/kvnode.new" "${no_servers[@]}" ||

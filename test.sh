@@ -228,15 +228,11 @@ run_stages() {
     await "$idle"
 }
 
+mark_run ./test.sh "$@"
 read_arguments "$@"
 begin_report
 install_tools
 begin_run
-
-# All builds share one compiler process, which saves half of their time.
-export KVNODE_COMPILER=kvnode-$$
-share_compiler "$KVNODE_COMPILER"
-
 show_progress &
 # In the background, because bash handles a signal only after the command in its foreground has ended.
 start run_stages

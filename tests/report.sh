@@ -12,16 +12,17 @@ begin_report() {
     touch "$results/sums" "$results/skips" "$KVNODE_RETRIES"
 }
 
-# Names the running steps every 20 s, each with the tests or projects that it has finished.
+# Names the running steps every 20 s, each with the tests or projects that it has finished, and its failures so far.
 show_progress() {
-    local path name finished line
+    local path name finished failed line
     shopt -s nullglob
     while sleep 20; do
         line=
         for path in "$results"/running/*; do
             name=${path##*/}
             finished=$(grep -sacE '\[FINISHED\]| -> .*\.dll$' "$results/$name.log") || finished=
-            line+=", $name${finished:+ ($finished done)}"
+            failed=$(grep -sac '\[FAIL\]$' "$results/$name.log") || failed=
+            line+=", $name${finished:+ ($finished done${failed:+, $failed FAILED})}"
         done
         [ -z "$line" ] || printf '  %d:%02d running%s\n' $((SECONDS / 60)) $((SECONDS % 60)) "${line#,}"
     done
@@ -118,7 +119,7 @@ print_slowest() {
 }
 
 print_times() {
-    printf 'time of each stage, in minutes (stages overlap):\n'
+    printf 'minutes of each stage, as the sum of its steps (they overlap):\n'
     awk -v total=$SECONDS '
         !($1 in seconds) { stages[++count] = $1 }
         { seconds[$1] += $2 }

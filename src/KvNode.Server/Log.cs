@@ -29,11 +29,12 @@ internal static partial class Log
     public static partial void Promises(ILogger logger, string durability, string meaning, string consistency);
 
     [LoggerMessage(1016, LogLevel.Information,
-        "This node holds the cluster level at {Hold}, and its binary has level {ProgramLevel}. To release the hold, restart each node without --hold-cluster-level")]
+        "This node holds the cluster level at {Hold}, and its binary has level {ProgramLevel}. "
+        + "To release the hold, restart each node without --hold-cluster-level and KVNODE_HOLD_CLUSTER_LEVEL")]
     public static partial void LevelHeld(ILogger logger, int hold, int programLevel);
 
     [LoggerMessage(1017, LogLevel.Warning,
-        "--hold-cluster-level {Hold} comes too late: the cluster is at level {ClusterLevel}, and older binaries cannot run it. Remove the flag")]
+        "--hold-cluster-level {Hold} comes too late: the cluster is at level {ClusterLevel}, and older binaries cannot run it. Remove the flag or its variable")]
     public static partial void LevelHoldPassed(ILogger logger, int hold, int clusterLevel);
 
     [LoggerMessage(3016, LogLevel.Error, "This is a defect of kvnode, please report it: the request {Request} of client {Client} failed")]
