@@ -289,7 +289,17 @@ public sealed class LifecycleTests : IDisposable
 
         // The tool goes on as this user, who must be able to get there.
         _ = Tool.RunOk("chmod", ["a+rx", Path.GetDirectoryName(Data)!]);
-        _ = Tool.RunOk(Repository.UnconfinedNodeBinary, ["recover", "--force-new-cluster", "--data", Data]);
+
+        // That user need not be able to read the program's assemblies.
+        using var home = new TempDirectory("home");
+        var program = Repository.UnconfinedNodeBinary;
+        if (File.Exists(program + ".dll"))
+        {
+            _ = Tool.RunOk("cp", ["-rT", Path.GetDirectoryName(program)!, home.Path]);
+            program = home.Sub("kvnode");
+        }
+
+        _ = Tool.RunOk(program, ["recover", "--force-new-cluster", "--data", Data]);
         Assert.Equal("", Tool.RunOk("find", [Data, "!", "-user", Nobody]).Text);
     }
 

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Text;
 using static KvNode.Native.Linux;
@@ -31,10 +32,25 @@ public static unsafe class FileOwner
 
         if (Libc.UserId == 0 && *(uint*)(status + offsetof_statx__stx_uid) is not 0 and var user)
         {
+            LoadOwnAssemblies();
+
             // The user last: only root may change the others.
             Check(SetGroupsPointer(0, null), path);
             Check(SetGroupPointer(*(uint*)(status + offsetof_statx__stx_gid)), path);
             Check(SetUserPointer(user), path);
+        }
+    }
+
+    /// <summary>.NET loads an assembly at its first use, and the owner cannot read a program in root's home. The native program has no such list.</summary>
+    private static void LoadOwnAssemblies()
+    {
+        var files = AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES") as string ?? "";
+        foreach (var file in files.Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries))
+        {
+            if (file.StartsWith(AppContext.BaseDirectory, StringComparison.Ordinal))
+            {
+                _ = Assembly.Load(Path.GetFileNameWithoutExtension(file));
+            }
         }
     }
 
