@@ -170,7 +170,9 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         services.Waiting.Add(waiter, client.Info.Database);
         Volatile.Write(ref _heldBytes, (2L * command.Raw.Length) + ((long)waiter.Keys.Length * Limits.WaitedKeyBytes));
         _waiter = waiter;
-        using var wait = new ClientWait(client.Info, waiter.Rule.TriesFirst ? () => !waiter.IsBlocked : null);
+
+        // The first look at its keys may be pending on another thread. Until then it is served as a new command, so it must not show as blocked.
+        using var wait = new ClientWait(client.Info, waiter.Rule.TriesFirst || isFresh ? () => !waiter.IsBlocked : null);
         using var ended = wait.Ended.UnsafeRegister(_ => services.Waiting.End(waiter, Unanswered(wait.IsError)), state: null);
         client.EndForbiddenWait();
         var hasLooked = isFresh || waiter.Reply.IsCompleted ? Task.FromResult(true) : TryLookAgainAsync(command, waiter);
