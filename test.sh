@@ -130,7 +130,7 @@ build_variants() {
 # Any project that has no other stage tests from inside.
 run_unit_tests() {
     local project
-    for project in $(project_names | grep -vE 'Clients|Cluster|Conformance|Crash|Rehearsal|Server|Simulation|Tidy'); do
+    for project in $(project_names | grep -vxE 'KvNode\.(Clients|Cluster|Conformance|Crash|Rehearsal|Server|Simulation|Tidy)(\.Tests)?'); do
         run_tests unit "$project" "$project"
     done
 }
