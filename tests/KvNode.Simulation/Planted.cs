@@ -144,19 +144,19 @@ internal enum Bug
     /// <summary>A copy of the state counts its revisions from 0.</summary>
     ForgetsRevisions,
 
-    // These concern a list of empty nodes: a <see cref="KvNode.Simulation.Founding.FoundingWorld"/> finds them.
+    // These concern a list of empty nodes: a <see cref="KvNode.Simulation.Bootstrap.BootstrapWorld"/> finds them.
 
     /// <summary>The first node of a list does not wait for those that it cannot reach.</summary>
-    FoundsWithMajority,
+    BootstrapsWithMajority,
 
     /// <summary>Nodes with different lists begin a cluster.</summary>
     IgnoresOtherLists,
 
-    /// <summary>A first voter campaigns as soon as it has stored the charter.</summary>
+    /// <summary>A first voter campaigns as soon as it has stored the first entry.</summary>
     BeginsBeforeAllHaveStored,
 
-    /// <summary>A node stays with a charter that can never begin.</summary>
-    KeepsDeadCharter,
+    /// <summary>A node stays with a first entry that can never begin.</summary>
+    KeepsDeadFirstEntry,
 
     // These need several threads: <see cref="KvNode.Simulation.Interleavings"/> finds them.
 

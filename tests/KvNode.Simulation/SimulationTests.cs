@@ -59,7 +59,7 @@ public sealed class SimulationTests
         var blind = new List<Bug>();
         foreach (var bug in Enum.GetValues<Bug>())
         {
-            if (bug == Bug.None || WorkerTests.Bugs.Contains(bug) || DrillTests.Bugs.ContainsKey(bug) || Founding.FoundingTests.Bugs.ContainsKey(bug))
+            if (bug == Bug.None || WorkerTests.Bugs.Contains(bug) || DrillTests.Bugs.ContainsKey(bug) || Bootstrap.BootstrapTests.Bugs.ContainsKey(bug))
             {
                 continue;
             }

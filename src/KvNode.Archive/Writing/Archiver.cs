@@ -28,7 +28,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     private readonly Signal _backupWake = new();
     private readonly Signal _checkWake = new();
     private Parts? _parts;
-    private FoundingWatch? _founding;
+    private BootstrapWatch? _bootstrap;
     private Task _uploading = Task.CompletedTask;
     private Task _keeping = Task.CompletedTask;
     private Task _checking = Task.CompletedTask;
@@ -124,7 +124,7 @@ internal sealed class Archiver(ArchiveOptions options, ILogger log) : IArchiveRe
     /// <returns>Null: they may begin a cluster.</returns>
     public async Task<string?> ObjectToNewClusterAsync()
     {
-        var watch = _founding ??= new FoundingWatch(new KeyedStore(_target, options.Keys), ShardJoinList);
+        var watch = _bootstrap ??= new BootstrapWatch(new KeyedStore(_target, options.Keys), ShardJoinList);
         string? objection = null, failure = null;
         await RunOnThread("archive-look", () => failure = Attempt(() => objection = watch.Objection(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())));
         return failure is not null ? $"it cannot tell whether {_target.Location} has a history: {failure}" : objection;

@@ -61,8 +61,8 @@ internal sealed record InitialState
     /// members start with theirs at a position above 0, as after a snapshot: whoever joins later must get it as one.</summary>
     public Membership Membership { get; init; } = Membership.Empty;
 
-    /// <summary>The node has stopped between <see cref="RaftCore.Found"/> and the end of the founding.</summary>
-    public bool IsFounding { get; init; }
+    /// <summary>The node has stopped between <see cref="RaftCore.Bootstrap"/> and the end of the bootstrap.</summary>
+    public bool IsBootstrapping { get; init; }
 
     /// <summary>The entry before the first one in the log: the snapshot's or the compaction's position.</summary>
     public EntryId BeforeFirst { get; init; }

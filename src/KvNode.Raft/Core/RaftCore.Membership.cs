@@ -53,7 +53,7 @@ internal sealed partial class RaftCore
 
     /// <summary>Makes the first voters of a new cluster the first entry of an empty log, as committed. Every log of that cluster begins with the same
     /// entry, and nobody leads in its term. The node does not campaign in that term before <see cref="Begin"/>.</summary>
-    public void Found(ConfigurationChange firstVoters)
+    public void Bootstrap(ConfigurationChange firstVoters)
     {
         if (Log.Last.Index > 0 || IsRestoring)
         {

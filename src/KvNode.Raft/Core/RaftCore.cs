@@ -80,7 +80,7 @@ internal sealed partial class RaftCore
         Vote = Planted.Is(Bug.ForgetsVote) ? 0 : Vote;
 #endif
         Membership = state.Membership;
-        _waitsForFirstVoters = state.IsFounding && Membership.Voters.Count > 1;
+        _waitsForFirstVoters = state.IsBootstrapping && Membership.Voters.Count > 1;
         Applied = state.Applied.Index;
         Commit = Math.Min(Math.Max(state.Commit, Applied), Log.Last.Index);
         Durable = Log.Last.Index;

@@ -52,7 +52,7 @@ public sealed partial class RaftEngine
                     : role == RaftRole.Leader ? TimeSpan.Zero
                     : TimeSpan.FromMicroseconds(Math.Max(0, Now() - view.LastContact) / 1000),
                 IsRemoved = IsRemoved,
-                Waiting = _entrance?.Waiting,
+                Waiting = _joiner?.Waiting,
                 CommitIndex = view.Commit,
                 AppliedIndex = _apply?.AppliedIndex ?? 0,
                 DurableIndex = _log?.DurableIndex ?? 0,

@@ -35,7 +35,7 @@ public sealed partial class RaftEngine
             _ = _started.TrySetResult();
         }
 
-        _keeping = _entrance!.RunAsync();
+        _keeping = _joiner!.RunAsync();
         _ = _turns.End();
         while (!_stopping)
         {

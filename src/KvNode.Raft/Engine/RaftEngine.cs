@@ -42,7 +42,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
     private CoreMailbox? _core;
     private IPeerTransport? _links;
     private SnapshotTransfers? _transfers;
-    private Entrance? _entrance;
+    private Joiner? _joiner;
     private bool _isNewcomer;
     private volatile bool _stopping;
     private int _failed;
@@ -309,7 +309,7 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
         IReplicatedStateMachine machine, WriteAheadLog log, ApplyStage apply, NodeStart start, EngineState state)
     {
         var tick = TimeSpan.FromMilliseconds(Math.Clamp(_options.ElectionTimeout.TotalMilliseconds / 50, 5, 50));
-        var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsFounding = IsFounding });
+        var core = new RaftCore(OptionsOfCore(start.NodeId, tick), EngineStart.State(log, apply.AppliedIndex, state.Membership) with { IsBootstrapping = IsFounding });
         _core = new CoreMailbox(_mailbox, core);
         _persist = new PersistStage(
             log,
@@ -354,8 +354,8 @@ public sealed partial class RaftEngine : IConsensusEngine, IPeerNotes
             },
             Now());
         _transfers.Attach(driver);
-        _entrance = new Entrance(
-            _options with { Level = start.Level }, identity, driver, _core, _links, new EntranceHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke()), _end);
+        _joiner = new Joiner(
+            _options with { Level = start.Level }, identity, driver, _core, _links, new JoinerHost(Note, Fail, AnswerAsync, () => Stranded?.Invoke()), _end);
         if (driver.IsAlone)
         {
             core.Campaign();

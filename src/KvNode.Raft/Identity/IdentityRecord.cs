@@ -8,14 +8,14 @@ namespace KvNode.Raft.Identity;
 /// </summary>
 /// <remarks>
 /// <code>
-///  0 u64 magic "KVNODEID"    8 u32 version, 1    12 u32 flags: bit 0 removed, 1 joining, 2 member, 3 founding
+///  0 u64 magic "KVNODEID"    8 u32 version, 1    12 u32 flags: bit 0 removed, 1 joining, 2 member, 3 bootstrapping
 /// 16 u64 node id    24 u64 cluster id, 0 if none    32 u64 incarnation
 /// 40 zero ...       60 u32 CRC32C of bytes 0..59
 /// </code>
 /// All little-endian; the file is exactly this long.
 /// </remarks>
 internal sealed record IdentityRecord(
-    ulong NodeId, ulong ClusterId, ulong Incarnation, bool IsRemoved, bool IsJoining = false, bool IsMember = false, bool IsFounding = false)
+    ulong NodeId, ulong ClusterId, ulong Incarnation, bool IsRemoved, bool IsJoining = false, bool IsMember = false, bool IsBootstrapping = false)
 {
     public const int Bytes = 64;
 
@@ -29,11 +29,11 @@ internal sealed record IdentityRecord(
     private const uint RemovedFlag = 1;
     private const uint JoiningFlag = 2;
     private const uint MemberFlag = 4;
-    private const uint FoundingFlag = 8;
-    private const uint KnownFlags = RemovedFlag | JoiningFlag | MemberFlag | FoundingFlag;
+    private const uint BootstrapFlag = 8;
+    private const uint KnownFlags = RemovedFlag | JoiningFlag | MemberFlag | BootstrapFlag;
 
     private uint Flags =>
-        (IsRemoved ? RemovedFlag : 0) | (IsJoining ? JoiningFlag : 0) | (IsMember ? MemberFlag : 0) | (IsFounding ? FoundingFlag : 0);
+        (IsRemoved ? RemovedFlag : 0) | (IsJoining ? JoiningFlag : 0) | (IsMember ? MemberFlag : 0) | (IsBootstrapping ? BootstrapFlag : 0);
 
     public void Encode(Span<byte> target)
     {
@@ -85,7 +85,7 @@ internal sealed record IdentityRecord(
             IsRemoved: (flags & RemovedFlag) != 0,
             IsJoining: (flags & JoiningFlag) != 0,
             IsMember: (flags & MemberFlag) != 0,
-            IsFounding: (flags & FoundingFlag) != 0);
+            IsBootstrapping: (flags & BootstrapFlag) != 0);
         if (record.NodeId == 0 || record.Incarnation == 0 || (flags & ~KnownFlags) != 0
             || !WalFormat.IsZero(source[UsedBytes..CrcOffset]))
         {

@@ -48,7 +48,7 @@ internal sealed class NodeIdentity
     public bool IsMember => _record.IsMember;
 
     /// <summary>The node is a first voter of a cluster that a list has begun, and its host has not made the first writes yet.</summary>
-    public bool IsFounding => _record.IsFounding;
+    public bool IsBootstrapping => _record.IsBootstrapping;
 
     /// <summary>As it was left by the last start; changes nothing. Null: there is none.</summary>
     /// <exception cref="InvalidDataException">The file is not one that this program wrote.</exception>
@@ -99,18 +99,18 @@ internal sealed class NodeIdentity
 
     /// <summary>The node is one of the first voters of this cluster.</summary>
     /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
-    public void BeginFounding(ulong cluster)
+    public void BeginBootstrap(ulong cluster)
     {
         Invariant.Check(cluster != 0 && ClusterId == 0);
-        Save(_record with { ClusterId = cluster, IsMember = true, IsFounding = true });
+        Save(_record with { ClusterId = cluster, IsMember = true, IsBootstrapping = true });
     }
 
     /// <exception cref="IOException">As for <see cref="SetCluster"/>.</exception>
-    public void EndFounding()
+    public void EndBootstrap()
     {
-        if (IsFounding)
+        if (IsBootstrapping)
         {
-            Save(_record with { IsFounding = false });
+            Save(_record with { IsBootstrapping = false });
         }
     }
 
@@ -129,7 +129,7 @@ internal sealed class NodeIdentity
     public void BeginAnew(ulong cluster)
     {
         Invariant.Check(cluster != 0);
-        Save(_record with { ClusterId = cluster, IsRemoved = false, IsJoining = false, IsMember = true, IsFounding = false });
+        Save(_record with { ClusterId = cluster, IsRemoved = false, IsJoining = false, IsMember = true, IsBootstrapping = false });
     }
 
     /// <summary>Notes for good that the cluster has removed this node.</summary>

@@ -35,7 +35,7 @@ internal sealed class ArchiveFeature : INodeFeature
         _setup = new Setup(archiver, options, log);
     }
 
-    public Task<string?> ObjectToFoundingAsync() => _setup?.Archiver.ObjectToNewClusterAsync() ?? Task.FromResult<string?>(null);
+    public Task<string?> ObjectToBootstrapAsync() => _setup?.Archiver.ObjectToNewClusterAsync() ?? Task.FromResult<string?>(null);
 
     public void Serve(RaftEngine engine, IReplicatedStateMachine machine) => _setup?.Archiver.Start(engine, machine, _setup.Options.DataDirectory);
 

@@ -185,7 +185,7 @@ internal sealed class Node : IAsyncDisposable
         JoinList = options.JoinList,
         Condition = _condition,
         WhenOpenToMembers = WhenOpenToMembersAsync,
-        FoundingObjection = async () => users.Objection ?? await ObjectToFoundingAsync(),
+        FoundingObjection = async () => users.Objection ?? await ObjectToBootstrapAsync(),
         Durability = options.Durability,
         TakesTurnsOnLoop = options.Threads == 1,
         Follower = options.Follower switch
@@ -354,11 +354,11 @@ internal sealed class Node : IAsyncDisposable
         return index;
     }
 
-    private async Task<string?> ObjectToFoundingAsync()
+    private async Task<string?> ObjectToBootstrapAsync()
     {
         foreach (var feature in _executor.State.Features)
         {
-            if (await feature.ObjectToFoundingAsync() is { } objection)
+            if (await feature.ObjectToBootstrapAsync() is { } objection)
             {
                 return objection;
             }

@@ -7,7 +7,7 @@ using KvNode.Transfer.ReplicaOf;
 using KvNode.Transfer.Replicas;
 using KvNode.Transfer.Shards;
 using KvNode.Transfer.Shards.Copy;
-using KvNode.Transfer.Shards.Founding;
+using KvNode.Transfer.Shards.Startup;
 using KvNode.Transfer.Shards.Leaders;
 using KvNode.Transfer.Shards.Members;
 using KvNode.Transfer.Shards.Moves;

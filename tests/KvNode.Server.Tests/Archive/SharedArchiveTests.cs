@@ -88,7 +88,7 @@ public sealed class SharedArchiveTests
     /// <summary>All histories end a second ago. Only those of living clusters move on between the two looks.</summary>
     private string? Objection(string? address)
     {
-        var watch = new FoundingWatch(new KeyedStore(_store, keys: null), address is null ? null : [address, "other:1"]);
+        var watch = new BootstrapWatch(new KeyedStore(_store, keys: null), address is null ? null : [address, "other:1"]);
         _living.ForEach(id => End(id, NowMs - 1000));
         Assert.NotNull(watch.Objection(NowMs - 20_000));
         _living.ForEach(id => End(id, NowMs));

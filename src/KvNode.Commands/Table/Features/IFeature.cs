@@ -68,7 +68,7 @@ internal interface IFeature
     Task Admission => Task.CompletedTask;
 
     /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
-    Task<string?> ObjectToFoundingAsync() => Task.FromResult<string?>(null);
+    Task<string?> ObjectToBootstrapAsync() => Task.FromResult<string?>(null);
 
     /// <summary>Once a second after <see cref="Start"/>, on every node.</summary>
     void Poll(IFeatureHost host)

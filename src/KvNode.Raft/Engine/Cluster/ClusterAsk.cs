@@ -23,7 +23,7 @@ internal enum AskKind : byte
     /// leader's address. Be a member of it.</summary>
     Invite = 5,
 
-    /// <summary>By a node with a list, of each node on it. The answer's body is a <see cref="Standing"/>.</summary>
+    /// <summary>By a node with a list, of each node on it. The answer's body is a <see cref="SeedStatus"/>.</summary>
     Survey = 6,
 }
 

@@ -42,7 +42,7 @@ public sealed partial class RaftEngine
 
         if (IsRemoved)
         {
-            return new AdminOutcome(false, Entrance.RemovedReason);
+            return new AdminOutcome(false, Joiner.RemovedReason);
         }
 
         // As long as a write would wait for one.

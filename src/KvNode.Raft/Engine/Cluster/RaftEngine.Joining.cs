@@ -22,19 +22,19 @@ public sealed partial class RaftEngine
     public bool IsUnused => !IsRemoved && _log is { Last.Index: <= 1, HardState.Term: <= 1 } && AppliedIndex <= 1;
 
     /// <summary>This node is a first voter of a cluster that a list has begun, until <see cref="EndFounding"/>. That lasts through restarts.</summary>
-    public bool IsFounding => _identity?.IsFounding == true;
+    public bool IsFounding => _identity?.IsBootstrapping == true;
 
-    private bool IsRemoved => _entrance?.IsRemoved == true;
+    private bool IsRemoved => _joiner?.IsRemoved == true;
 
     /// <summary>The host has made the first writes of a new cluster, or has found them made.</summary>
-    public void EndFounding() => _entrance!.EndFounding();
+    public void EndFounding() => _joiner!.EndBootstrap();
 
-    /// <inheritdoc cref="Entrance.OnInvitation"/>
+    /// <inheritdoc cref="Joiner.OnInvitation"/>
     internal AskAnswer OnInvitation(ClusterAsk ask)
     {
         try
         {
-            return _entrance!.OnInvitation(ask);
+            return _joiner!.OnInvitation(ask);
         }
         catch (IOException e) when (Wal.DiskFullException.Explains(e))
         {
@@ -47,7 +47,7 @@ public sealed partial class RaftEngine
         if (identity is { IsRemoved: true })
         {
             throw new NodeRemovedException(
-                $"{Entrance.RemovedReason} ({identity.ClusterId:x16}) and takes no part in it any more. To come back, start it on a new "
+                $"{Joiner.RemovedReason} ({identity.ClusterId:x16}) and takes no part in it any more. To come back, start it on a new "
                 + "directory with --join, or add --rejoin; its data can still be had with 'kvnode recover'");
         }
     }
@@ -233,7 +233,7 @@ public sealed partial class RaftEngine
         {
             if (request.Kind == (byte)AskKind.Survey)
             {
-                return new ControlReply((byte)AskReply.Done, engine._entrance!.Standing().Encode());
+                return new ControlReply((byte)AskReply.Done, engine._joiner!.Status().Encode());
             }
 
             var answer = await engine.OnControlAsync(request);

@@ -43,8 +43,8 @@ internal sealed class StrayWatch : IDisposable
     /// <summary>An empty node gives others the time to call it before it acknowledges a write.</summary>
     public Task Admission { get; }
 
-    /// <inheritdoc cref="IFeature.ObjectToFoundingAsync"/>
-    public string? FoundingObjection
+    /// <inheritdoc cref="IFeature.ObjectToBootstrapAsync"/>
+    public string? BootstrapObjection
     {
         get
         {

@@ -64,7 +64,7 @@ internal static class LostShards
         return ShardWords.Ok;
     }
 
-    /// <summary>A shard that answers leaves by its own log, so no move can slip in between. A silent one may only be restarting: see <see cref="Comeback"/>.</summary>
+    /// <summary>A shard that answers leaves by its own log, so no move can slip in between. A silent one may only be restarting: see <see cref="ForgottenShard"/>.</summary>
     /// <returns>False: the node has left that shard, which stays.</returns>
     private static async Task<bool> TryDismissAsync(IFeatureHost host, ShardRecord record, ulong node, CancellationToken gone)
     {

@@ -144,7 +144,7 @@ internal static class RecordExchange
         if (own.IsSuspended)
         {
             await watch.RequireGoneAsync(cancellation);
-            await Comeback.RequireUnclaimedAsync(host, other, cancellation);
+            await ForgottenShard.RequireUnclaimedAsync(host, other, cancellation);
 
             // Another link may have made it leave meanwhile.
             if (host.State.Shards.Own?.Id != own.Id)

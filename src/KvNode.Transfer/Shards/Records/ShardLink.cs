@@ -51,7 +51,7 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
         }
         catch (IOException e)
         {
-            // An answer to the id that this shard had before its comeback says nothing of the new one.
+            // An answer to the id that this shard had before it came back says nothing of the new one.
             await (host.State.Shards.Own?.Id == caller ? TakeFailureAsync(e, stop) : Task.CompletedTask);
         }
     }
@@ -65,7 +65,7 @@ internal sealed class ShardLink(IFeatureHost host, ulong shard)
                 await RecordExchange.LearnAsync(host, [shard], [], stop);
                 break;
             case ShardServer.CallerForgotten when own is not null:
-                await Comeback.BeginAsync(host, own, error.Detail, stop);
+                await ForgottenShard.ComeBackAsync(host, own, error.Detail, stop);
                 break;
             case RecordExchange.Replaced when own is { IsSuspended: true }:
                 var life = ShardWords.NumberOf(ShardWords.Of(error.Detail)) + 1;

@@ -2,7 +2,7 @@ using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Transfer.Shards.Records;
 
-namespace KvNode.Transfer.Shards.Founding;
+namespace KvNode.Transfer.Shards.Startup;
 
 /// <summary>A shard that was restored elsewhere or forgotten while it was down. Its leader logs that a moment after its election, and clients must not come between.</summary>
 internal sealed class ReplacedShard(IFeatureHost host, ShardRecord own) : INewShard

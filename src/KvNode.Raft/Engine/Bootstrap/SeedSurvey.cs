@@ -4,7 +4,7 @@ namespace KvNode.Raft.Engine;
 
 /// <summary>Asks the nodes of a list where they stand, all at once.</summary>
 /// <param name="own">This node's answer.</param>
-internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> list, Func<Standing> own)
+internal sealed class SeedSurvey(IPeerTransport links, IReadOnlyList<string> list, Func<SeedStatus> own)
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
 
@@ -12,7 +12,7 @@ internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> lis
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
 
     /// <returns>The reports of the list, and that of <see cref="IPeerTransport.LastCaller"/>.</returns>
-    public async Task<(Report[] List, Report? Caller)> AskAllAsync(CancellationToken end)
+    public async Task<(SeedReport[] List, SeedReport? Caller)> AskAllAsync(CancellationToken end)
     {
         using var time = CancellationTokenSource.CreateLinkedTokenSource(end);
         time.CancelAfter(Timeout);
@@ -20,7 +20,7 @@ internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> lis
         var reports = await Task.WhenAll(list.Append(caller).OfType<string>().Select(async one =>
         {
             var report = await AskAsync(one, time.Token);
-            if (report.Standing is { HasBegun: true, HasLeader: true })
+            if (report.Status is { HasBegun: true, HasLeader: true })
             {
                 time.CancelAfter(Grace);
             }
@@ -31,12 +31,12 @@ internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> lis
         return (reports[..list.Count], caller is null ? null : reports[^1]);
     }
 
-    private async Task<Report> AskAsync(string address, CancellationToken cancellation)
+    private async Task<SeedReport> AskAsync(string address, CancellationToken cancellation)
     {
         var self = own();
         if (address == self.Address)
         {
-            return new Report(address, self);
+            return new SeedReport(address, self);
         }
 
         try
@@ -45,18 +45,18 @@ internal sealed class ListSurvey(IPeerTransport links, IReadOnlyList<string> lis
             var reply = await links.AskAsync(address, ask.ToRequest(self.Node, self.Cluster != 0), cancellation);
 
             // An earlier release refuses the question. The handshake has told its cluster.
-            return new Report(address, (AskReply)reply.Status == AskReply.Done
-                ? Standing.Decode(reply.Body.Span)
-                : new Standing(reply.From, address, reply.Level, "") { Cluster = reply.ClusterId, HasBegun = reply.ClusterId != 0, HasLeader = true });
+            return new SeedReport(address, (AskReply)reply.Status == AskReply.Done
+                ? SeedStatus.Decode(reply.Body.Span)
+                : new SeedStatus(reply.From, address, reply.Level, "") { Cluster = reply.ClusterId, HasBegun = reply.ClusterId != 0, HasLeader = true });
         }
         catch (TransportException e)
         {
             var cause = e.InnerException is IOException inner ? inner : e;
-            return new Report(address, null, cause.Message, cause is PeerRefusedException { Refusal: PeerRefusal.Cluster });
+            return new SeedReport(address, null, cause.Message, cause is PeerRefusedException { Refusal: PeerRefusal.Cluster });
         }
         catch (Exception e) when (e is OperationCanceledException or FormatException)
         {
-            return new Report(address, null, e is FormatException ? $"its answer has {e.Message}" : "it does not answer in time");
+            return new SeedReport(address, null, e is FormatException ? $"its answer has {e.Message}" : "it does not answer in time");
         }
     }
 }

@@ -3,7 +3,7 @@ using KvNode.Raft.Core;
 namespace KvNode.Raft.Engine;
 
 /// <summary>The first voters of a cluster that a list begins. It is the first entry in each of their logs.</summary>
-internal sealed record Charter(ulong Cluster, Membership Members)
+internal sealed record FirstEntry(ulong Cluster, Membership Members)
 {
     /// <summary>The same bytes on every node.</summary>
     public ConfigurationChange ToChange() => new(
@@ -14,7 +14,7 @@ internal sealed record Charter(ulong Cluster, Membership Members)
 /// <summary>A node's answer to <see cref="AskKind.Survey"/>: where it stands on its way into a cluster. ON THE WIRE.</summary>
 /// <param name="Address">The one that it advertises.</param>
 /// <param name="List">Its own <see cref="RaftOptions.JoinList"/>, with commas.</param>
-internal sealed record Standing(ulong Node, string Address, int Level, string List)
+internal sealed record SeedStatus(ulong Node, string Address, int Level, string List)
 {
     private const byte BegunFlag = 1;
     private const byte LeaderFlag = 2;
@@ -33,17 +33,17 @@ internal sealed record Standing(ulong Node, string Address, int Level, string Li
     /// <summary>Why the node takes no part in a new cluster; empty if it does.</summary>
     public string Objection { get; init; } = "";
 
-    /// <summary>The charter that it has stored, while that is all its log.</summary>
-    public Charter? Stored => Cluster != 0 && !HasBegun && Members.Voters.Count > 0 ? new Charter(Cluster, Members) : null;
+    /// <summary>The first entry that it has stored, while that is all its log.</summary>
+    public FirstEntry? Stored => Cluster != 0 && !HasBegun && Members.Voters.Count > 0 ? new FirstEntry(Cluster, Members) : null;
 
     /// <exception cref="FormatException">Not what <see cref="Encode"/> makes.</exception>
-    public static Standing Decode(ReadOnlySpan<byte> bytes)
+    public static SeedStatus Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new CoreReader(bytes);
         var flags = reader.Byte();
 
         // A later version may add fields at the end.
-        return new Standing(reader.Number(), reader.Text(), reader.Byte(), reader.Text())
+        return new SeedStatus(reader.Number(), reader.Text(), reader.Byte(), reader.Text())
         {
             HasBegun = (flags & BegunFlag) != 0,
             HasLeader = (flags & LeaderFlag) != 0,
@@ -69,6 +69,6 @@ internal sealed record Standing(ulong Node, string Address, int Level, string Li
 }
 
 /// <summary>The result of asking one address.</summary>
-/// <param name="Standing">Null: there is no answer, and <paramref name="Problem"/> says why.</param>
+/// <param name="Status">Null: there is no answer, and <paramref name="Problem"/> says why.</param>
 /// <param name="IsOfOtherCluster">It does not answer because it and the asking node are in different clusters.</param>
-internal sealed record Report(string Address, Standing? Standing, string Problem = "", bool IsOfOtherCluster = false);
+internal sealed record SeedReport(string Address, SeedStatus? Status, string Problem = "", bool IsOfOtherCluster = false);

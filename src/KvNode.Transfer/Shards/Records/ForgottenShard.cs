@@ -5,10 +5,10 @@ namespace KvNode.Transfer.Shards.Records;
 
 /// <summary>A shard that was forgotten while it was silent comes back with its keys. It takes a new id, and resumes as a restored shard does.</summary>
 /// <remarks>If another shard has one of its slots, the operator has given it up. It then leaves, and deletes no key.</remarks>
-internal static class Comeback
+internal static class ForgottenShard
 {
     /// <param name="own">The record whose id is forgotten.</param>
-    public static async Task BeginAsync(IFeatureHost host, ShardRecord own, string reason, CancellationToken cancellation)
+    public static async Task ComeBackAsync(IFeatureHost host, ShardRecord own, string reason, CancellationToken cancellation)
     {
         if (host.Level < ClusterLevel.Third || (own.Slots.IsEmpty && own.Pending.IsEmpty))
         {

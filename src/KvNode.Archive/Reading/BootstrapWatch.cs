@@ -5,7 +5,7 @@ namespace KvNode.Archive.Reading;
 /// <summary>Decides whether empty nodes may begin a cluster beside the histories of a location. They must not take the place of one that has lost its disks.</summary>
 /// <remarks>A new shard may, while another cluster is at work there and no history is orphaned. One thread at a time.</remarks>
 /// <param name="addresses">The addresses of the empty nodes; null: they cannot become a shard.</param>
-internal sealed class FoundingWatch(KeyedStore store, string[]? addresses)
+internal sealed class BootstrapWatch(KeyedStore store, string[]? addresses)
 {
     private readonly Dictionary<HistoryId, long> _firstSeenMs = [];
     private long? _firstLookMs;

@@ -7,7 +7,7 @@ using KvNode.Raft.Engine;
 using KvNode.Transfer.Shards.Members;
 using KvNode.Transfer.Shards.Records;
 
-namespace KvNode.Transfer.Shards.Founding;
+namespace KvNode.Transfer.Shards.Startup;
 
 /// <summary><c>--meet</c>: an empty cluster serves no keys until it is a shard, and its leader sends CLUSTER MEET by itself.</summary>
 /// <remarks>It meets any listed cluster that is a shard. It meets the first one only if all answer and none is a shard, because that gives the first one all slots.
@@ -80,13 +80,13 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     public void Dispose() => Interlocked.Exchange(ref _job, null)?.Dispose();
 
     /// <summary>A meeting copies users and settings, so those of the flags must be in both logs before it.</summary>
-    private static bool IsFounded(IFeatureHost host) => !host.State.Users.IsPending && host.Part<RaftEngine>() is { IsFounding: false };
+    private static bool IsBootstrapped(IFeatureHost host) => !host.State.Users.IsPending && host.Part<RaftEngine>() is { IsFounding: false };
 
     private static async Task<byte[]> AnswerMetAsync(ShardRequest request)
     {
         await request.Host.CatchUpAsync();
-        return IsFounded(request.Host) ? CommandArgs.Encode([ShardWords.Of(request.Host.State.Shards.HasOthers ? 1UL : 0)])
-            : throw new IOException("its cluster is still being founded");
+        return IsBootstrapped(request.Host) ? CommandArgs.Encode([ShardWords.Of(request.Host.State.Shards.HasOthers ? 1UL : 0)])
+            : throw new IOException("its cluster is still bootstrapping");
     }
 
     /// <summary>An empty node that shares the archive of shards is a new node for them, or has lost its disk.</summary>
@@ -104,7 +104,7 @@ internal sealed class NewShardFeature : IFeature, IShardService, INewShard, IDis
     {
         for (; Waiting is not null; await Task.Delay(RetryPeriod, stop))
         {
-            if (_host.IsLeader && IsFounded(_host) && await TryMeetAsync(stop) is { } obstacle && obstacle != _obstacle)
+            if (_host.IsLeader && IsBootstrapped(_host) && await TryMeetAsync(stop) is { } obstacle && obstacle != _obstacle)
             {
                 TransferLog.ShardNotMet(_host.Logger, _obstacle = obstacle);
             }

@@ -5,13 +5,13 @@ using static KvNode.Cluster.Tests.Harness.Cluster;
 namespace KvNode.Cluster.Tests;
 
 /// <summary>Nodes with the same <c>--join</c> form one cluster, and keep it whole.</summary>
-public sealed class FoundingTests
+public sealed class BootstrapTests
 {
     private const string Password = "the-password";
 
     // In the file of the identity.
     private const int FlagsAt = 12;
-    private const int FoundingFlag = 8;
+    private const int BootstrapFlag = 8;
 
     private static readonly ClusterOptions Quick = new() { Arguments = [.. ClusterOptions.Small, ClusterOptions.LeaderWaitFlag, "300"] };
 
@@ -31,8 +31,8 @@ public sealed class FoundingTests
         Assert.Equal([":1", ":2", ":3"], cluster.Nodes.Select(static node => AskLoggedIn(node, "INCR", "n")));
         Assert.All(cluster.Nodes, static node => Assert.StartsWith("-NOAUTH", Ask(node, "GET", "n").ToString(), StringComparison.Ordinal));
 
-        // A node that comes back empty is no founder.
-        cluster.WaitUntil(() => cluster.Nodes.All(static node => (File.ReadAllBytes(Path.Combine(node.Data, "identity"))[FlagsAt] & FoundingFlag) == 0), "the founding does not end");
+        // A node that comes back empty is no first voter.
+        cluster.WaitUntil(() => cluster.Nodes.All(static node => (File.ReadAllBytes(Path.Combine(node.Data, "identity"))[FlagsAt] & BootstrapFlag) == 0), "the bootstrap does not end");
         Assert.Equal("+OK", AskLoggedIn(a, "CONFIG", "SET", "maxmemory", "0"));
         a.Kill9();
         a.Wipe();
@@ -107,7 +107,7 @@ public sealed class FoundingTests
         using var cluster = Plan(2, Quick);
         var (a, b) = (cluster.Nodes[0], cluster.Nodes[1]);
 
-        // The second node cannot copy the charter.
+        // The second node cannot copy the first entry.
         a.Proxy.Refuse();
         cluster.Nodes.ToList().ForEach(node => node.Start(cluster.List));
         _ = a.Process.LogWith("it waits for the others to store");

@@ -2,7 +2,7 @@ using KvNode.Raft;
 using KvNode.Raft.Core;
 using KvNode.Raft.Engine;
 
-namespace KvNode.Simulation.Founding;
+namespace KvNode.Simulation.Bootstrap;
 
 /// <summary>One process on one disk: the server's own core. Its disk takes no time.</summary>
 internal sealed class ListedNode(ulong id, int place, int[] list, ulong seed)
@@ -37,7 +37,7 @@ internal sealed class ListedNode(ulong id, int place, int[] list, ulong seed)
 
     public bool HasBegun => Core.Log.Last.Index > 1 || Core.Term > 1;
 
-    public Standing Standing => new(id, AddressOf(place), Level, ListText)
+    public SeedStatus Status => new(id, AddressOf(place), Level, ListText)
     {
         Cluster = Cluster,
         Members = Core.Membership,

@@ -1,12 +1,12 @@
 using KvNode.Raft.Core;
 using KvNode.Raft.Engine;
 
-namespace KvNode.Simulation.Founding;
+namespace KvNode.Simulation.Bootstrap;
 
-/// <summary>Empty nodes with a list and the server's own <see cref="Founder"/>, from one seed. They start in any order, crash, lose their
+/// <summary>Empty nodes with a list and the server's own <see cref="BootstrapRules"/>, from one seed. They start in any order, crash, lose their
 /// disks and are cut off. Names come late, and every question and answer may take long. At one address the old process lives on beside the new one, and callers reach
 /// either.</summary>
-internal sealed class FoundingWorld
+internal sealed class BootstrapWorld
 {
     private const int CalmTicksMax = 3000;
 
@@ -16,7 +16,7 @@ internal sealed class FoundingWorld
     private readonly ListedNode[] _nodes;
     private readonly int[] _namedFrom;
     private readonly int[] _side;
-    private readonly Dictionary<ulong, Charter> _charters = [];
+    private readonly Dictionary<ulong, FirstEntry> _entries = [];
     private readonly HashSet<ulong> _acknowledged = [];
     private readonly int _twinPlace;
     private readonly int _delayMax;
@@ -26,7 +26,7 @@ internal sealed class FoundingWorld
     private int _now;
     private int _order;
 
-    private FoundingWorld(ulong seed)
+    private BootstrapWorld(ulong seed)
     {
         _dice = new Dice(seed);
         var size = _dice.Pick([2, 3, 3, 3, 4, 5, 5]);
@@ -53,9 +53,9 @@ internal sealed class FoundingWorld
     private IEnumerable<ListedNode> Living => _all.Where(static node => !node.IsDead);
 
     /// <exception cref="ViolationException">A check has failed.</exception>
-    public static FoundingWorld Run(ulong seed)
+    public static BootstrapWorld Run(ulong seed)
     {
-        var world = new FoundingWorld(seed);
+        var world = new BootstrapWorld(seed);
         while (world.IsStorm)
         {
             world.Misbehave();
@@ -182,9 +182,9 @@ internal sealed class FoundingWorld
         }));
         if (node.Core.Commit > 1 && _acknowledged.Add(node.Cluster))
         {
-            var charter = _charters[node.Cluster];
+            var entry = _entries[node.Cluster];
             var holders = _all.Count(one => one.Cluster == node.Cluster && one.Core.Log.Last.Index > 0);
-            Expect.That(holders > _nodes.Length / 2, "first voters", $"only {holders} have stored {charter}");
+            Expect.That(holders > _nodes.Length / 2, "first voters", $"only {holders} have stored {entry}");
 
             // An empty twin can answer in the place of the last node that has data.
             Expect.That(
@@ -197,7 +197,7 @@ internal sealed class FoundingWorld
     private void Survey(ListedNode node)
     {
         var (life, left) = (node.Life, node.List.Length);
-        Report[] reports = [.. node.List.Select(static place => new Report(ListedNode.AddressOf(place), null))];
+        SeedReport[] reports = [.. node.List.Select(static place => new SeedReport(ListedNode.AddressOf(place), null))];
         node.IsAsking = true;
         foreach (var (i, place) in node.List.Index())
         {
@@ -205,35 +205,35 @@ internal sealed class FoundingWorld
             {
                 var other = place == node.Place ? node : Reach(node, place);
                 var isForeign = other is { Cluster: not 0 } && node.Cluster != 0 && other.Cluster != node.Cluster;
-                var answer = isForeign ? null : other?.Standing.Encode();
+                var answer = isForeign ? null : other?.Status.Encode();
                 Later(() =>
                 {
-                    reports[i] = reports[i] with { Standing = answer is null ? null : Standing.Decode(answer), IsOfOtherCluster = isForeign };
+                    reports[i] = reports[i] with { Status = answer is null ? null : SeedStatus.Decode(answer), IsOfOtherCluster = isForeign };
                     if (--left == 0 && node.Life == life && !node.IsDead)
                     {
                         node.IsAsking = false;
-                        Take(node, node.HasBegun ? new FoundingStep.Join([]) : Founder.Decide(node.Standing, reports, caller: null, node.IsFirstVoter, _dice.Number() | 1));
+                        Take(node, node.HasBegun ? new BootstrapStep.Join([]) : BootstrapRules.Decide(node.Status, reports, caller: null, node.IsFirstVoter, _dice.Number() | 1));
                     }
                 });
             });
         }
     }
 
-    private void Take(ListedNode node, FoundingStep step)
+    private void Take(ListedNode node, BootstrapStep step)
     {
         switch (step)
         {
-            case FoundingStep.Store store:
-                Store(node, store.Charter);
+            case BootstrapStep.Store store:
+                Store(node, store.FirstEntry);
                 break;
-            case FoundingStep.Begin begin:
+            case BootstrapStep.Begin begin:
                 node.Core.Begin(begin.IsFirst);
                 Drain(node);
                 break;
-            case FoundingStep.Join when node != _twin:
+            case BootstrapStep.Join when node != _twin:
                 Join(node);
                 break;
-            case FoundingStep.Forget when node != _twin:
+            case BootstrapStep.Forget when node != _twin:
                 Forgotten++;
                 node.IsDead = true;
                 Begin(node.Place);
@@ -243,15 +243,15 @@ internal sealed class FoundingWorld
         }
     }
 
-    private void Store(ListedNode node, Charter charter)
+    private void Store(ListedNode node, FirstEntry entry)
     {
-        var named = charter.Members.Voters.Select(id => _all[(int)id - 1]).ToList();
+        var named = entry.Members.Voters.Select(id => _all[(int)id - 1]).ToList();
         Expect.That(named.Count == _nodes.Length && named.TrueForAll(one => one.ListText == node.ListText), "first voters", "they are not all of one list");
         Expect.That(
-            _charters.TryAdd(charter.Cluster, charter) || _charters[charter.Cluster].ToChange().Encode().AsSpan().SequenceEqual(charter.ToChange().Encode()),
+            _entries.TryAdd(entry.Cluster, entry) || _entries[entry.Cluster].ToChange().Encode().AsSpan().SequenceEqual(entry.ToChange().Encode()),
             "first voters",
             "two logs of one cluster begin differently");
-        (node.Cluster, node.IsFirstVoter) = (charter.Cluster, true);
+        (node.Cluster, node.IsFirstVoter) = (entry.Cluster, true);
         if (IsStorm && _dice.Chance(_faultRate))
         {
             // Between the identity and the log.
@@ -259,7 +259,7 @@ internal sealed class FoundingWorld
             return;
         }
 
-        node.Core.Found(charter.ToChange());
+        node.Core.Bootstrap(entry.ToChange());
         Drain(node);
     }
 

@@ -1,22 +1,22 @@
 using System.Globalization;
 using KvNode.Raft;
 
-namespace KvNode.Simulation.Founding;
+namespace KvNode.Simulation.Bootstrap;
 
-public sealed class FoundingTests
+public sealed class BootstrapTests
 {
     /// <summary>Override for a longer run: how many seeds.</summary>
-    private const string SeedsVariable = "KVNODE_FOUNDING_SEEDS";
+    private const string SeedsVariable = "KVNODE_BOOTSTRAP_SEEDS";
 
     private const ulong SeedsForBug = 20_000;
 
     /// <summary>Each bug, and the check that must find it.</summary>
     internal static Dictionary<Bug, string> Bugs { get; } = new()
     {
-        [Bug.FoundsWithMajority] = "first voters",
+        [Bug.BootstrapsWithMajority] = "first voters",
         [Bug.IgnoresOtherLists] = "first voters",
         [Bug.BeginsBeforeAllHaveStored] = "two clusters",
-        [Bug.KeepsDeadCharter] = "stuck",
+        [Bug.KeepsDeadFirstEntry] = "stuck",
     };
 
     [Fact]
@@ -28,7 +28,7 @@ public sealed class FoundingTests
         {
             try
             {
-                var world = FoundingWorld.Run((ulong)seed);
+                var world = BootstrapWorld.Run((ulong)seed);
                 (forgotten, replaced, lost) = (forgotten + world.Forgotten, replaced + world.Replaced, lost + (world.IsMajorityLost ? 1 : 0));
             }
             catch (ViolationException violation)
@@ -64,7 +64,7 @@ public sealed class FoundingTests
     {
         try
         {
-            _ = FoundingWorld.Run(seed);
+            _ = BootstrapWorld.Run(seed);
             return false;
         }
         catch (ViolationException violation)

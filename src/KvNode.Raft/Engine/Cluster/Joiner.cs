@@ -6,14 +6,14 @@ using KvNode.Raft.Wal;
 
 namespace KvNode.Raft.Engine;
 
-/// <summary>The parts of the engine that an <see cref="Entrance"/> needs.</summary>
+/// <summary>The parts of the engine that a <see cref="Joiner"/> needs.</summary>
 /// <param name="Note">As <see cref="RaftEngine.Noted"/>.</param>
 /// <param name="AnswerAsync">Answers a request as the leader.</param>
-internal sealed record EntranceHost(Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded);
+internal sealed record JoinerHost(Action<bool, string> Note, Action<Exception> Fail, Func<ClusterAsk, Task<AskAnswer>> AnswerAsync, Action Stranded);
 
 /// <summary>This node's own way into its cluster and out of it.</summary>
-internal sealed class Entrance(
-    RaftOptions options, NodeIdentity identity, RaftDriver driver, CoreMailbox core, IPeerTransport links, EntranceHost host, CancellationToken end)
+internal sealed class Joiner(
+    RaftOptions options, NodeIdentity identity, RaftDriver driver, CoreMailbox core, IPeerTransport links, JoinerHost host, CancellationToken end)
 {
     public const string RemovedReason = "this node was removed from its cluster";
 
@@ -31,10 +31,10 @@ internal sealed class Entrance(
 
     // The last notice about each node that was asked in vain, or each reason to wait, and its time.
     private readonly Dictionary<string, (string Text, long At)> _said = [];
-    private volatile ListJoiner? _list;
+    private volatile SeedList? _list;
     private volatile string? _obstacle;
     private volatile bool _isRemoved;
-    private volatile bool _isFounded;
+    private volatile bool _isBootstrapped;
     private string[] _found = [];
     private string? _hint;
     private int _asked;
@@ -45,17 +45,17 @@ internal sealed class Entrance(
 
     /// <inheritdoc cref="NodeStatus.Waiting"/>
     public string? Waiting => identity.IsJoining && !driver.Membership.IsVoter(identity.NodeId) ? _obstacle ?? "it has no vote yet"
-        : !identity.IsFounding ? null
+        : !identity.IsBootstrapping ? null
         : driver.View.Leader == 0 ? _obstacle ?? "the new cluster has no leader yet"
         : "the new cluster is storing its first users and settings";
 
     private bool HasBegun => driver.View.LastLog.Index > 1 || driver.View.Term > 1;
 
     /// <summary>Any thread.</summary>
-    public Standing Standing()
+    public SeedStatus Status()
     {
         // The members first: they come after the cluster, and change only after it has begun.
-        return new Standing(identity.NodeId, options.Address, options.Level, string.Join(',', options.JoinList))
+        return new SeedStatus(identity.NodeId, options.Address, options.Level, string.Join(',', options.JoinList))
         {
             Members = driver.Membership,
             Cluster = identity.ClusterId,
@@ -66,9 +66,9 @@ internal sealed class Entrance(
     }
 
     /// <summary>Any thread.</summary>
-    public void EndFounding()
+    public void EndBootstrap()
     {
-        _isFounded = true;
+        _isBootstrapped = true;
         try
         {
             NoteMembership();
@@ -89,7 +89,7 @@ internal sealed class Entrance(
         var backoff = new Backoff(JoinPause, identity.IsJoining ? JoinPauseMax : MemberPauseMax);
         try
         {
-            _list = options.JoinList.Count > 0 ? new ListJoiner(options, links, Standing) : null;
+            _list = options.JoinList.Count > 0 ? new SeedList(options, links, Status) : null;
             SayHowItBegins();
             while (!IsRemoved)
             {
@@ -125,7 +125,7 @@ internal sealed class Entrance(
             {
                 await AskToBeMemberAsync();
             }
-            else if (await list.NextAsync(identity.IsFounding, end) is { } step)
+            else if (await list.NextAsync(identity.IsBootstrapping, end) is { } step)
             {
                 await TakeAsync(step);
             }
@@ -139,31 +139,31 @@ internal sealed class Entrance(
         return false;
     }
 
-    private async Task TakeAsync(FoundingStep step)
+    private async Task TakeAsync(BootstrapStep step)
     {
         switch (step)
         {
-            case FoundingStep.Wait wait:
+            case BootstrapStep.Wait wait:
                 _obstacle = wait.Reason;
                 Say(wait.Reason, $"this node is no voter of a working cluster yet: {wait.Reason}");
                 break;
-            case FoundingStep.Store store when BeginFounding(store.Charter.Cluster):
-                core.Post(raft => raft.Found(store.Charter.ToChange()));
+            case BootstrapStep.Store store when BeginBootstrap(store.FirstEntry.Cluster):
+                core.Post(raft => raft.Bootstrap(store.FirstEntry.ToChange()));
                 while (driver.Membership.Voters.Count == 0 && !HasBegun)
                 {
                     await Task.Delay(JoinPause / 10, end);
                 }
 
                 break;
-            case FoundingStep.Begin begin:
+            case BootstrapStep.Begin begin:
                 _obstacle = null;
                 core.Post(raft => raft.Begin(campaigns: begin.IsFirst));
                 break;
-            case FoundingStep.Join join:
+            case BootstrapStep.Join join:
                 _found = join.Members;
                 await AskToBeMemberAsync();
                 break;
-            case FoundingStep.Forget:
+            case BootstrapStep.Forget:
                 Say("", $"cluster {identity.ClusterId:x16} has lost a disk before its first election: this node begins again as an empty one");
                 host.Stranded();
                 break;
@@ -173,13 +173,13 @@ internal sealed class Entrance(
     }
 
     /// <returns>False: an invitation has taken the node into another cluster meanwhile.</returns>
-    private bool BeginFounding(ulong cluster)
+    private bool BeginBootstrap(ulong cluster)
     {
         lock (_identityGate)
         {
             if (identity.ClusterId == 0)
             {
-                identity.BeginFounding(cluster);
+                identity.BeginBootstrap(cluster);
                 links.SetCluster(cluster);
                 _obstacle = null;
                 host.Note(false, $"node {identity.NodeId:x16} is one of the first voters of cluster {cluster:x16}");
@@ -230,9 +230,9 @@ internal sealed class Entrance(
         var members = driver.Membership;
         lock (_identityGate)
         {
-            if (_isFounded)
+            if (_isBootstrapped)
             {
-                identity.EndFounding();
+                identity.EndBootstrap();
             }
 
             if (members.Contains(identity.NodeId))
@@ -278,7 +278,7 @@ internal sealed class Entrance(
         }
 
         var isWhereItSays = members.Addresses[identity.NodeId] == options.Address;
-        return isWhereItSays && !identity.IsJoining && (HasBegun || !identity.IsFounding) && (driver.View.Leader != 0 || members.Addresses.Count == 1);
+        return isWhereItSays && !identity.IsJoining && (HasBegun || !identity.IsBootstrapping) && (driver.View.Leader != 0 || members.Addresses.Count == 1);
     }
 
     private async Task AskToBeMemberAsync()
