@@ -82,7 +82,7 @@ internal static class QueryCommands
         }
         else
         {
-            cx.State.Feature<SearchFeature>().Cursors.Open(cx.Reply, UserOf(cx.Reply), request, rows, index.Budget.BytesMax / 2);
+            cx.State.Feature<SearchFeature>().Cursors.Open(cx.Reply, UserOf(cx.Reply), index.Schema, request, rows, index.Budget.BytesMax / 2);
         }
     }
 
@@ -106,7 +106,7 @@ internal static class QueryCommands
 
     private static void UseCursor(ref LocalContext cx)
     {
-        var (cursors, args) = (cx.Node.State.Feature<SearchFeature>().Cursors, new SearchArgs(cx.Args.CopyFrom(0), 1));
+        var (search, user, args) = (cx.Node.State.Feature<SearchFeature>(), UserOf(cx.Reply), new SearchArgs(cx.Args.CopyFrom(0), 1));
         try
         {
             var reads = args.Option() switch { "READ" => true, "DEL" => false, _ => throw args.Unknown() };
@@ -118,11 +118,12 @@ internal static class QueryCommands
 
             if (reads)
             {
-                cursors.Read(cx.Reply, UserOf(cx.Reply), id, count);
+                var query = CommandArgs.Encode("FT.AGGREGATE"u8.ToArray(), cx.Args[2].ToArray());
+                search.Cursors.Read(cx.Reply, user, id, count, schema => search.CheckRights(user, CommandReader.Parse(query), schema, writes: false));
             }
             else
             {
-                cx.Reply.SimpleString(cursors.TryDelete(UserOf(cx.Reply), id) ? "OK"u8 : throw new SearchException("Cursor does not exist"));
+                cx.Reply.SimpleString(search.Cursors.TryDelete(user, id) ? "OK"u8 : throw new SearchException("Cursor does not exist"));
             }
         }
         catch (SearchException e)

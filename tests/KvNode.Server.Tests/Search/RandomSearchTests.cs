@@ -40,7 +40,8 @@ public sealed class RandomSearchTests : IDisposable
             var name = models[random.Next(2)].Name;
             string[] rare = ["FLUSHDB", "PDEL *", $"FT.DROPINDEX {name} DD", "SWAPDB 0 1", "SWAPDB 1 0", "FT.DROPINDEX h", "FT.DROPINDEX j", models[0].Alter, models[1].Alter];
             Run(round % 12 == 0 && rare.ElementAtOrDefault((round / 12) - 1) is { } line ? [line, Fill] : []);
-            Run([.. models.Select(static model => model.Create), $"FOLLOW.STEP d{name}", $"FIELDS.EXPIRE 0 {string.Join(" 0 ", SearchModel.Keys)}"]);
+            Run([.. models.Select(static model => model.Create), $"FOLLOW.STEP d{name}"]);
+            Run(round % 7 == 0 ? [$"FIELDS.EXPIRE 0 {string.Join(" 0 ", SearchModel.Keys)}"] : []);
             Assert.Equal(string.Concat(_round.Select(static step => step.Reply)), _other.Log.Apply([.. _round.Select(static step => step.Write)]));
             _round.Clear();
             models[round % 2].Compare(queries: 6);

@@ -234,6 +234,29 @@ public sealed class SearchCommandTests : IDisposable
             """);
     }
 
+    [Theory]
+    [InlineData("resetkeys ~p:*")]
+    [InlineData("-ft.aggregate")]
+    public void ACursorEndsWithTheRightToItsQuery(string rules)
+    {
+        Expect("ACL SETUSER u on nopass ~p:* ~q:* +@all ; AUTH u x -> OK OK");
+        var cursor = OpenCursor();
+        Assert.StartsWith("[[", Ask($"FT.CURSOR READ i {cursor}"), StringComparison.Ordinal);
+        Expect($"ACL SETUSER u {rules} ; FT.CURSOR READ i {cursor} -> OK {NoRead}");
+    }
+
+    /// <summary>This node has no leader's job that removes the field, and only the query moves its clock.</summary>
+    [Fact]
+    public void NoQuerySeesAnExpiredField()
+    {
+        Expect("HPEXPIRE p:1 10 FIELDS 1 t -> [1]");
+        _node.PresentMs = _node.TimeMs = 100;
+        Expect("""
+            FT.SEARCH i @t:{a} NOCONTENT ; FT.SEARCH i -@t:{a} NOCONTENT -> [1 p:2] [2 p:1 p:3]
+            MULTI ; SET k 1 ; FT.SEARCH i @t:{a} NOCONTENT ; EXEC -> OK QUEUED QUEUED [OK [1 p:2]]
+            """);
+    }
+
     [Fact]
     public void AChangeDoesNotReachAnIndexThatWasReplacedAfterTheCheckOfRights()
     {

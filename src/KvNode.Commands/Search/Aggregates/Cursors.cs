@@ -1,4 +1,5 @@
 using KvNode.Commands.Search.Queries;
+using KvNode.Commands.Search.Schemas;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Commands.Search.Aggregates;
@@ -23,10 +24,11 @@ internal sealed class Cursors
     }
 
     /// <summary>Writes the first page. The cursors that are closest to their end make room for the rest.</summary>
-    public void Open(RespWriter reply, string user, AggregateRequest request, List<Row> rows, long bytesMax)
+    public void Open(RespWriter reply, string user, Schema schema, AggregateRequest request, List<Row> rows, long bytesMax)
     {
         // Some clients read an id as an integer of 32 bits.
-        var (id, cursor) = (Random.Shared.Next(1, int.MaxValue), new Cursor(user, new Queue<Row>(rows), rows.Sum(static row => row.Bytes), request.Total, request.CursorIdleMs));
+        var id = Random.Shared.Next(1, int.MaxValue);
+        var cursor = new Cursor(user, schema, new Queue<Row>(rows), rows.Sum(static row => row.Bytes), request.Total, request.CursorIdleMs);
         WritePage(reply, id, cursor, request.CursorRows);
         lock (_lock)
         {
@@ -38,9 +40,11 @@ internal sealed class Cursors
     }
 
     /// <param name="count">Null: as many rows as the last page had.</param>
-    public void Read(RespWriter reply, string user, long id, int? count)
+    /// <param name="checkRights">Throws if the user may not query the index any more. The cursor is gone then.</param>
+    public void Read(RespWriter reply, string user, long id, int? count, Action<Schema> checkRights)
     {
         var cursor = Take(user, id) ?? throw new SearchException($"Cursor not found, id: {id}");
+        checkRights(cursor.Schema);
         WritePage(reply, id, cursor, count ?? cursor.PageRows);
     }
 
@@ -80,5 +84,5 @@ internal sealed class Cursors
         reply.Integer(cursor.Rows.Count > 0 ? id : 0);
     }
 
-    private sealed record Cursor(string User, Queue<Row> Rows, long Bytes, long Total, int IdleMs, int PageRows = 0, long EndMs = 0);
+    private sealed record Cursor(string User, Schema Schema, Queue<Row> Rows, long Bytes, long Total, int IdleMs, int PageRows = 0, long EndMs = 0);
 }

@@ -11,6 +11,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     private const int BytesPerStep = 64;
 
     private readonly IndexItems _items = new(view, schema.Name);
+    private readonly IndexPatch? _patch = ExpiredFields.PatchFor(view, schema, budget);
     private readonly List<byte> _name = [];
     private WorkMeter? _paths;
     private IndexState? _state;
@@ -19,7 +20,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
 
     public QueryBudget Budget => budget;
 
-    public IndexState State => _state ??= _items.State!.Value;
+    public IndexState State => _state ??= IndexState.Read(RecordOf(Items.State));
 
     public QueryWarmer Ahead => field ??= new QueryWarmer(view, this);
 
@@ -39,16 +40,16 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     /// <summary>A field of the schema, or else any field of a hash or path of a document. Null: no document can have it.</summary>
     public Field? FindAny(string name) => Find(name) ?? (schema.IsJson && !name.StartsWith('$') ? null : new Field(name, schema.IsJson));
 
-    public ItemCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool isDescending = false)
+    public IndexCursor Scan(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool isDescending = false)
     {
         budget.Spend(2 * SearchLimits.LookupSteps);
-        return _items.Scan(start, end, isDescending);
+        return new IndexCursor(_items.Scan(start, end, isDescending), _patch?.Scan(start.ToArray(), end.ToArray(), isDescending), isDescending);
     }
 
     /// <summary>Empty: there is no such record.</summary>
     public ReadOnlySpan<byte> Get(ReadOnlySpan<byte> name)
     {
-        var value = _items.Get(name);
+        var value = RecordOf(name);
         budget.Spend(SearchLimits.LookupSteps + (value.Length / BytesPerStep));
         return value;
     }
@@ -192,6 +193,8 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
         value = value.IsNull ? Read(Open(key), field, flattens: true) : value;
         return value is { Number: null, Text: not null } && field.SortsInLowerCase ? new Value(Tokenizer.Of(value.Text, unescapes: false)) : value;
     }
+
+    private ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => _patch is null ? _items.Get(name) : _patch.Get(name);
 
     private Value ValueOf(ReadOnlySpan<byte> text, bool isNumber)
     {

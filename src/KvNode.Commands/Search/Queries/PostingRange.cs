@@ -78,7 +78,7 @@ internal sealed class PostingRange(byte[] start, byte[] end, int termAt = 0, Ter
 
     /// <summary>Stands on each posting whose term matches.</summary>
     /// <inheritdoc cref="Clause.Select"/>
-    public IEnumerable<ItemCursor> Walk(IndexView index, long until)
+    public IEnumerable<IndexCursor> Walk(IndexView index, long until)
     {
         // The beginning that the last test has decided for.
         var (decided, isWanted) = (new List<byte>(), test is null);

@@ -8,7 +8,7 @@ using KvNode.Storage;
 
 namespace KvNode.Commands.Search.Records;
 
-/// <summary>The records that one key must have in an index. All that it decides is PERSISTED. Apply thread.</summary>
+/// <summary>The records that one key must have in an index. All that it decides is PERSISTED. One thread at a time.</summary>
 internal sealed class DocumentRecords
 {
     private const int SortBytesMax = 255;

@@ -14,6 +14,7 @@ internal ref struct IndexWriter
 
     private readonly SystemDatabase _system;
     private readonly List<byte> _name = t_name ??= [];
+    private readonly IndexPatch? _patch;
     private Collection _items;
 
     public IndexWriter(WriteView view, byte[] key)
@@ -21,6 +22,9 @@ internal ref struct IndexWriter
         _system = new SystemDatabase(view);
         _items = new Collection(view, key, HashType.Tag);
     }
+
+    /// <summary>For <see cref="Update"/> of a query's patch. It touches no view. Any thread.</summary>
+    public IndexWriter(IndexPatch patch) => _patch = patch;
 
     /// <summary>False after a flush of this step has dropped the index.</summary>
     public readonly bool Exists => _items.Exists;
@@ -78,8 +82,11 @@ internal ref struct IndexWriter
 
     public void Dispose()
     {
-        _items.Save();
-        _system.Dispose();
+        if (_patch is null)
+        {
+            _items.Save();
+            _system.Dispose();
+        }
     }
 
     /// <summary>It looks no posting up, so a write waits for none of their pages.</summary>
@@ -94,11 +101,11 @@ internal ref struct IndexWriter
             var value = order >= 0 ? after.String() : default;
             if (order < 0)
             {
-                _items.DeleteKnown(Collection.Member, _name.Numbered(had, number));
+                Delete(_name.Numbered(had, number));
             }
             else if (order > 0 || !old.SequenceEqual(value))
             {
-                _items.Put(Collection.Member, _name.Numbered(has, number), value, isNew: order > 0);
+                Put(_name.Numbered(has, number), value, isNew: order > 0);
             }
 
             had = order <= 0 ? before.String() : had;
@@ -119,7 +126,39 @@ internal ref struct IndexWriter
         }
     }
 
-    private readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name) => _items.TryGet(Collection.Member, name, out var value) ? value : default;
+    private readonly ReadOnlySpan<byte> Get(scoped ReadOnlySpan<byte> name)
+    {
+        if (_patch is not null)
+        {
+            return _patch.Get(name);
+        }
+
+        return _items.TryGet(Collection.Member, name, out var value) ? value : default;
+    }
+
+    private void Put(scoped ReadOnlySpan<byte> name, scoped ReadOnlySpan<byte> value, bool isNew)
+    {
+        if (_patch is null)
+        {
+            _items.Put(Collection.Member, name, value, isNew);
+        }
+        else
+        {
+            _patch.Set(name, value.ToArray());
+        }
+    }
+
+    private void Delete(scoped ReadOnlySpan<byte> name)
+    {
+        if (_patch is null)
+        {
+            _items.DeleteKnown(Collection.Member, name);
+        }
+        else
+        {
+            _patch.Set(name, value: null);
+        }
+    }
 
     /// <param name="value">Empty: there must be no such record.</param>
     /// <param name="isNew">The caller knows that there is none.</param>
@@ -134,11 +173,11 @@ internal ref struct IndexWriter
 
         if (value.IsEmpty)
         {
-            _items.DeleteKnown(Collection.Member, name);
+            Delete(name);
         }
         else
         {
-            _items.Put(Collection.Member, name, value, isNew: old.IsEmpty);
+            Put(name, value, isNew: old.IsEmpty);
         }
 
         return true;

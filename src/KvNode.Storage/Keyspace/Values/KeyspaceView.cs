@@ -260,6 +260,15 @@ public abstract class KeyspaceView
     public void WarmMember(ulong id, ReadOnlySpan<byte> member) =>
         _ = Layers.Disk.Find(Tables.Items, NameItem(id, Collection.Member, member[..Math.Min(member.Length, StoreLimits.KeyBytesMax)]), out _);
 
+    /// <summary>Finds keys of all databases that still store members which have expired. The next such time counts for <see cref="EarliestExpiryMs"/>.</summary>
+    /// <param name="from">The <see cref="DueItems.Next"/> of an earlier call, or null.</param>
+    public DueItems FindExpiredItems(byte[]? from, int most)
+    {
+        var due = Notes.HoldsItemTimes ? DueItems.Find(this, from, ClockMs, most) : new DueItems([], Next: null, long.MaxValue);
+        EarliestExpiryMs = due.Next is null ? Math.Min(EarliestExpiryMs, due.NextMs) : EarliestExpiryMs;
+        return due;
+    }
+
     /// <summary>Lets <see cref="EarliestExpiryMs"/> speak only of the keys that are found from now on.</summary>
     public void ResetEarliestExpiry() => EarliestExpiryMs = long.MaxValue;
 
