@@ -48,13 +48,14 @@ public sealed class NamespaceTests
     {
         using var network = NetworkNamespaces.Require(1);
         using var directory = new TempDirectory("protected");
+        var http = $"{network.AddressOf(0)}:{NetworkNamespaces.Port + 1}";
         using var node = NodeProcess.Spawn(
             new NodeOptions
             {
-                DataDirectory = directory.Path,
+                DataDirectory = directory.Sub("data"),
                 Address = network.AddressOf(0),
                 Launcher = network.LauncherOf(0),
-                Arguments = ["--protected-mode", "true"],
+                Arguments = ["--protected-mode", "true", "--http", http],
             },
             NetworkNamespaces.Port);
         _ = node.LogWith("Listening on");
@@ -63,10 +64,15 @@ public sealed class NamespaceTests
         Assert.StartsWith("-DENIED KvNode is in protected mode", reply, StringComparison.Ordinal);
         Assert.Contains("CONFIG SET requirepass", reply, StringComparison.Ordinal);
 
-        // The node listens on no loopback address, so this is the only way to do what the error asks for.
+        // A proxy on the node's machine calls from the node's own address. The node listens on no loopback address, and its tools still get in.
         var (program, arguments) = (network.LauncherOf(0)[0], network.LauncherOf(0)[1..]);
-        string[] here = ["redis-cli", "-h", network.AddressOf(0).ToString(), "-p", $"{NetworkNamespaces.Port}", "CONFIG", "SET", "requirepass", "pw"];
-        Assert.Equal("OK", Tool.RunOk(program, [.. arguments, .. here]).Text.Trim());
+        var address = $"{network.AddressOf(0)}:{NetworkNamespaces.Port}";
+        Assert.StartsWith("DENIED", Tool.Run(program, [.. arguments, "redis-cli", "-u", $"redis://{address}", "PING"]).Text, StringComparison.Ordinal);
+        _ = node.LogWith(http);
+        Assert.Contains("a login is needed", Tool.RunOk(program, [.. arguments, "curl", "-s", "--noproxy", "*", $"http://{http}/PING"]).Text, StringComparison.Ordinal);
+        Assert.StartsWith("DENIED", Tool.Run(Repository.NodeBinary, ["cli", address, "PING"]).Errors, StringComparison.Ordinal);
+        _ = Tool.RunOk(program, [.. arguments, Repository.NodeBinary, "backup", address, directory.Sub("backup.bin")]);
+        Assert.Equal("OK", Tool.RunOk(program, [.. arguments, Repository.NodeBinary, "cli", address, "CONFIG", "SET", "requirepass", "pw"]).Text.Trim());
         using var welcome = node.Connect();
         Assert.Equal("+OK", welcome.Text("AUTH", "pw"));
     }

@@ -1,5 +1,7 @@
+using System.Net;
 using KvNode.Commands.Table;
 using KvNode.Commands.Users;
+using KvNode.Server.Sessions;
 using KvNode.Testing;
 using Xunit;
 
@@ -245,6 +247,49 @@ public sealed class AccessTests
         Assert.Equal(":1\r\n", admin.Ask("ACL", "DELUSER", "u"));
         Assert.True(SpinWait.SpinUntil(() => !listener.IsOpen && !client.IsOpen, TimeSpan.FromMinutes(1)), "the connections end");
     }
+
+    [Theory]
+    [InlineData("MONITOR", "-monitor")]
+    [InlineData("CLIENT TRACKING ON BCAST", "-client|tracking")]
+    [InlineData("SUBSCRIBE news", "resetchannels")]
+    [InlineData("SUBSCRIBE news", "resetchannels", "BLPOP none 0")]
+    public void AListenerGoesWithItsRight(string listen, string rule, string? wait = null)
+    {
+        using var node = new LoneNode();
+        using var admin = node.Connect();
+        using var listener = node.Connect();
+        _ = admin.Ask("ACL", "SETUSER", "u", "on", "nopass", "~*", "&*", "+@all") + listener.Ask(SlotNode.Lines("HELLO 3 AUTH u x", listen));
+        _ = admin.Ask("ACL", "SETUSER", "u", "-get");
+        Assert.Contains("PONG", listener.Ask("PING"), StringComparison.Ordinal);
+        if (wait is not null)
+        {
+            _ = listener.Begin(SlotNode.Lines(wait));
+            SlotNode.WaitUntil(() => node.Services.Executor.AppliedKeys is { IsIdle: false });
+        }
+
+        _ = admin.Ask("ACL", "SETUSER", "u", rule);
+        SlotNode.WaitUntil(() => !listener.IsOpen);
+    }
+
+    [Fact]
+    public void ASubscriberTakesNoChannelAlongToAnotherUser()
+    {
+        using var node = new LoneNode();
+        using var listener = node.Connect();
+        _ = listener.Ask(SlotNode.Lines("ACL SETUSER u on nopass +@all", "HELLO 3", "SUBSCRIBE news", "AUTH u x"));
+        SlotNode.WaitUntil(() => !listener.IsOpen);
+    }
+
+    [Theory]
+    [InlineData("127.0.0.1", "127.0.0.1", true)]
+    [InlineData("::ffff:127.0.0.2", "::ffff:127.0.0.3", true)]
+    [InlineData("::1", "::1", true)]
+    [InlineData("127.0.0.1", "192.0.2.1", true)]
+    [InlineData("192.0.2.1", "192.0.2.1", false)]
+    [InlineData("::ffff:127.0.0.6", "::ffff:192.0.2.1", false)]
+    [InlineData("192.0.2.1", "127.0.0.1", false)]
+    public void ProtectedModeServesOnlyLoopback(string remote, string local, bool isServed) =>
+        Assert.Equal(isServed, RespConnection.IsOverLoopback(new IPEndPoint(IPAddress.Parse(remote), 1), new IPEndPoint(IPAddress.Parse(local), 2)));
 
     [Fact]
     public void WithAPasswordStrangersMayOnlyLogIn()

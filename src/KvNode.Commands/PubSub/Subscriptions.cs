@@ -24,11 +24,14 @@ internal interface ISubscriber
 }
 
 /// <summary>All that one client has subscribed to.</summary>
-/// <remarks>The session's, but for <see cref="Inbox"/> and <see cref="NoteLeft"/>.</remarks>
+/// <remarks>The session's, but for <see cref="Inbox"/>, <see cref="Names"/> and <see cref="NoteLeft"/>.</remarks>
 internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
 {
     private readonly Dictionary<byte[], Subscription>[] _byKind =
         [new(KeyComparer.Instance), new(KeyComparer.Instance), new(KeyComparer.Instance)];
+
+    // For changes of the dictionaries, and for other threads that read them.
+    private readonly Lock _lock = new();
 
     // Subscriptions whose slots have left; null until there is one.
     private volatile ConcurrentQueue<Subscription>? _left;
@@ -63,7 +66,11 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
         }
 
         Bytes += bytes;
-        own.Add(subscription.Topic.Name, subscription);
+        lock (_lock)
+        {
+            own.Add(subscription.Topic.Name, subscription);
+        }
+
         channels.Others?.Add(subscription.Topic);
         return true;
     }
@@ -71,7 +78,13 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     /// <summary>Ends a subscription, if there is one. No message of it reaches the client after the next reply.</summary>
     public void Remove(TopicKind kind, ReadOnlySpan<byte> name)
     {
-        if (_byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().Remove(name, out _, out var subscription))
+        Subscription? subscription;
+        lock (_lock)
+        {
+            _ = _byKind[(int)kind].GetAlternateLookup<ReadOnlySpan<byte>>().Remove(name, out _, out subscription);
+        }
+
+        if (subscription is not null)
         {
             Bytes -= name.Length + CommandLimits.SubscriptionBytes;
             End(subscription);
@@ -103,7 +116,13 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
     }
 
     /// <summary>The names of one kind, in no order.</summary>
-    public byte[][] Names(TopicKind kind) => [.. _byKind[(int)kind].Keys];
+    public byte[][] Names(TopicKind kind)
+    {
+        lock (_lock)
+        {
+            return [.. _byKind[(int)kind].Keys];
+        }
+    }
 
     /// <summary>Ends all of them.</summary>
     public void Clear()
@@ -115,7 +134,10 @@ internal sealed class Subscriptions(Channels channels, ISubscriber subscriber)
                 End(subscription);
             }
 
-            own.Clear();
+            lock (_lock)
+            {
+                own.Clear();
+            }
         }
 
         Bytes = 0;

@@ -20,7 +20,15 @@ public static class Dialer
     /// <param name="addresses">In the order of preference.</param>
     /// <param name="isUnseen">Keeps the socket from .NET's poller, for a <see cref="PolledSocket"/>. Each attempt then takes a thread.</param>
     /// <inheritdoc cref="ConnectAsync(string, int, CancellationToken)"/>
-    public static async Task<Socket> ConnectAsync(IPAddress[] addresses, int port, bool isUnseen, CancellationToken cancellation)
+    public static Task<Socket> ConnectAsync(IPAddress[] addresses, int port, bool isUnseen, CancellationToken cancellation) =>
+        RaceAsync(addresses, port, isUnseen, isFromLoopback: false, cancellation);
+
+    /// <summary>Calls an address of this machine from the loopback address.</summary>
+    /// <inheritdoc cref="ConnectAsync(string, int, CancellationToken)"/>
+    public static async Task<Socket> ConnectFromLoopbackAsync(string host, int port, CancellationToken cancellation) =>
+        await RaceAsync(await Resolver.FindAsync(host, cancellation), port, isUnseen: false, isFromLoopback: true, cancellation);
+
+    private static async Task<Socket> RaceAsync(IPAddress[] addresses, int port, bool isUnseen, bool isFromLoopback, CancellationToken cancellation)
     {
         using var race = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var attempts = new List<Task<Socket>>();
@@ -32,7 +40,7 @@ public static class Dialer
                 cancellation.ThrowIfCancellationRequested();
                 if (next < addresses.Length)
                 {
-                    attempts.Add(AttemptAsync(addresses[next], port, isUnseen, race.Token));
+                    attempts.Add(AttemptAsync(addresses[next], port, isUnseen, isFromLoopback, race.Token));
                 }
 
                 var any = Task.WhenAny(attempts);
@@ -64,13 +72,18 @@ public static class Dialer
         }
     }
 
-    private static async Task<Socket> AttemptAsync(IPAddress address, int port, bool isUnseen, CancellationToken cancellation)
+    private static async Task<Socket> AttemptAsync(IPAddress address, int port, bool isUnseen, bool isFromLoopback, CancellationToken cancellation)
     {
         var target = new IPEndPoint(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, port);
         var socket = new Socket(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {
             socket.NoDelay = true;
+            if (isFromLoopback)
+            {
+                socket.Bind(new IPEndPoint(target.AddressFamily == AddressFamily.InterNetwork ? IPAddress.Loopback : IPAddress.IPv6Loopback, 0));
+            }
+
             if (isUnseen)
             {
                 // An asynchronous connect would show the socket to .NET's poller, which is then woken for each of its messages.

@@ -52,12 +52,35 @@ internal sealed class RespClient : IDisposable
         try
         {
             client = Connect(address);
-            return client.LogIn(address) is { } refusal ? throw new IOException(refusal) : client;
+            var refusal = client.LogIn(address);
+            if (refusal is not null && ConnectIfDenied(address, refusal, ToolTimeoutMilliseconds) is { } local)
+            {
+                client.Dispose();
+                client = local;
+                refusal = client.LogIn(address);
+            }
+
+            return refusal is null ? client : throw new IOException(refusal);
         }
         catch (IOException e)
         {
             client?.Dispose();
             throw new IOException($"{address}: {e.Message}", e);
+        }
+    }
+
+    /// <summary>A node in protected mode serves only calls from the loopback address, also if it listens on no such address.</summary>
+    /// <param name="refusal">The error of an earlier connection.</param>
+    /// <returns>Null: that has another cause, or the node is on another machine.</returns>
+    public static RespClient? ConnectIfDenied(ServerAddress address, string refusal, int timeoutMs)
+    {
+        try
+        {
+            return refusal.Contains("DENIED KvNode is in protected mode", StringComparison.Ordinal) ? Connect(address with { IsFromLoopback = true }, timeoutMs) : null;
+        }
+        catch (IOException)
+        {
+            return null;
         }
     }
 
@@ -239,6 +262,11 @@ internal sealed class RespClient : IDisposable
         using var time = new CancellationTokenSource(ConnectMilliseconds);
         try
         {
+            if (address.IsFromLoopback)
+            {
+                return Dialer.ConnectFromLoopbackAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
+            }
+
             return address.IsUnixSocket ? DialUnixSocket(address.Host) : Dialer.ConnectAsync(address.Host, address.Port, time.Token).GetAwaiter().GetResult();
         }
         catch (OperationCanceledException e)

@@ -23,6 +23,9 @@ internal sealed record ServerAddress(string Host, int Port, string User = "", st
     /// <summary><see cref="Host"/> is the path of a Unix socket.</summary>
     public bool IsUnixSocket { get; private init; }
 
+    /// <summary>The connection comes from the loopback address, so it reaches only addresses of this machine.</summary>
+    public bool IsFromLoopback { get; init; }
+
     public static ServerAddress OfUnixSocket(string path) => new(path, Port: 0) { IsUnixSocket = true };
 
     /// <summary>Reads an address that <see cref="ProblemOf"/> has checked, or that a release has stored.</summary>

@@ -85,8 +85,8 @@ internal static class RespError
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"u8;
 
     public static ReadOnlySpan<byte> ProtectedMode =>
-        "DENIED KvNode is in protected mode, because the user 'default' has no password: only clients on the same machine are served. "u8
-        + "To let others in, set a password: run CONFIG SET requirepass PASSWORD on this machine, or begin the cluster with --requirepass. "u8
+        "DENIED KvNode is in protected mode, because the user 'default' has no password: only clients on loopback are served. "u8
+        + "To let others in, set a password: run kvnode cli HOST:PORT CONFIG SET requirepass PASSWORD on this machine, or begin the cluster with --requirepass. "u8
         + "If nobody else can reach this network, start the nodes with --protected-mode false instead."u8;
 
     /// <summary>Clients of Redis try again after this code, here or at another node.</summary>

@@ -30,8 +30,8 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <summary>The client has shown a certificate that the cluster's authority signed.</summary>
     public bool IsCertified { get; init; }
 
-    /// <summary>Protected mode: nobody has set a password, and the client is on another machine.</summary>
-    public bool IsLockedOut { get; init; }
+    /// <summary>Protected mode: nobody has set a password, and the client is not on loopback. Each request asks, because a proxy keeps its connection.</summary>
+    public Func<bool> IsLockedOut { get; init; } = static () => false;
 
     public ClientState Client => _session.Client;
 

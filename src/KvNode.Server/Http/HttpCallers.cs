@@ -24,7 +24,7 @@ internal sealed class HttpCallers(SessionServices services, RespConnection clien
         var caller = new HttpCaller(_memory)
         {
             IsCertified = connection.Features.Get<TlsState>() is { IsCertified: true },
-            IsLockedOut = clients.IsLockedOut(connection),
+            IsLockedOut = () => clients.IsLockedOut(connection),
         };
         if (clients.Register(connection, caller) is not { } session)
         {

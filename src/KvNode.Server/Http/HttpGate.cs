@@ -1,4 +1,5 @@
 using System.Text;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 
 namespace KvNode.Server.Http;
@@ -7,6 +8,9 @@ namespace KvNode.Server.Http;
 internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 {
     private const string UnknownHost = "this server is not known by the name in the Host header";
+
+    /// <summary><c>--protected-mode</c>.</summary>
+    public bool IsProtected { get; init; }
 
     /// <summary>Answers the request if it is refused.</summary>
     /// <returns>The client, as the user that it may be; null: the request is answered.</returns>
@@ -48,7 +52,7 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
         }
 
         caller.Logout();
-        return caller.IsLockedOut && !caller.IsCertified || !caller.Client.IsLoggedIn ? ChallengeAsync(context, "a login is needed")
+        return caller.IsLockedOut() && !caller.IsCertified || !caller.Client.IsLoggedIn ? ChallengeAsync(context, "a login is needed")
             : caller.IsCertified || names.IsHost(context.Request.Host.Host) ? new(caller)
             : RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost);
     }
@@ -77,13 +81,14 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
 
     private async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login)
     {
-        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut && caller.Client.User.Rights.HasNoPassword))
+        if (!await caller.TryLoginAsync(login) || (caller.IsLockedOut() && caller.Client.User.Rights.HasNoPassword))
         {
             return await ChallengeAsync(context, "the name or the password is wrong");
         }
 
         // Any token logs in as a user without a password, so it proves nothing about a page.
-        return caller.Client.User.Rights.HasNoPassword && !caller.IsCertified && names.IsPageAtUnknownHost(context.Request)
+        var user = caller.Client.User;
+        return user.Rights.HasNoPassword && !caller.IsCertified && names.IsPageAtUnknownHost(context.Request, doubtsAgent: IsProtected && user.Name == User.DefaultName)
             ? await RefuseAsync(context, StatusCodes.Status403Forbidden, UnknownHost)
             : caller;
     }

@@ -50,8 +50,9 @@ internal sealed class TrustedNames(IEnumerable<string> hosts, IEnumerable<string
     }
 
     /// <summary>Whether a browser calls this server by a name that it does not know, and not for a trusted site.</summary>
-    public bool IsPageAtUnknownHost(HttpRequest request) =>
-        !IsHost(request.Host.Host) && (request.Headers.Origin is [{ Length: > 0 } origin, ..] ? !IsOrigin(origin) : IsBrowser(request));
+    /// <param name="doubtsAgent">A page may choose the User-Agent of a request to its own name. Only its GET then names no origin.</param>
+    public bool IsPageAtUnknownHost(HttpRequest request, bool doubtsAgent) =>
+        !IsHost(request.Host.Host) && (request.Headers.Origin is [{ Length: > 0 } origin, ..] ? !IsOrigin(origin) : IsBrowser(request) || (doubtsAgent && request.Method == "GET"));
 
     /// <summary>Whether a browser has sent the request without saying for which page. A browser never adds a Bearer token by itself, and
     /// names the origin of another site's page that does.</summary>

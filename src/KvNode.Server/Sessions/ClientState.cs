@@ -17,11 +17,17 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     // It may run all commands of its table, whatever becomes of the cluster's users.
     private static readonly User OfSentinelPort = new(User.DefaultName, UserRights.OfDefault());
 
+    private static readonly byte[] MonitorCommand = CommandArgs.Encode("MONITOR"u8.ToArray());
+    private static readonly byte[] TrackingCommand = CommandArgs.Encode("CLIENT"u8.ToArray(), "TRACKING"u8.ToArray());
+
     private readonly SessionServices _services;
     private readonly ClientConnection _connection;
     private readonly Reader _reader;
     private ReplyMode _replyMode;
     private volatile bool _hasOtherRights;
+
+    // It listens to something that its user has lost. It hears nothing more, also while its session is busy and cannot end.
+    private volatile bool _isBarred;
 
     public ClientState(SessionServices services, ClientConnection connection, Reader reader)
     {
@@ -73,6 +79,12 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         }
 
         Become(user);
+        if (Info.IsMonitor || IsSubscriber)
+        {
+            // No later change of the former user reaches this connection.
+            NoteChange(user);
+        }
+
         return true;
     }
 
@@ -94,18 +106,19 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         if (ReferenceEquals(Login, user))
         {
+            BarIfForbidden();
             _hasOtherRights = true;
             _connection.Input.CancelPendingRead();
             EndForbiddenWait();
         }
     }
 
-    /// <summary>A deleted user's connection ends at once when it waits: otherwise it would take the next element. Any thread.</summary>
+    /// <summary>A deleted user's connection ends at once when it waits: otherwise it would take the next element. So does a barred one. Any thread.</summary>
     public void EndForbiddenWait()
     {
-        if (Login.IsDeleted && Info.Wait is not null)
+        if ((Login.IsDeleted || _isBarred) && Info.Wait is not null)
         {
-            CutOff("its user was deleted");
+            CutOff(Login.IsDeleted ? "its user was deleted" : "its user has lost the right to what it listens to");
             _connection.Stop();
         }
     }
@@ -169,9 +182,21 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         }
     }
 
-    public void Push(ReadOnlySpan<Delivery> deliveries) => _connection.Replies.Push(deliveries, Protocol);
+    public void Push(ReadOnlySpan<Delivery> deliveries)
+    {
+        if (!_isBarred)
+        {
+            _connection.Replies.Push(deliveries, Protocol);
+        }
+    }
 
-    public void Push(ReadOnlySpan<byte> message) => _connection.Replies.Push(message);
+    public void Push(ReadOnlySpan<byte> message)
+    {
+        if (!_isBarred)
+        {
+            _connection.Replies.Push(message);
+        }
+    }
 
     public void AnswerFirst() => _connection.Replies.HoldMessages();
 
@@ -287,7 +312,27 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     private bool KeepsRights()
     {
         _hasOtherRights = false;
-        if (Login.IsDeleted)
+        BarIfForbidden();
+        return !_isBarred;
+    }
+
+    private void BarIfForbidden()
+    {
+        if (!MayListen())
+        {
+            _isBarred = true;
+        }
+    }
+
+    private bool MayRun(byte[] command)
+    {
+        var args = CommandReader.Parse(command);
+        return _services.Table.TryFindRow(args, out var row) && Login.Rights.MayRun(row, args);
+    }
+
+    private bool MayListen()
+    {
+        if (Login.IsDeleted || (Info.IsMonitor && !MayRun(MonitorCommand)) || (IsTracking && !MayRun(TrackingCommand)))
         {
             return false;
         }

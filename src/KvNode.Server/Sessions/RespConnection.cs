@@ -212,16 +212,24 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, probes);
     }
 
-    /// <summary>Protected mode: nobody has set a password, and the client is on another machine.</summary>
+    /// <summary>Protected mode: nobody has set a password, and the client does not call from the loopback address.</summary>
     public bool IsLockedOut(ConnectionContext connection) =>
         services.Options.IsProtected && services.Executor.State.Users.Default.Rights.HasNoPassword
-        && !IsOnThisMachine(connection.RemoteEndPoint, connection.LocalEndPoint);
+        && !IsOverLoopback(connection.RemoteEndPoint, connection.LocalEndPoint);
 
-    /// <summary>A node may listen on the machine's own address only. Somebody must still be able to set the first password
-    /// there, and then both ends have that address.</summary>
-    public static bool IsOnThisMachine(EndPoint? remote, EndPoint? local) =>
-        remote is not IPEndPoint { Address: var address } || IPAddress.IsLoopback(address)
-        || (local is IPEndPoint { Address: var own } && address.Equals(own));
+    /// <summary>The machine's other addresses do not count: a proxy that brings strangers calls from there. Istio's calls them from 127.0.0.6.</summary>
+    public static bool IsOverLoopback(EndPoint? remote, EndPoint? local)
+    {
+        if (remote is not IPEndPoint source || local is not IPEndPoint target)
+        {
+            return true;
+        }
+
+        var caller = Unmapped(source.Address);
+        return IPAddress.IsLoopback(Unmapped(target.Address)) ? IPAddress.IsLoopback(caller) : caller.Equals(IPAddress.Loopback) || caller.Equals(IPAddress.IPv6Loopback);
+
+        static IPAddress Unmapped(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;
+    }
 
     private static async Task RefuseAsync(ConnectionContext connection, byte[] error)
     {

@@ -54,7 +54,7 @@ internal sealed record SessionServices(
 /// <param name="ReadLevel">The read level that the engine is asked for.</param>
 /// <param name="ClientsMax">More connections than this are refused.</param>
 /// <param name="KeepAlive">TCP keep-alive interval; zero = off.</param>
-/// <param name="IsProtected">While the user <c>default</c> has no password, only clients of this machine are served.</param>
+/// <param name="IsProtected">While the user <c>default</c> has no password, only clients on loopback are served.</param>
 /// <param name="HangsUp">A client that is sent to another node gets no error before its connection ends.</param>
 internal sealed record SessionSettings(
     long OutputBufferBytesMax, ReadLevel ReadLevel, int ClientsMax, TimeSpan KeepAlive, bool IsProtected = false, bool HangsUp = false)

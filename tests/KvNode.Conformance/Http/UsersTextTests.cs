@@ -127,7 +127,8 @@ public sealed class UsersTextTests(UsersTextTests.Fixture fixture) : IClassFixtu
     [InlineData(200, Local + "User-Agent: Mozilla/5.0 (Windows NT; Windows NT 10.0; en-US) WindowsPowerShell/5.1.19041.1\r\n")]
     [InlineData(200, Local + "User-Agent: Mozilla/4.0 (compatible; Win32; WinHttp.WinHttpRequest.5)\r\n")]
     [InlineData(200, Local + "User-Agent: Mozilla/5.0\r\n" + AnyToken)]
-    [InlineData(200, "Host: kvnode.example\r\n" + PowerShell + AnyToken)]
+    [InlineData(200, "Host: kvnode.example\r\nContent-Length: 0\r\n" + PowerShell + AnyToken, "POST")]
+    [InlineData(403, "Host: other.example\r\n" + PowerShell + AnyToken)]
     [InlineData(200, "Host: kvnode.example\r\nOrigin: https://app.example\r\n" + Firefox + AnyToken)]
     [InlineData(403, Local + Firefox)]
     [InlineData(403, Local + "User-Agent: Mozilla/5.0\r\n")]
@@ -139,10 +140,10 @@ public sealed class UsersTextTests(UsersTextTests.Fixture fixture) : IClassFixtu
     [InlineData(403, "Host: other.example\r\n" + PowerShell)]
     [InlineData(403, "Host: other.example\r\n" + Firefox + AnyToken)]
     [InlineData(403, "Host: other.example\r\nOrigin: http://other.example\r\n" + AnyToken)]
-    public void ProgramsAreServedAndForeignPagesAreNot(int status, string headers)
+    public void ProgramsAreServedAndForeignPagesAreNot(int status, string headers, string method = "GET")
     {
         _ = _client.Text("DEL", "agent");
-        _wire.Send($"GET /SET/agent/v HTTP/1.1\r\n{headers}\r\n");
+        _wire.Send($"{method} /SET/agent/v HTTP/1.1\r\n{headers}\r\n");
         Assert.Equal(status, _wire.Receive().Status);
         Assert.Equal(status == 200 ? ":1" : ":0", _client.Text("EXISTS", "agent"));
     }

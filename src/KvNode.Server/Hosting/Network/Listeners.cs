@@ -73,7 +73,10 @@ internal sealed class Listeners(NodeOptions options, ClientList clients, ILogger
     private HttpGate GateOf(ListenAddress address)
     {
         _ = ListenAddress.TryParse(options.Advertise, out var advertised);
-        return new HttpGate(new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules);
+        return new HttpGate(new TrustedNames([address.Host, advertised.Host, options.HostForClients, Dns.GetHostName()], options.HttpSettings.Origins), options.HttpSettings.Rules)
+        {
+            IsProtected = options.Security.IsProtected,
+        };
     }
 
     private async Task<EndPoint[]> FurtherEndPointsAsync()

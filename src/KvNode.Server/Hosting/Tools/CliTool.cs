@@ -43,6 +43,13 @@ internal static class CliTool
     private static ServerReply? Ask(ServerAddress server, byte[][] command)
     {
         using var client = RespClient.Connect(server, Timeout.Infinite);
+        var reply = AskOn(client, server, command);
+        using var local = reply is { IsError: true } && reply.Text.AsSpan().StartsWith("DENIED "u8) ? RespClient.ConnectIfDenied(server, $"{reply}", Timeout.Infinite) : null;
+        return local is null ? reply : AskOn(local, server, command);
+    }
+
+    private static ServerReply? AskOn(RespClient client, ServerAddress server, byte[][] command)
+    {
         if (!Ascii.EqualsIgnoreCase(command[0], "SHUTDOWN"u8))
         {
             return client.LogInAndAsk(server, command);
