@@ -21,7 +21,7 @@ is_ready() {
 }
 
 code=0
-reply=$(kvnode cli DBSIZE 2>&1) || code=$?
+reply=$(kvnode cli TIME 2>&1) || code=$?
 echo "$reply"
 case $code:$reply in
     0:*) ;;

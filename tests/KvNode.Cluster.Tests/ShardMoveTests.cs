@@ -32,7 +32,7 @@ public sealed class ShardMoveTests
         Assert.Equal(("IMPORT", jobs[0].Field("name")!.Text, "success"), (Last(b, "operation"), Last(b, "name"), Last(b, "state")));
         Assert.Equal($"-MOVED {FooSlot} {b.Advertised}", blocked.Read().ToString());
         Assert.Equal($"-MOVED {FooSlot} {b.Advertised}", Text(a, "GET", "foo"));
-        Assert.Equal((":1", ":5001", locked.ToString()), (Text(a, "DBSIZE"), Text(b, "DBSIZE"), Text(b, "GETREV", "foo")));
+        Assert.Equal((":1", ":5001", locked.ToString()), (Stored(a), Stored(b), Text(b, "GETREV", "foo")));
         Assert.InRange(Ask(b, "TTL", "foo").Integer, 1, 1000);
         Assert.Equal("+OK", Text(b, "SET", "foo", "next holder"));
         Assert.True(Ask(b, "GETREV", "foo")[1].Integer > locked[1].Integer);
@@ -42,7 +42,7 @@ public sealed class ShardMoveTests
         Assert.Equal(":1", Text(b, "DEL", "{foo}0"));
         Assert.Equal("+OK", Move(b, a));
         WaitForEnd(sharded, b, "success");
-        Assert.Equal((":5001", ":0", "next holder"), (Text(a, "DBSIZE"), Text(b, "DBSIZE"), Ask(a, "GET", "foo").Text));
+        Assert.Equal((":5001", ":0", "next holder"), (Stored(a), Stored(b), Ask(a, "GET", "foo").Text));
         a.RestartWith();
         Assert.Equal(jobs[1].ToString(), Ask(a, "CLUSTER", "GETSLOTMIGRATIONS")[2].ToString());
     }
@@ -87,7 +87,7 @@ public sealed class ShardMoveTests
         Assert.Contains("takes part in a move", Text(a, "CLUSTER", "FORGET", IdOf(b)), StringComparison.Ordinal);
         Assert.Equal("+OK", Text(a, "CLUSTER", "CANCELSLOTMIGRATIONS"));
         WaitForEnd(sharded, a, "cancelled");
-        sharded.WaitUntil(() => Text(b, "DBSIZE") == ":0", "the target keeps the keys of a cancelled move");
+        sharded.WaitUntil(() => Stored(b) == ":0", "the target keeps the keys of a cancelled move");
         Assert.Equal((":5000", ":1"), (Text(a, "DBSIZE"), Text(a, "EXISTS", "{foo}0")));
     }
 
@@ -109,7 +109,7 @@ public sealed class ShardMoveTests
         Assert.Equal("+OK", Text(a, "EVAL", "return redis.call('FLUSHALL')", "0"));
         Assert.Equal("+OK", Text(b, "CONFIG", "SET", "slot-move-rate", "0"));
         WaitForEnd(sharded, b, "success");
-        Assert.Equal((":5000", ":0"), (Text(a, "DBSIZE"), Text(b, "DBSIZE")));
+        Assert.Equal((":5000", ":0"), (Stored(a), Stored(b)));
         _ = b.Process.LogWith("begins anew: all keys of the target were deleted");
     }
 
@@ -133,7 +133,7 @@ public sealed class ShardMoveTests
         sharded.WaitUntil(() => !sharded.AskFollowing(source, "CONFIG", "SET", "slot-move-rate", "0").IsError, "the source takes no setting");
         WaitForEnd(sharded, source, "success");
         target = sharded[1].WaitForLeader();
-        Assert.Equal((":0", ":10000", "changed"), (Text(source, "DBSIZE"), Text(target, "DBSIZE"), Ask(target, "GET", "{foo}0").Text));
+        Assert.Equal((":0", ":10000", "changed"), (Stored(source), Stored(target), Ask(target, "GET", "{foo}0").Text));
         foreach (var node in sharded.Nodes.Where(static node => !node.IsRunning))
         {
             node.Start();

@@ -181,7 +181,7 @@ public sealed class ShardNemesisTests : IDisposable
     {
         var leader = _sharded[shard].WaitForLeader();
         _sharded.WaitUntil(
-            () => Ask(leader, "KEYS", "*") is { IsError: false } keys && Ask(leader, "DBSIZE").Text == $"{keys.Count}" &&
+            () => Ask(leader, "KEYS", "*") is { IsError: false } keys && Moves.Stored(leader) == $":{keys.Count}" &&
                 keys.Texts().Count(static key => key.Contains("filler", StringComparison.Ordinal)) == Fillers * _owners.Count(owner => owner == shard),
             $"shard {shard} has other keys than those of its slots");
     }

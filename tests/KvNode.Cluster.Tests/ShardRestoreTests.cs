@@ -42,7 +42,7 @@ public sealed class ShardRestoreTests
         Assert.Equal(b, sharded.MovedTo(Ask(restored, "GET", "foo")));
         sharded.WaitUntilAgreed();
         Assert.Equal(("kept", "new"), (sharded.AskFollowing(b, "GET", "bar").Text, Ask(b, "GET", "foo").Text));
-        sharded.WaitUntil(() => Ask(restored, "DBSIZE").Integer == 1, "the keys of the other shard's slots stay");
+        sharded.WaitUntil(() => Moves.Stored(restored) == ":1", "the keys of the other shard's slots stay");
 
         // The second restore of one backup begins with the life that the first one has had.
         restored.Kill9();

@@ -22,7 +22,7 @@ public sealed class ShardRoomTests
         small.ResizeDisk("40m");
         Assert.Equal("+OK", Move(a, b));
         WaitForEnd(sharded, a, "failed", $"bytes of these slots: the disk of its member {small.Advertised} has ");
-        Assert.Equal((":0", "the target has no room for the 40"), (Text(b, "DBSIZE"), Last(a, "message")[..33]));
+        Assert.Equal((":0", "the target has no room for the 40"), (Stored(b), Last(a, "message")[..33]));
 
         // The room goes while the move runs.
         small.ResizeDisk("200m");
@@ -33,7 +33,7 @@ public sealed class ShardRoomTests
         Thread.Sleep(600);
         Assert.Equal("+OK", Text(a, "CONFIG", "SET", "slot-move-rate", "0"));
         WaitForEnd(sharded, a, "failed", $"the target is full: the disk of its member {small.Advertised} has ");
-        sharded.WaitUntil(() => Text(small, "DBSIZE") == ":0" && Field(b, "trim_slots") == "0", "the target keeps the keys of a failed move");
+        sharded.WaitUntil(() => Stored(small) == ":0" && Field(b, "trim_slots") == "0", "the target keeps the keys of a failed move");
         Assert.InRange(new DriveInfo(small.Data).AvailableFreeSpace, 8 << 20, 30 << 20);
 
         // The pages of the deleted keys count as room.

@@ -64,7 +64,7 @@ public sealed class ShardSyncTests : IDisposable
         Fill();
         Do(0, [.. Enumerable.Range(0, 20).Select(static i => $"SETRANGE {{b}}wide{i} 100000 x"), "CONFIG SET slot-move-rate 10kb"]);
         BeginMove(0);
-        Until(() => Ask(1, "DBSIZE").Integer > 0);
+        Until(() => Ask(1, "INFO", "keyspace").Text.Contains("db0:", StringComparison.Ordinal));
         SyncOnce(1);
         Assert.False(IsAtTarget("{b}0"));
         Do(0, "CONFIG SET slot-move-rate 0");

@@ -50,6 +50,18 @@ public sealed class ShardToolTests : IDisposable
     }
 
     [Fact]
+    public void DelNodeOfAReplicaLeavesItsEmptyShard()
+    {
+        // After an election the id could be the master's.
+        using var sharded = Start([1, 2], Options with { Arguments = [.. Options.Arguments, ClusterOptions.ElectionTimeoutFlag, $"{ClusterOptions.LongElectionMs}"] });
+        var (a, master) = (sharded[0].Nodes[0], sharded[1].WaitForLeader());
+        var replica = sharded[1].SomeFollower(master);
+        _ = Tool.RunOk("redis-cli", ["--cluster", "del-node", a.Advertised, IdOf(replica)]);
+        sharded.WaitUntil(() => LayoutAt(a).Length < 3, "the replica stays");
+        Assert.Contains(LayoutAt(a), words => words[0] == IdOf(master));
+    }
+
+    [Fact]
     public void ABackupNamesItsSlotsAndAFlagSavesAllShards()
     {
         using var sharded = Start([1, 1]);

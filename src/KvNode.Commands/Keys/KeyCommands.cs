@@ -33,6 +33,7 @@ internal static class KeyCommands
         {
             HiddenFlags = CommandFlags.NoScript,
             Reach = new() { HasUnnamedKeys = true },
+            Routing = new() { NeverRidesInBatch = true },
             Tips = ["request_policy:all_shards", "nondeterministic_output"],
         },
         new ReadCommand("TYPE", 2, KeySpec.At(1), CommandFlags.Fast, "generic",
@@ -165,10 +166,16 @@ internal static class KeyCommands
             }
         }
 
-        cx.Reply.Null();
+        var first = HiddenKeys.FirstServed(cx.Db);
+        cx.Reply.BulkOrNull(first is not null, first);
     }
 
-    private static void Count(ref ReadContext cx) => cx.Reply.Integer(cx.Db.Count);
+    private static void Count(ref ReadContext cx)
+    {
+        var view = cx.Db;
+        var hasHidden = cx.Level >= ClusterLevel.Fourth && HiddenKeys.MayBeIn(view) && cx.State.Features.Any(feature => feature.KeepsHiddenKeys(view));
+        cx.Reply.Integer(hasHidden ? HiddenKeys.CountOthers(view) : view.Count);
+    }
 
     private static void Flush(ref WriteContext cx)
     {

@@ -261,9 +261,10 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
         return false;
     }
 
-    /// <summary>A cluster that is to become a shard has no slot table yet, and so would serve all slots. Tools ask it for its functions and its size.</summary>
+    /// <summary>A cluster that is to become a shard has no slot table yet, and so would serve all slots. Tools ask it for its functions, size and time.</summary>
     private bool AdmitsBeforeMeeting(INewShard cluster, CommandSpec spec, CommandArgs args, RespWriter reply) =>
-        spec is LocalCommand or AsyncCommand or TransactionCommand or { Name: "DBSIZE" } || (spec.Keys.First == 0 && spec.Name.Contains('|', StringComparison.Ordinal))
+        spec is LocalCommand or AsyncCommand or TransactionCommand or { Name: "DBSIZE" or "TIME" }
+        || (spec.Keys.First == 0 && spec.Name.Contains('|', StringComparison.Ordinal))
         || cluster.Waiting is not { } reason
         || (!TryHoldRefused(args) && Reject(spec, reply, Encoding.UTF8.GetBytes($"CLUSTERDOWN {reason.ReplaceLineEndings(" ")}")));
 

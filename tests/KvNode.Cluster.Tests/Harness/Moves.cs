@@ -15,6 +15,9 @@ internal static class Moves
 
     public static string Field(ClusterNode node, string name) => Info(node)[name];
 
+    /// <summary>The number of keys, with the hidden ones, in the form of an integer reply.</summary>
+    public static string Stored(ClusterNode node) => Ask(node, "INFO", "keyspace").Text.Split("db0:keys=") is [_, var rest] ? $":{rest.Split(',')[0]}" : ":0";
+
     /// <summary>A field of the newest job.</summary>
     public static string Last(ClusterNode node, string name) => Ask(node, "CLUSTER", "GETSLOTMIGRATIONS")[0].Field(name)!.Text;
 

@@ -1,3 +1,4 @@
+using KvNode.Commands;
 using KvNode.Commands.Table.Shards;
 using KvNode.Protocol.Resp;
 using KvNode.Transfer.Shards.Copy;
@@ -61,6 +62,20 @@ public sealed class FeedShardTests : IDisposable
         End(Decision.Dropped);
         _ = _node.Run("SET p:a 1", "FEED CREATE f p:", "SET p:b 1");
         Assert.Equal("end, reset, put p:b", _node.News());
+    }
+
+    [Fact]
+    public void CountsAndDrawsSkipTheHiddenKeysOfAMove()
+    {
+        _node.Repeat(5000, "'SET', '{h}' .. i, 1");
+        _ = _node.Run("SET {h~} 1");
+        Seal("h");
+        Assert.Equal(":1\r\n", _node.Read("DBSIZE"));
+        End(Decision.Taken);
+        Assert.Equal((":1\r\n", "$4\r\n{h~}\r\n"), (_node.Read("DBSIZE"), _node.Read("RANDOMKEY")));
+        Assert.Equal(":5001\r\n", _node.Eval("return redis.call('DBSIZE')"));
+        _node.Log.Level = ClusterLevel.Fourth;
+        Assert.Equal(":1\r\n", _node.Eval("return redis.call('DBSIZE')"));
     }
 
     private static byte[] RecordOf(ulong shard) =>

@@ -14,7 +14,7 @@ public sealed class EveryRowInAShardTests
 
     private static readonly string[] Values = ["SET {0}a 12", "HSET {0}b a 1", "RPUSH {0}c 1 a", "SADD {0}d a 1", "ZADD {0}e 1 a", "XADD {0}f 1-1 a 1"];
 
-    // DBSIZE counts hidden keys, and a flush removes them. The others tell of the node, or answer by chance.
+    // DBSIZE counts hidden keys of which no move knows, and a flush removes them. The others tell of the node, or answer by chance.
     private static readonly string[] LeftOut = ["DBSIZE", "FLUSHALL", "FLUSHDB", "TIME", "RANDOMKEY", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"];
 
     [Theory]
@@ -83,7 +83,7 @@ public sealed class EveryRowInAShardTests
 
             if (reply.Contains("# Keyspace", StringComparison.Ordinal))
             {
-                // INFO counts as DBSIZE does.
+                // INFO counts hidden keys.
                 continue;
             }
 

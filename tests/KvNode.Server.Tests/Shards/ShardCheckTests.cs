@@ -224,7 +224,9 @@ public sealed class ShardCheckTests : IDisposable
     {
         _ = Ask($"MSET {string.Join(' ', Enumerable.Range(0, 3000).Select(static i => $"k{{s}}{i} 1 j{{s}}{i} 1"))} k{{s}}z 1 kz{{h}} 1 k~{{h}} 1");
         _shard.Set(SlotState.Imported);
-        Assert.Equal(":3001\r\n:3000\r\n:2\r\n", Ask("PDEL k*", "PDEL j*", "DBSIZE"));
+        Assert.Equal(":3001\r\n:3000\r\n:0\r\n", Ask("PDEL k*", "PDEL j*", "DBSIZE"));
+        using var stored = _shard.Node.Store.OpenView();
+        Assert.Equal(2, stored.Count);
     }
 
     [Fact]

@@ -67,6 +67,9 @@ internal interface IFeature
     /// <summary>Read once after <see cref="Start"/>. Clients wait until it completes, and other nodes do not. It never fails, and takes a few seconds at most.</summary>
     Task Admission => Task.CompletedTask;
 
+    /// <summary>Whether it may keep keys of slots that the view's shard does not have. Any thread.</summary>
+    bool KeepsHiddenKeys(KeyspaceView view) => false;
+
     /// <summary>Says why this empty node must not begin a cluster with its <c>--join</c> list; null: it may. Any thread.</summary>
     Task<string?> ObjectToBootstrapAsync() => Task.FromResult<string?>(null);
 

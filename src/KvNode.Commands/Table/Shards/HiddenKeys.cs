@@ -9,4 +9,53 @@ internal static class HiddenKeys
     public static bool MayBeIn(KeyspaceView view) => SlotTable.In(view) is { ServesAll: false };
 
     public static bool Hides(this KeyspaceView view, ReadOnlySpan<byte> key) => SlotTable.In(view)?.ServesKey(key) == false;
+
+    /// <summary>Counts the keys of the shard's own slots. No slot has a counter, so it walks all keys.</summary>
+    public static long CountOthers(KeyspaceView view)
+    {
+        var (table, count) = (SlotTable.In(view)!, 0L);
+        if (table is { Served.IsEmpty: true, IsSuspended: false })
+        {
+            return 0;
+        }
+
+        using var keys = view.Scan();
+        while (keys.MoveNext())
+        {
+            RequireOwnThread(view);
+            count += table[ClusterSlots.Of(keys.Key)] == SlotState.Served ? 1 : 0;
+        }
+
+        return count;
+    }
+
+    /// <summary>Finds a key among hidden ones.</summary>
+    /// <returns>Null: all keys are hidden, or none can be.</returns>
+    public static byte[]? FirstServed(KeyspaceView view)
+    {
+        if (SlotTable.In(view) is not { ServesAll: false, Served.IsEmpty: false } table)
+        {
+            return null;
+        }
+
+        using var keys = view.Scan();
+        while (keys.MoveNext())
+        {
+            RequireOwnThread(view);
+            if (table.ServesKey(keys.Key))
+            {
+                return keys.Key.ToArray();
+            }
+        }
+
+        return null;
+    }
+
+    private static void RequireOwnThread(KeyspaceView view)
+    {
+        if (view.IsPrompt)
+        {
+            throw new LongWalkException("a walk passes hidden keys");
+        }
+    }
 }

@@ -43,6 +43,7 @@ internal sealed class SlotTable
         Served = isSuspended ? SlotSet.Empty : SlotsIn(SlotState.Served);
         ServesAll = Served.Count == ClusterSlots.Count;
         HasSealed = Array.IndexOf(states, SlotState.Sealed) >= 0;
+        HasImported = Array.IndexOf(states, SlotState.Imported) >= 0;
         HasClosing = Array.IndexOf(states, SlotState.Closing) >= 0;
     }
 
@@ -65,6 +66,8 @@ internal sealed class SlotTable
     public bool ServesAll { get; }
 
     public bool HasSealed { get; }
+
+    public bool HasImported { get; }
 
     public bool HasClosing { get; }
 

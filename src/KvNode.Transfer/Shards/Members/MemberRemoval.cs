@@ -40,13 +40,16 @@ internal static class MemberRemoval
             return await RemoveAsync(request);
         }
 
-        if (host.State.Shards.Shown.OfNode(request.Text(1)) is { Slots.IsEmpty: false } shard && shard.Leader != node && shard.Id != host.State.Shards.Own?.Id
-            && await TryOpenAsync(request, shard) is { } other)
+        if (host.State.Shards.Shown.OfNode(request.Text(1)) is { } shard && shard.Id != host.State.Shards.Own?.Id && await TryOpenAsync(request, shard) is { } other)
         {
             using (other)
             {
-                _ = await other.RequireAsync([ShardWords.Of(Remove), request.Args[1]], request.Gone, TransferLimits.ShardChangeMilliseconds);
-                return ShardWords.Ok;
+                // The record may name a former leader.
+                if (other.Peer.NodeId != node)
+                {
+                    _ = await other.RequireAsync([ShardWords.Of(Remove), request.Args[1]], request.Gone, TransferLimits.ShardChangeMilliseconds);
+                    return ShardWords.Ok;
+                }
             }
         }
 

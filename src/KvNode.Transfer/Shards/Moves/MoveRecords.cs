@@ -28,12 +28,25 @@ internal static class MoveRecords
             {
                 'j' => state with { Jobs = state.Jobs.Add(ReadJob((long)id, reader)) },
                 'i' => state with { Imports = state.Imports.Add(id, ReadImport(id, reader)) },
-                'l' => state with { Leftovers = new Leftovers(SlotSet.Parse(reader.ReadString()), reader.ReadInt64(), SlotSet.Parse(reader.ReadString())) },
+                'l' => state with { Leftovers = ReadLeftovers(reader) },
                 _ => throw new InvalidDataException("the records of moves are malformed"),
             };
         }
 
         return state;
+    }
+
+    /// <summary>Keys of foreign slots wait for their deletion, or are kept. Any thread.</summary>
+    public static bool HasLeftovers(KeyspaceView view)
+    {
+        using var system = new SystemDatabase(view);
+        if (!view.TryGetRecord(KeyOf('l', 0), out var stored))
+        {
+            return false;
+        }
+
+        using var reader = new BinaryReader(new MemoryStream(stored.ToArray()));
+        return ReadLeftovers(reader) is not { Slots.IsEmpty: true, Kept.IsEmpty: true };
     }
 
     /// <summary>Writes what differs from the stored state.</summary>
@@ -63,6 +76,8 @@ internal static class MoveRecords
             Put(view, KeyOf('l', 0), writer => Write(writer, state.Leftovers));
         }
     }
+
+    private static Leftovers ReadLeftovers(BinaryReader reader) => new(SlotSet.Parse(reader.ReadString()), reader.ReadInt64(), SlotSet.Parse(reader.ReadString()));
 
     private static MoveJob ReadJob(long id, BinaryReader reader) => new(id, reader.ReadUInt64(), reader.ReadString(), SlotSet.Parse(reader.ReadString()), reader.ReadInt64())
     {

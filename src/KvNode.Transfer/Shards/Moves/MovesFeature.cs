@@ -175,6 +175,8 @@ internal sealed class MovesFeature : IFeature, IMoves, IKeyIndex
 
     public bool IsBusy(KeyspaceView view) => _state is not { Current: null, OpenImport: null, Leftovers.Slots.IsEmpty: true };
 
+    public bool KeepsHiddenKeys(KeyspaceView view) => SlotTable.In(view) is { } table && (table.IsHandingOver || table.HasImported || MoveRecords.HasLeftovers(view));
+
     public async Task DropAllAsync(ShardConnection other, CancellationToken cancellation)
     {
         var drop = new TargetStep.Drop(_cluster.Shards.Own?.Id ?? 0, TargetStep.Drop.AnyAttempt, "the source was recovered or restored");

@@ -94,6 +94,11 @@ internal static class LostShards
                 return false;
             }
 
+            if (other.Peer.NodeId != node)
+            {
+                throw new IOException("that node is only a replica. RAFT SERVER REMOVE removes it, and CLUSTER FORGET of the master removes the whole shard");
+            }
+
             // The source of a move must learn that the target has dropped the slots.
             if (record.Slots.IsEmpty && (SlotTable.Of(host.Store) is { HasSealed: true } || host.State.Shards.Others.Values.Any(static shard => !shard.Pending.IsEmpty)))
             {
