@@ -256,8 +256,11 @@ internal static class CommandLimits
     /// <summary>The leader looks so often for followed keys that are due.</summary>
     public const int FollowPollMilliseconds = 20;
 
-    /// <summary>Feeds in all databases. This and the next six are a part of the log's meaning.</summary>
+    /// <summary>Feeds in all databases. This and the next seven are a part of the log's meaning.</summary>
     public const int FeedsMax = 64;
+
+    /// <summary>The cluster remembers the last ids of so many feeds that have ended.</summary>
+    public const int EndedFeedsMax = 1024;
 
     /// <summary>The longest key of a feed, and its longest prefix. Each step stores both.</summary>
     public const int FeedKeyBytesMax = 1024;
@@ -283,7 +286,7 @@ internal static class CommandLimits
     /// <summary>A page ends with the key that reaches this length.</summary>
     public const long FeedPageBytesMax = 4 * MiB;
 
-    /// <summary>RANDOMKEY draws so often before it takes all keys for hidden.</summary>
+    /// <summary>RANDOMKEY draws so often before it walks the keys for one that is not hidden.</summary>
     public const int HiddenDrawsMax = 256;
 
     /// <summary>The stored text of a JSON document. This and the next seven are a part of the log's meaning, so no flag of a node changes them.</summary>

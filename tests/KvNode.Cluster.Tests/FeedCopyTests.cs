@@ -43,7 +43,7 @@ public sealed class FeedCopyTests
     {
         using var cluster = Start(3);
         using var copy = new FeedCopy(() => cluster.Nodes, "feed", FeedLoad.Prefix);
-        string[] resets = [.. WriteRowCases.All.Where(FeedLoad.IsFlush), "DEL feed", "SET feed 1", "RENAME feed t", "RENAME x feed", "MOVE x 1; SWAPDB 1 0"];
+        string[] resets = [.. WriteRowCases.All.Where(FeedLoad.IsFlush), "DEL feed", "RENAME feed t", "MOVE x 1; SWAPDB 1 0"];
         using var load = new FeedLoad(() => cluster.Nodes, random, [.. resets, .. random.GetItems(FeedLoad.PlainCases.ToArray(), 20)], copy);
         load.WaitForProgress();
         KillLeader(cluster);

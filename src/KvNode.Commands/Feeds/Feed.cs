@@ -15,6 +15,17 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
 
     public ReadOnlySpan<byte> Key => Name.AsSpan(FeedKeys.KeyAt);
 
+    /// <summary>The stream's key was written since <see cref="FeedGuard"/> has cleared this.</summary>
+    public bool IsWrittenByCommand { get; set; }
+
+    /// <summary>The feed lives, and its key holds something else than the stream that it has left there.</summary>
+    public bool HasForeignValue(WriteView view)
+    {
+        using var paused = view.Meter.Pause();
+        using var selected = new SelectedDatabase(view, Database);
+        return FeedRecord.Find(view, Name, out _) is { } record && !record.Extent.Describes(view.Stream(Key)) && view.Exists(Key);
+    }
+
     /// <summary>Begins a new stream, or goes on with an ended one.</summary>
     public void Begin(WriteView view, FeedRecord record)
     {
@@ -23,6 +34,11 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
         stream.Add(view.Revision, FeedEntry.Reset);
         (record with { Extent = stream.Save(), Resets = 1 }).Save(view, Name, Prefix);
         _isKeyWritten = true;
+        if (feeds.Level >= ClusterLevel.Fourth)
+        {
+            EndedFeeds.Forget(view, Key);
+        }
+
         feeds.Add(view, this);
         BeginWalk(view);
     }
@@ -39,11 +55,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
         }
 
         stream.Add(view.Revision, FeedStream.End);
-        _ = stream.Save();
-        feeds.Remove(view, this);
-        Records.Clear(view);
-        using var system = new SystemDatabase(view);
-        _ = view.Remove(Name);
+        Remove(view, stream.Save().LastId);
     }
 
     public override void Changing(WriteView view, ReadOnlySpan<byte> key)
@@ -51,6 +63,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
         if (key.SequenceEqual(Key))
         {
             _isKeyWritten = true;
+            IsWrittenByCommand = true;
             Wake();
         }
         else
@@ -88,6 +101,12 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
 
     protected override void Take(WriteView view, ReadOnlySpan<KeyChange> changes, bool hasGap)
     {
+        if ((_isKeyWritten || hasGap) && feeds.Level >= ClusterLevel.Fourth && HasForeignValue(view))
+        {
+            Yield(view);
+            return;
+        }
+
         if (_isKeyWritten && view.TryGetInfo(Key, out var info) && info.ExpireAtMs != 0)
         {
             _ = view.SetExpiry(Key, 0);
@@ -114,6 +133,32 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
         {
             (record with { Extent = extent, Resets = record.Resets + resets }).Save(view, Name, Prefix);
         }
+    }
+
+    /// <summary>Ends without a last entry, and leaves the key to a value that nobody could refuse: that of the source of REPLICAOF.</summary>
+    private void Yield(WriteView view)
+    {
+        Remove(view, RecordIn(view).Extent.LastId.Next);
+        foreach (var other in feeds.All)
+        {
+            if (other.Database == Database && Key.StartsWith(other.Prefix))
+            {
+                other.NoteGap(hasLostTrack: true);
+            }
+        }
+    }
+
+    private void Remove(WriteView view, StreamId endId)
+    {
+        if (feeds.Level >= ClusterLevel.Fourth)
+        {
+            EndedFeeds.Add(view, Key, endId);
+        }
+
+        feeds.Remove(view, this);
+        Records.Clear(view);
+        using var system = new SystemDatabase(view);
+        _ = view.Remove(Name);
     }
 
     private FeedRecord RecordIn(WriteView view) => FeedRecord.Find(view, Name, out _)!.Value;

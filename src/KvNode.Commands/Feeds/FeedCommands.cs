@@ -80,7 +80,7 @@ internal static class FeedCommands
             feeds.Find(cx.Db.Database, key)!.Wake();
             cx.Reply.Ok();
         }
-        else if (known is not null || (cx.Db.Exists(key) ? FeedStream.MeasureEnded(cx.Db, key) : default(FeedExtent)) is not { } extent)
+        else if (known is not null || (cx.Db.Exists(key) ? FeedStream.MeasureEnded(cx.Db, key, RevisionMax(cx)) : default(FeedExtent)) is not { } extent)
         {
             cx.Reply.Error("BUSYKEY Target key name already exists."u8);
         }
@@ -90,11 +90,17 @@ internal static class FeedCommands
         }
         else
         {
+            // Readers keep their positions, and the id of each later entry must be its revision.
+            cx.Db.RaiseRevision((long)extent.LastId.Ms);
             new Feed(feeds, name, prefix).Begin(cx.Db, wanted with { Extent = extent });
             cx.State.Indexes.Watch(cx.Db, cx.Channels.Events);
             cx.Reply.Ok();
         }
     }
+
+    /// <summary>From level 4 on, an ended feed may be the copy of another cluster's. A restore raises the revision to the same bound.</summary>
+    private static long RevisionMax(scoped in WriteContext cx) =>
+        Math.Max(cx.Db.Revision, cx.Level >= ClusterLevel.Fourth ? NewCluster.RevisionBound(cx.State.EntryTimeMs) : 0);
 
     private static void Drop(ref WriteContext cx)
     {

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Types.Streams;
+using KvNode.Protocol.Resp;
 using KvNode.Storage;
 
 namespace KvNode.Commands.Feeds;
@@ -22,6 +23,28 @@ internal readonly record struct FeedRecord(FeedExtent Extent, long Resets, long 
 
     public static List<(byte[] Name, FeedRecord Record, byte[] Prefix)> All(KeyspaceView view) =>
         SystemDatabase.ReadAll(view, [FeedKeys.Letter]).ConvertAll(static stored => (stored.Key, Parse(stored.Value, out var prefix), prefix.ToArray()));
+
+    /// <summary>Writes the commands that make a copy of the feed's stream a feed again. At a server without feeds its readers get the end.</summary>
+    public static void Rewrite(ReadOnlySpan<byte> key, ReadOnlySpan<byte> stored, RespWriter commands)
+    {
+        var record = Parse(stored, out var prefix);
+        commands.ArrayHeader(7);
+        commands.Pair("XADD"u8, key);
+        StreamIds.Write(commands, record.Extent.LastId.Next);
+        commands.Pair("op"u8, "end"u8);
+        commands.Pair("left"u8, "0"u8);
+
+        commands.ArrayHeader(record.HasValues ? 9 : 8);
+        commands.Pair("FEED"u8, "CREATE"u8);
+        commands.Pair(key, prefix);
+        if (record.HasValues)
+        {
+            commands.Bulk("VALUES"u8);
+        }
+
+        commands.Pair("MAXLEN"u8, CommandNumbers.Text(record.LengthMax));
+        commands.Pair("MAXBYTES"u8, CommandNumbers.Text(record.BytesMax));
+    }
 
     private static FeedRecord Parse(ReadOnlySpan<byte> stored, out ReadOnlySpan<byte> prefix)
     {

@@ -24,6 +24,12 @@ internal sealed class FeedsFeature : IFeature
 
     public int Count => _feeds.Length;
 
+    /// <summary>The list never changes.</summary>
+    public IReadOnlyList<Feed> All => _feeds;
+
+    /// <inheritdoc cref="ClusterState.EntryLevel"/>
+    public int Level => _state.EntryLevel;
+
     public void Attach(ClusterState state) => _state = state;
 
     public void Load(KeyspaceView view)
@@ -71,7 +77,8 @@ internal sealed class FeedsFeature : IFeature
 
     private void Set(KeyspaceView view, Feed[] feeds)
     {
-        (_feeds, _state.HasFeeds) = (feeds, feeds.Length > 0);
+        _feeds = feeds;
+        _state.Guard = feeds.Length > 0 ? new FeedGuard(feeds) : null;
         Followers.Set(view, feeds);
     }
 }

@@ -148,7 +148,7 @@ internal static class MoveCommands
         {
             cx.Reply.Error(RespError.DbIndexOutOfRange);
         }
-        else
+        else if (cx.State.Guard?.AdmitsSwap(cx, first, second) != false)
         {
             cx.Db.SwapDatabases(first, second);
             cx.Reply.Ok();

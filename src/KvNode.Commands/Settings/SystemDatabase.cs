@@ -10,7 +10,7 @@ namespace KvNode.Commands.Settings;
 /// p        the source       r  the stream for replicas             w  mirrors
 /// k        the slot table   h  records of shards                   j o  moves of slots, and their copies
 /// y        names for Sentinel's clients                            z  the plan of new shards, and clusters that this one has yielded to
-/// e        feeds            l  TTLs that followers of prefixes keep   a d x  search indexes
+/// e E      feeds            l  TTLs that followers of prefixes keep   a d x  search indexes
 /// </code></remarks>
 internal readonly ref struct SystemDatabase(KeyspaceView view)
 {

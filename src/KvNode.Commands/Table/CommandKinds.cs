@@ -119,7 +119,15 @@ internal sealed class WriteCommand(
         events.BeginCommand(cx.Db, mayEvict: IsOfNodes);
         cx.State.Indexes.BeginCommand(cx.Db);
         var errors = cx.Reply.Errors;
-        RunMetered(ref cx);
+        if (cx.State.Guard is { } guard)
+        {
+            guard.Run(this, ref cx);
+        }
+        else
+        {
+            RunMetered(ref cx);
+        }
+
         cx.State.Indexes.FinishCommand();
         using var paused = cx.Db.Meter.Pause();
         if (events.IsHeard && errors == cx.Reply.Errors)

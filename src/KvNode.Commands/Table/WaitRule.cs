@@ -23,8 +23,11 @@ internal sealed class WaitRule(ValueKind kind, WaitTime tryReadTime, ServedCount
     /// <summary>The write runs before it waits, whatever its keys hold: it may have errors to answer. A read always does.</summary>
     public bool TriesFirst { get; init; }
 
-    /// <summary>A client takes nothing away from the others, and <see cref="Count"/> is asked for each.</summary>
+    /// <summary>A client takes nothing away from the others, and <see cref="Count"/> is asked for each, whatever the key holds.</summary>
     public bool IsForAll { get; init; }
+
+    /// <summary>For such a rule: whether a client may have an answer at this absent key. Null: none has.</summary>
+    public Func<KeyspaceView, ReadOnlySpan<byte>, bool>? AnswersWithoutKey { get; init; }
 
     /// <summary>Tells clients apart that wait at one key for different things. The clients of one queue share what <see cref="Count"/>
     /// says, and the whole command runs. Null: all clients are in one.</summary>

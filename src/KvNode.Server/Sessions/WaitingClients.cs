@@ -466,7 +466,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
                 return;
             }
 
-            if (exists)
+            if (exists || waiter.Rule.IsForAll)
             {
                 Choose(key, view);
                 if (waiter.RunsFor is not null)
@@ -504,7 +504,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             ChooseDependents(key, exists ? info : null, view);
         }
 
-        if (!exists)
+        if (!exists && key.Waiters.First?.Value.Rule.AnswersWithoutKey?.Invoke(view, key.Key) != true)
         {
             return;
         }
@@ -521,7 +521,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
                 continue;
             }
 
-            if (waiter.RunsFor is not null || rule.Kind != info.Kind)
+            if (waiter.RunsFor is not null || (rule.Kind != info.Kind && !rule.IsForAll))
             {
                 continue;
             }

@@ -1,4 +1,6 @@
 using System.Text;
+using KvNode.Commands;
+using KvNode.Commands.Feeds;
 using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Observers;
@@ -59,6 +61,11 @@ internal static class SlotBatchCommands
         }
 
         var (chosen, slotKeys) = Choose(cx.Db, moving.Database, cx.Args);
+        if (cx.State.HasFeeds && cx.Level >= ClusterLevel.Fourth && Ascii.EqualsIgnoreCase(cx.Args[KindAt], "SLOTS"u8))
+        {
+            EndFeeds(cx, moving.Database, chosen);
+        }
+
         foreach (var key in chosen)
         {
             _ = moving.Add(key, IsYes(cx.Args[2]));
@@ -73,6 +80,22 @@ internal static class SlotBatchCommands
         cx.Reply.ArrayHeader(2);
         cx.Reply.Integer(moving.Batch);
         cx.Reply.Integer(slotKeys);
+    }
+
+    /// <summary>A feed would make its stream anew, so its slot would never become empty. It ends, and its stream moves as any other.</summary>
+    private static void EndFeeds(scoped in WriteContext cx, int database, List<byte[]> leaving)
+    {
+        var slots = leaving.Select(static key => SlotSortKey.Of(key).Slot).ToHashSet();
+        foreach (var feed in cx.State.Feature<FeedsFeature>().All)
+        {
+            if (feed.Database == database && slots.Contains(SlotSortKey.Of(feed.Key).Slot))
+            {
+                feed.End(cx.Db);
+            }
+        }
+
+        // The last entry must not count as a write during the batch.
+        cx.State.Indexes.EndCommand();
     }
 
     /// <summary>Chooses keys that exist. One key stands for all with its tag.</summary>

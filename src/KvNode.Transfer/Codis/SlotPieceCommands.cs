@@ -4,6 +4,7 @@ using KvNode.Commands;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Keys;
 using KvNode.Commands.Table;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Observers;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Types.Common;
@@ -120,6 +121,11 @@ internal static class SlotPieceCommands
         if (cx.Args.Count > KeyAt && cx.Args[KeyAt].Length > StoreLimits.KeyBytesMax)
         {
             return "key is too long"u8;
+        }
+
+        if (cx.Args.Count > KeyAt && cx.Level >= ClusterLevel.Fourth && cx.State is { HasFeeds: true, IsReplaying: false } && cx.Db.IsFeed(cx.Args[KeyAt]))
+        {
+            return "the key is the stream of a feed"u8;
         }
 
         using var moving = new MovingKeys(cx.Db);

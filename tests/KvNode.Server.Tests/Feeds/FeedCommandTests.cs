@@ -67,13 +67,17 @@ public sealed class FeedCommandTests : IDisposable
     [InlineData("XREAD BLOCK 0 STREAMS f $", "MSET p:b 1 p:c 1", "-FEEDGAP")]
     [InlineData("XREADGROUP GROUP g c BLOCK 0 STREAMS f >", "MSET p:b 1 p:c 1", "-FEEDGAP")]
     [InlineData("XREADGROUP GROUP g c BLOCK 0 STREAMS f >", "DEL f", "-NOGROUP")]
+    [InlineData("XREAD BLOCK 0 STREAMS f $", "MULTI; FEED DROP f; DEL f; EXEC", "-FEEDGAP")]
+    [InlineData("XREAD BLOCK 0 STREAMS f $", "MULTI; FEED DROP f; FLUSHALL; EXEC", "-FEEDGAP")]
+    [InlineData("XREAD BLOCK 0 STREAMS f $", "MULTI; FEED DROP f; XTRIM f MAXLEN 0; EXEC", "-FEEDGAP")]
+    [InlineData("XREAD BLOCK 0 STREAMS f $", "MULTI; FEED DROP f; SET f 1; EXEC", "-WRONGTYPE")]
     public async Task ABlockedReaderWakes(string read, string write, string part)
     {
         Expect(("FEED CREATE f p: VALUES MAXLEN 1", "+OK"), ("XGROUP CREATE f g $", "+OK"));
         using var reader = _node.Connect();
         var reply = reader.Begin(SlotNode.Lines(read));
         SlotNode.WaitUntil(() => _node.Services.Executor.AppliedKeys is { IsIdle: false });
-        _ = Ask(write);
+        _ = _client.Ask(SlotNode.Lines(write.Split("; ")));
         Assert.Contains(part, await reply, StringComparison.Ordinal);
     }
 

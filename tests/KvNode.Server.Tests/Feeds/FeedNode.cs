@@ -22,11 +22,13 @@ internal sealed class FeedNode : IDisposable
 
     public static string Join(JsonNode? words) => string.Join(' ', words!.AsArray());
 
-    public static byte[] Transaction(params string[] lines)
+    public static byte[] Transaction(params string[] lines) => Transaction(SlotNode.Lines(lines));
+
+    public static byte[] Transaction(params byte[][] commands)
     {
         var count = new byte[sizeof(int)];
-        TransactionHeader.WriteCount(count, lines.Count(static line => !line.StartsWith("SELECT", StringComparison.Ordinal)));
-        return [.. CommandArgs.Encode(Wire.Bytes("EXEC"), count), .. SlotNode.Lines(lines).SelectMany(static command => command)];
+        TransactionHeader.WriteCount(count, commands.Count(static command => !CommandReader.Parse(command)[0].SequenceEqual("SELECT"u8)));
+        return [.. CommandArgs.Encode(Wire.Bytes("EXEC"), count), .. commands.SelectMany(static command => command)];
     }
 
     public void Dispose()

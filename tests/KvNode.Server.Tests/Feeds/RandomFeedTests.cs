@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Values;
@@ -19,10 +20,13 @@ public sealed class RandomFeedTests
 
     private static readonly string[] Feeds = ["FEED CREATE all  VALUES MAXLEN 500", "FEED CREATE few h VALUES MAXLEN 3"];
 
-    [Fact]
-    public void ACopyEqualsTheKeys() => Seeds.Run(nameof(ACopyEqualsTheKeys), random =>
+    [Theory]
+    [InlineData(ClusterLevel.Third)]
+    [InlineData(ClusterLevel.Fourth)]
+    public void ACopyEqualsTheKeys(int level) => Seeds.Run(nameof(ACopyEqualsTheKeys), random =>
     {
         using FeedNode node = new(), other = new();
+        (node.Log.Level, other.Log.Level) = (level, level);
         var load = new CopyLoad(random);
         var fuzz = new CommandFuzz(random, static row => row is WriteCommand) { IsSmall = true, Keys = ["a", "b", "t0", "t1", "h0", "h1", "s0", "z0", "l0", "x0", "few"] };
         Copy[] copies = [new(node, "all", ""), new(node, "few", "h")];

@@ -3,6 +3,8 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.RegularExpressions;
+using KvNode.Commands;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Entries;
@@ -17,7 +19,7 @@ using Xunit;
 namespace KvNode.Server.Tests;
 
 /// <summary>Applies the lines of the reference log to one node, and says of each what clients, replicas and subscribers get.</summary>
-internal sealed class Replay : IDisposable, IReplySink, ISubscriber
+internal sealed partial class Replay : IDisposable, IReplySink, ISubscriber
 {
     private const long FirstMs = 1_800_000_000_000;
     private const int ShownBytesMax = 400;
@@ -198,6 +200,11 @@ internal sealed class Replay : IDisposable, IReplySink, ISubscriber
         using var file = new MemoryStream(_node.Backup());
         using var commands = new MemoryStream();
         Assert.Equal(0, ParseSnapshot.Run(file, commands, TextWriter.Null));
-        return commands.ToArray();
+
+        // The recording of release 1.2.0 has only the stream of a feed.
+        return _level < ClusterLevel.Fourth ? Wire.Bytes(FeedCommands().Replace(Wire.Text(commands.ToArray()), "")) : commands.ToArray();
     }
+
+    [GeneratedRegex(@"\*7\r\n\$4\r\nXADD\r\n[^*]*\*[89]\r\n\$4\r\nFEED\r\n[^*]*", RegexOptions.None, matchTimeoutMilliseconds: 60_000)]
+    private static partial Regex FeedCommands();
 }

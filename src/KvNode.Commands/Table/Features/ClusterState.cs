@@ -78,7 +78,10 @@ internal sealed class ClusterState
     public IChangeFilter? Filter { get; set; }
 
     /// <summary>False: no key is one of the <see cref="FeedKeys"/>. The apply thread's.</summary>
-    public bool HasFeeds { get; set; }
+    public bool HasFeeds => Guard is not null;
+
+    /// <summary>Null while there is no feed. The apply thread's.</summary>
+    public IWriteGuard? Guard { get; set; }
 
     /// <inheritdoc cref="LiveSize.HasIndexes"/>
     public bool HasIndexes { get; set; }

@@ -7,7 +7,10 @@ namespace KvNode.Commands.Types.Streams;
 
 /// <summary>A feed's stream as the server has left it.</summary>
 /// <param name="Bytes">Of its entries, as <c>maxmemory</c> counts them.</param>
-internal readonly record struct FeedExtent(StreamId LastId, long Length, long Bytes);
+internal readonly record struct FeedExtent(StreamId LastId, long Length, long Bytes)
+{
+    public bool Describes(scoped StreamValue stream) => stream.Exists && stream.LastId == LastId && stream.Length == Length;
+}
 
 /// <summary>A stream that the server writes, and the rules that the commands of streams have for it.</summary>
 internal ref struct FeedStream
@@ -20,7 +23,7 @@ internal ref struct FeedStream
     {
         _stream = view.Stream(key);
         _bytes = extent.Bytes;
-        if (!_stream.Exists || _stream.LastId != extent.LastId || _stream.Length != extent.Length)
+        if (!extent.Describes(_stream))
         {
             _ = view.Remove(key);
             _stream = view.Stream(key);
@@ -35,18 +38,24 @@ internal ref struct FeedStream
     /// <summary>PERSISTED. The last entry of a feed.</summary>
     public static ReadOnlySpan<byte> End => "\u0004\u0002op\u0003end\u0004left\u00010"u8;
 
+    public static ReadOnlySpan<byte> Refusal => "ERR the server writes this stream; FEED DROP ends that"u8;
+
     public bool IsNew { get; }
 
     /// <summary>For a command that adds or removes entries at its first key.</summary>
     /// <returns>True after the error has been written.</returns>
-    public static bool Refuses(scoped in WriteContext cx) => cx.State.HasFeeds && !cx.State.IsReplaying && cx.Db.IsFeed(cx.Args[1])
-        && !cx.Reply.Refuse("ERR the server writes this stream; FEED DROP ends that"u8);
+    public static bool Refuses(scoped in WriteContext cx) => cx.State.HasFeeds && !cx.State.IsReplaying && cx.Db.IsFeed(cx.Args[1]) && !cx.Reply.Refuse(Refusal);
 
     /// <summary>A reader at this position would miss entries of a feed. An ended one counts too, because a move of its slot can end it at any time.</summary>
     /// <inheritdoc cref="Refuses"/>
-    public static bool HasGap(KeyspaceView view, ReadOnlySpan<byte> key, StreamId position, StreamId deletedId, int level, RespWriter reply)
+    public static bool HasGap(KeyspaceView view, ReadOnlySpan<byte> key, scoped StreamValue stream, StreamId position, int level, RespWriter reply)
     {
-        if (position >= deletedId || level < ClusterLevel.Third || !(view.IsFeed(key) || HasEnded(view, key)))
+        var deletedId = stream.GreatestDeletedId;
+        if (level >= ClusterLevel.Fourth && EndedFeeds.FindMissed(view, key, stream, position) is { } endId)
+        {
+            deletedId = endId;
+        }
+        else if (position >= deletedId || level < ClusterLevel.Third || !(view.IsFeed(key) || HasEnded(view, key, view.Revision)))
         {
             return false;
         }
@@ -55,10 +64,11 @@ internal ref struct FeedStream
         return true;
     }
 
+    /// <param name="revisionMax">No feed has written a greater id.</param>
     /// <returns>Null unless the key is the stream of a feed that has ended.</returns>
-    public static FeedExtent? MeasureEnded(KeyspaceView view, ReadOnlySpan<byte> key)
+    public static FeedExtent? MeasureEnded(KeyspaceView view, ReadOnlySpan<byte> key, long revisionMax)
     {
-        if (!HasEnded(view, key))
+        if (!HasEnded(view, key, revisionMax))
         {
             return null;
         }
@@ -95,11 +105,10 @@ internal ref struct FeedStream
         return new FeedExtent(_stream.LastId, _stream.Length, _bytes);
     }
 
-    /// <summary>An id beyond the present revision is not of this cluster.</summary>
-    private static bool HasEnded(KeyspaceView view, ReadOnlySpan<byte> key)
+    private static bool HasEnded(KeyspaceView view, ReadOnlySpan<byte> key, long revisionMax)
     {
         using var paused = view.Meter.Pause();
         var stream = view.Stream(key);
-        return stream.Exists && stream.LastId.Ms <= (ulong)view.Revision && stream.TryGet(stream.LastId, out var last) && last.SequenceEqual(End);
+        return stream.Exists && stream.LastId.Ms <= (ulong)revisionMax && stream.TryGet(stream.LastId, out var last) && last.SequenceEqual(End);
     }
 }

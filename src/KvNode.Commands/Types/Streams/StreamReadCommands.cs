@@ -142,7 +142,7 @@ internal static class StreamReadCommands
             }
 
             if (id is not [(byte)'$'] && (id is not [(byte)'+'] || cx.Level < ClusterLevel.Second)
-                && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], position, stream.GreatestDeletedId, cx.Level, cx.Reply)))
+                && (!StreamIds.TryRead(id, cx.Reply, out var position) || FeedStream.HasGap(cx.Db, cx.Args[i], stream, position, cx.Level, cx.Reply)))
             {
                 return false;
             }
@@ -254,7 +254,7 @@ internal static class StreamReadCommands
             }
 
             if ((id is not [(byte)'>'] && !StreamIds.TryRead(id, cx.Reply, out _))
-                || (IsNew(id, out _) && FeedStream.HasGap(cx.Db, cx.Args[i], group.LastId, stream.GreatestDeletedId, cx.Level, cx.Reply)))
+                || (IsNew(id, out _) && FeedStream.HasGap(cx.Db, cx.Args[i], stream, group.LastId, cx.Level, cx.Reply)))
             {
                 return false;
             }

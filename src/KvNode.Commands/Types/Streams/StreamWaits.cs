@@ -15,6 +15,7 @@ internal static class StreamWaits
     public static WaitRule Reads { get; } = new(StreamType.Tag, static (args, out time) => TryReadTime(args, isGroup: false, out time), CountEntries)
     {
         IsForAll = true,
+        AnswersWithoutKey = static (view, key) => EndedFeeds.EndOf(view, key) != default,
         Fix = FixIds,
     };
 
@@ -42,8 +43,13 @@ internal static class StreamWaits
         using var stream = view.Stream(key);
         for (var i = keys; i < keys + streams; i++)
         {
-            if (key.SequenceEqual(args[i]) && StreamIds.TryParse(args[i + streams], missing: 0, out var id) && id < stream.LastId
-                && Count(stream.Scan(id.Next, StreamId.Last), most: 1) > 0)
+            if (!key.SequenceEqual(args[i]) || !StreamIds.TryParse(args[i + streams], missing: 0, out var id))
+            {
+                continue;
+            }
+
+            var hasEntry = stream.Exists && id < stream.LastId && Count(stream.Scan(id.Next, StreamId.Last), most: 1) > 0;
+            if (hasEntry || EndedFeeds.FindMissed(view, key, stream, id) is not null)
             {
                 return 1;
             }

@@ -1,6 +1,8 @@
 using System.Text;
 using KvNode.Commands;
+using KvNode.Commands.Feeds;
 using KvNode.Commands.Scripting;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Replies;
 using KvNode.Commands.Table.Values;
 using KvNode.Commands.Users;
@@ -134,14 +136,18 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         command.Raw("\r\n"u8);
     }
 
+    private void Select(int database)
+    {
+        if (database != _database)
+        {
+            _database = database;
+            _written.Select(database);
+        }
+    }
+
     private void WriteKey(ReadOnlySpan<byte> key)
     {
-        if (record.Database != _database)
-        {
-            _database = record.Database;
-            _written.Select(_database);
-        }
-
+        Select(record.Database);
         var (type, items) = (DataType.Of(record.Info.Kind), this);
         (_kinds, _hasString) = (type.Layout.ItemKinds, record.Info.Kind == ValueKind.String);
         type.Rewrite(key, ref items, this);
@@ -163,6 +169,12 @@ internal sealed class CommandWriter(ISnapshotRecords record, Stream output) : IC
         if (UserDirectory.IsUser(key))
         {
             WriteUser(key[1..]);
+        }
+        else if (key is [FeedKeys.Letter, var database, .. var stream])
+        {
+            // The system database comes last, so the feed's stream is there, and the keys give no entries.
+            Select(database);
+            FeedRecord.Rewrite(stream, Read(ValueLength), _written);
         }
         else if (ScriptStore.IsScript(key))
         {

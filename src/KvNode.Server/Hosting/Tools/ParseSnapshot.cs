@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using KvNode.Archive.Format;
 using KvNode.Commands;
 using KvNode.Commands.Search;
+using KvNode.Commands.Table.Features;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Types;
 using KvNode.Protocol.Resp;
@@ -244,7 +245,7 @@ internal static class ParseSnapshot
             while (records.MoveNext())
             {
                 var key = stripPrefix ? records.Key[1..] : records.Key;
-                if (slots is null || records.Database == KeyspaceView.SystemDatabase || slots.ContainsKey(key))
+                if (slots is null || IsIn(slots, records.Database, key))
                 {
                     writer.Write(key);
                 }
@@ -260,6 +261,10 @@ internal static class ParseSnapshot
 
         writer.Flush();
     }
+
+    /// <summary>A feed goes with its stream. Other records of the system database have no slot.</summary>
+    private static bool IsIn(SlotSet slots, int database, ReadOnlySpan<byte> key) =>
+        database == KeyspaceView.SystemDatabase ? key is not [FeedKeys.Letter, _, .. var stream] || slots.ContainsKey(stream) : slots.ContainsKey(key);
 
     /// <summary>An open file without a name: gone with the process, however that ends.</summary>
     public static FileStream Spool(Stream input)
