@@ -23,7 +23,7 @@ internal sealed class Feed(FeedsFeature feeds, byte[] name, byte[] prefix) : Fol
     {
         using var paused = view.Meter.Pause();
         using var selected = new SelectedDatabase(view, Database);
-        return FeedRecord.Find(view, Name, out _) is { } record && !record.Extent.Describes(view.Stream(Key)) && view.Exists(Key);
+        return FeedRecord.Find(view, Name, out _) is { } record && !record.Extent.IsAt(view, Key) && view.Exists(Key);
     }
 
     /// <summary>Begins a new stream, or goes on with an ended one.</summary>

@@ -11,7 +11,7 @@ internal sealed class IndexView(KeyspaceView view, Schema schema, QueryBudget bu
     private const int BytesPerStep = 64;
 
     private readonly IndexItems _items = new(view, schema.Name);
-    private readonly IndexPatch? _patch = ExpiredFields.PatchFor(view, schema, budget);
+    private readonly IndexPatch? _patch = StaleDocuments.PatchFor(view, schema, budget);
     private readonly List<byte> _name = [];
     private WorkMeter? _paths;
     private IndexState? _state;

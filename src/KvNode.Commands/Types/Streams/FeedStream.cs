@@ -10,6 +10,8 @@ namespace KvNode.Commands.Types.Streams;
 internal readonly record struct FeedExtent(StreamId LastId, long Length, long Bytes)
 {
     public bool Describes(scoped StreamValue stream) => stream.Exists && stream.LastId == LastId && stream.Length == Length;
+
+    public bool IsAt(KeyspaceView view, ReadOnlySpan<byte> key) => Describes(view.Stream(key));
 }
 
 /// <summary>A stream that the server writes, and the rules that the commands of streams have for it.</summary>

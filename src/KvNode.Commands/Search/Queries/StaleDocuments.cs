@@ -5,7 +5,7 @@ using KvNode.Storage;
 namespace KvNode.Commands.Search.Queries;
 
 /// <summary>An index has an expired field of a hash until the leader's step removes it. A query indexes such hashes anew, in its own memory.</summary>
-internal static class ExpiredFields
+internal static class StaleDocuments
 {
     /// <returns>Null: no document has such a field.</returns>
     public static IndexPatch? PatchFor(KeyspaceView view, Schema schema, QueryBudget budget)
