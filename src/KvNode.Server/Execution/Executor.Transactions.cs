@@ -36,7 +36,7 @@ internal sealed partial class Executor
         CommandsAhead commands, scoped CommandArgs header, ref ReadOnlySpan<byte> rest, KeyspaceView view, in Replies replies, int level)
     {
         var count = TransactionHeader.ReadCount(header);
-        if (!TransactionHeader.IsUnchanged(header, view))
+        if (!TransactionHeader.IsUnchanged(header, view) || (view is WriteView entry && !Watches.IsUnchanged(header, entry, level)))
         {
             replies.Writer.NullArray();
             SkipCommands(commands, count, ref rest, view);

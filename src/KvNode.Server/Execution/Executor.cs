@@ -45,6 +45,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     public SlotWatch Slots { get; } = new();
 
+    public WatchTracker Watches { get; } = new();
+
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
 

@@ -105,6 +105,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         executor.State.Filter?.BeginBatch(view);
         executor.State.Indexes.Watch(view, executor.Channels.Events);
         executor.State.WatchValues(view);
+        executor.Watches.BeginBatch(view, entries[^1].Id.Index);
         var hasWritten = false;
         foreach (ref readonly var entry in entries)
         {
@@ -136,6 +137,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
                 }
             }
 
+            executor.Watches.EndEntry(view, entry.Stamp.Level);
             _term = entry.Id.Term;
         }
 
@@ -143,6 +145,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         var last = entries[^1];
         executor.State.Filter?.EndBatch(last.Id.Index);
         store.Publish(last.Id.Index, last.Id.Term, executor.State.IsClockHeld ? view.ClockMs : Math.Max(view.ClockMs, last.Stamp.TimeMs), engineState);
+        executor.Watches.Keys.EndBatch();
         Pending.NoteApplied(last.Id.Index);
         NoteLookups(executor.Stats.Settings);
         HoldClock();
@@ -254,6 +257,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         using var view = store.OpenView();
         _term = store.DurablePosition.Term;
         executor.State.Load(view);
+        executor.Watches.Load(view);
         _ = executor.Slots.Release(store, executor.Channels);
         HoldClock();
         var settings = ClusterSettings.In(view);

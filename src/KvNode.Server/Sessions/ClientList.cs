@@ -31,7 +31,7 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
                 session.Info.OutputBufferBytes = session.Connection.Output.UnsentBytes;
                 session.Info.BacklogBytes = session.Connection.BacklogBytes;
                 session.Info.HeldBytes = session.HeldBytes;
-                session.Info.WatchedKeys = session.Client.Queued.WatchedKeys;
+                session.Info.WatchedKeys = session.Client.Queued.Watches.Count;
                 infos.Add(session.Info);
             }
 

@@ -33,7 +33,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     {
         (_services, _connection, _reader) = (services, connection, reader);
         Info = connection.Info;
-        Queued = new QueuedTransaction(services.RespLimits.CommandBytesMax);
+        Queued = new QueuedTransaction(services.RespLimits.CommandBytesMax, new ClientWatches(services.Executor.Watches.Keys));
         Login = FirstUser();
         connection.Parser.IsOfStranger = !IsLoggedIn;
     }
@@ -220,7 +220,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         }
     }
 
-    public void Unwatch() => Queued.Unwatch();
+    public void Unwatch() => Queued.Watches.Clear();
 
     public void DiscardTransaction()
     {

@@ -24,7 +24,7 @@ internal static class DueReads
         return view.EarliestExpiryMs <= timeMs;
     }
 
-    /// <summary>The same for the watched keys and the commands of a transaction. Leaves another database selected.</summary>
+    /// <summary>The same for the commands of a transaction. Leaves another database selected.</summary>
     /// <param name="transaction">As <see cref="TransactionHeader"/> describes it.</param>
     /// <param name="view">With the database of the first command selected.</param>
     public static bool MayFind(CommandTable table, ReadOnlySpan<byte> transaction, StoreReadView view, long timeMs)
@@ -35,21 +35,17 @@ internal static class DueReads
         {
             transaction = transaction[consumed..];
             view.Database = database;
-            if (spec is TransactionCommand)
-            {
-                _ = TransactionHeader.IsUnchanged(args, view);
-            }
-            else if (spec is LocalCommand)
+            if (spec is LocalCommand)
             {
                 _ = DatabaseNumber.TryParse(args[1], isClusterMode: false, out database);
             }
-            else if (MayFind(spec, args, view, timeMs))
+            else if (spec is not TransactionCommand && MayFind(spec, args, view, timeMs))
             {
                 return true;
             }
         }
 
-        return view.EarliestExpiryMs <= timeMs;
+        return false;
     }
 
     private static bool ReadsUnnamedKeys(CommandSpec spec, CommandArgs args) => spec.Keys == KeySpec.None || spec.Reach.NeedsAllKeys?.Invoke(args) == true;

@@ -37,9 +37,21 @@ internal static class PassTransactions
             return pass.Defer(command, args, isSlow: CommandCost.IsLong(args));
         }
 
-        var view = pass.View();
+        var watches = pass.Client.Queued.Watches;
         try
         {
+            if (!watches.TryAddPending(pass.Client.Info.Database, args, pass.Reply))
+            {
+                return Turn.Next;
+            }
+
+            // An earlier read of the pass may have opened the view.
+            if (!watches.WhenTrackedAsync().IsCompleted || pass.View().Index != pass.Services.Store.AppliedIndex)
+            {
+                return pass.Defer(command, args);
+            }
+
+            var view = pass.View();
             Transaction.FindKeys(args, view);
             if (pass.Session.Reader.IsOld(view))
             {
@@ -53,6 +65,10 @@ internal static class PassTransactions
         {
             return pass.Defer(command, args, isSlow: true);
         }
+        finally
+        {
+            watches.DropPending();
+        }
     }
 
     /// <summary>Most transactions enter the log, or are read, within the pass.</summary>
@@ -61,6 +77,12 @@ internal static class PassTransactions
     {
         var isPlain = transaction.IsPlain(pass.Services.Store.HoldsLongValues);
         if (transaction.Locals.Count > 0 || transaction.Length >= CommandLimits.LargeCommandBytes || (!isPlain && transaction.IsLong))
+        {
+            return false;
+        }
+
+        // The client's own writes come first, so they count as changes at any cluster level, and make no gap in the history.
+        if (transaction.Watches.Count > 0 && (!pass.Direct || transaction.LacksHistory))
         {
             return false;
         }
@@ -81,7 +103,7 @@ internal static class PassTransactions
         pass.Owe(isWrite: true);
         pass.Sink.WrittenBytes += transaction.Length + Limits.StoredKeyBytes;
         pass.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
-        pass.Lane.AddWrite(pass.Sink, transaction.Bytes, cost);
+        pass.Lane.AddWrite(pass.Sink, transaction.Seal(), cost);
         return true;
     }
 
@@ -89,15 +111,17 @@ internal static class PassTransactions
     {
         if (!pass.Direct || !pass.Session.Reader.CanReadLocally)
         {
-            var needsClock = pass.Services.Store.HoldsExpiring && DueReads.MayFind(pass.Services.Table, transaction.Bytes, pass.Estimates(), pass.Services.Engine.TimeMs);
-            return PassReads.TryAddRead(ref pass, transaction.Bytes, needsClock);
+            // Only this node knows of changes to watched keys, and it may not have applied them yet.
+            var raw = transaction.Seal();
+            var needsClock = pass.Services.Store.HoldsExpiring && DueReads.MayFind(pass.Services.Table, raw, pass.Estimates(), pass.Services.Engine.TimeMs);
+            return transaction.Watches.Count == 0 && PassReads.TryAddRead(ref pass, raw, needsClock);
         }
 
         var mark = pass.Reply.Length;
         try
         {
             var view = pass.View();
-            pass.Services.Executor.ReadTransaction(transaction.Bytes, view, pass.Reply);
+            pass.Services.Executor.ReadTransaction(transaction.Seal(), view, pass.Reply);
             if (!pass.Session.Reader.IsOld(view))
             {
                 pass.Reads++;

@@ -5,7 +5,6 @@ using KvNode.Commands.Table.Costs;
 using KvNode.Commands.Table.Entries;
 using KvNode.Protocol.Resp;
 using KvNode.Server.Execution;
-using KvNode.Storage;
 
 namespace KvNode.Server.Sessions;
 
@@ -13,23 +12,16 @@ namespace KvNode.Server.Sessions;
 /// The keys that a client watches, and its commands since MULTI as they go into the log: see <see cref="TransactionHeader"/>.
 /// </summary>
 /// <remarks>The session's. It holds no memory while the client has neither.</remarks>
-internal sealed class QueuedTransaction(int bytesMax) : IDisposable
+internal sealed class QueuedTransaction(int bytesMax, ClientWatches watches) : IDisposable
 {
-    // Counted for each watched key beside its own bytes.
-    private const int WatchedKeyBytes = 64;
-
     // Counted for each local command beside its own bytes.
     private const int LocalBytes = 64;
 
     // More than a SELECT takes.
     private const int SelectBytesMax = 64;
 
-    private readonly RespWriter _watches = new();
     private readonly List<LocalPart> _locals = [];
-    private KeySet? _watched;
-    private int _watchedKeys;
-    private long _watchedBytes;
-
+    private bool _hasOffset;
     private GatherBuffer _bytes;
     private int _length;
     private int _countAt;
@@ -61,27 +53,20 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <summary>All commands.</summary>
     public int Count => _inView + _locals.Count;
 
-    public int WatchedKeys => _watchedKeys;
+    public ClientWatches Watches => watches;
+
+    /// <inheritdoc cref="ClientWatches.LacksHistory"/>
+    public bool LacksHistory => _hasOffset && HasWrites && watches.LacksHistory;
 
     /// <summary>The state of the store has nothing to do with it: no command looks at it, and no key is watched.</summary>
-    public bool IsLocal => _inView == 0 && _watchedKeys == 0;
-
-    /// <summary>The header and the commands. Valid until the next call.</summary>
-    public ReadOnlySpan<byte> Bytes
-    {
-        get
-        {
-            TransactionHeader.WriteCount(_bytes.Bytes[_countAt..], _inView);
-            return _bytes.Bytes[.._length];
-        }
-    }
+    public bool IsLocal => _inView == 0 && watches.Count == 0;
 
     /// <summary>The commands without the header.</summary>
     public ReadOnlySpan<byte> Commands => _bytes.Bytes[_commandsAt.._length];
 
     public int Length => _length;
 
-    public long HeldBytes => _bytes.Length + _localBytes + _watchedBytes;
+    public long HeldBytes => _bytes.Length + _localBytes + watches.HeldBytes;
 
     /// <inheritdoc cref="TransactionCost.IsPlain"/>
     public bool IsPlain(bool storeHoldsLongValues) => _cost.IsPlain(storeHoldsLongValues);
@@ -98,43 +83,30 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     /// <summary>Its cost when it is plain. A few arguments cost no more than the way to the log.</summary>
     public long CostOfArguments => _arguments <= CommandCost.FewArguments ? 0 : CommandCost.OfArguments(_arguments);
 
-    /// <summary>Notes what a key is now.</summary>
-    /// <returns>False when the client watches too much.</returns>
-    public bool TryWatch(int database, ReadOnlySpan<byte> key, long revision)
+    /// <summary>The header and the commands, valid until the next call. The header has the changes of watched keys until now. So a transaction
+    /// that only reads opens its view first.</summary>
+    public ReadOnlySpan<byte> Seal()
     {
-        byte[] name = [(byte)database, .. key];
-        if (_watched?.Contains(name) == true)
+        if (watches.Count > 0)
         {
-            // The key's state when it was watched first counts.
-            return true;
+            using var header = new RespWriter();
+            _ = watches.WriteHeader(header, _hasOffset);
+            Invariant.Check(header.Length == _commandsAt, "the watched keys stay the same after MULTI");
+            header.Written.CopyTo(_bytes.Bytes);
         }
 
-        if (_watchedBytes + WatchedKeyBytes + key.Length > Limits.WatchedBytesMax)
-        {
-            return false;
-        }
-
-        (_watched ??= new KeySet()).Add(name);
-        _watchedKeys++;
-        _watchedBytes += key.Length + WatchedKeyBytes;
-        TransactionHeader.WriteWatch(_watches, database, key, revision);
-        return true;
+        TransactionHeader.WriteCount(_bytes.Bytes[_countAt..], _inView);
+        return _bytes.Bytes[.._length];
     }
 
-    public void Unwatch()
-    {
-        _watches.Dispose();
-        _watched = null;
-        _watchedKeys = 0;
-        _watchedBytes = 0;
-    }
-
-    public void Begin(int database)
+    /// <param name="level">Of the cluster.</param>
+    public void Begin(int database, int level)
     {
         IsOpen = true;
         _database = _writtenDatabase = database;
         using var header = new RespWriter();
-        _countAt = TransactionHeader.Write(header, _watchedKeys, _watches.Written);
+        _hasOffset = watches.Count > 0 && level >= ClusterLevel.Fourth;
+        _countAt = watches.WriteHeader(header, _hasOffset);
         Append(header.Written);
         _commandsAt = _length;
     }
@@ -188,20 +160,12 @@ internal sealed class QueuedTransaction(int bytesMax) : IDisposable
     public void End()
     {
         Forget();
-        if (_watchedKeys > 0)
-        {
-            Unwatch();
-        }
-
+        watches.Clear();
         IsOpen = false;
         IsRefused = false;
     }
 
-    public void Dispose()
-    {
-        Forget();
-        _watches.Dispose();
-    }
+    public void Dispose() => End();
 
     private void Forget()
     {

@@ -39,7 +39,7 @@ internal sealed class Transaction(
             case TransactionStep.Execute when _queued.IsOpen:
                 return TryAnswerExecute(command, reply);
             case TransactionStep.Begin when !_queued.IsOpen:
-                _queued.Begin(client.Info.Database);
+                _queued.Begin(client.Info.Database, gate.Level);
                 _rightsAtMulti = client.Login.Rights;
                 reply.Ok();
                 break;
@@ -104,7 +104,7 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Notes the revisions of the keys, and answers.</summary>
+    /// <summary>Notes the revisions of the pending keys, and answers.</summary>
     public void Watch(CommandArgs args, StoreReadView view, RespWriter reply)
     {
         if (view.Pinned is not null && services.Table.TryFindRow(args, out var row) && !ShardCheck.Admits(view, row, args, reply))
@@ -112,26 +112,25 @@ internal sealed class Transaction(
             return;
         }
 
-        for (var i = 1; i < args.Count; i++)
-        {
-            if (!_queued.TryWatch(view.Database, args[i], view.VersionOf(args[i])))
-            {
-                reply.Error("ERR the watched keys are longer together than the allowed maximum"u8);
-                return;
-            }
-        }
-
+        _queued.Watches.Confirm(view);
         reply.Ok();
     }
 
     public async ValueTask WatchAsync(PendingCommand command)
     {
         using var reply = connection.NewReply();
-        if (await reader.TryPassBarrierAsync(reader.Level, command, reply))
+        var watches = _queued.Watches;
+        if (await connection.RunAsync(command.IsSlow, () => watches.TryAddPending(client.Info.Database, command.Args, reply)))
         {
-            await reader.ReadAsync(view => FindKeys(command.Args, view), view => Watch(command.Args, view, reply), reply, isSlow: false);
+            var tracked = watches.WhenTrackedAsync();
+            if (await reader.TryPassBarrierAsync(reader.Level, command, reply))
+            {
+                await tracked;
+                await reader.ReadAsync(view => FindKeys(command.Args, view), view => Watch(command.Args, view, reply), reply, isSlow: false);
+            }
         }
 
+        watches.DropPending();
         connection.Replies.Answer(reply.Written);
     }
 
@@ -158,7 +157,7 @@ internal sealed class Transaction(
         try
         {
             var cost = _queued.IsPlain(services.Store.HoldsLongValues) ? _queued.CostOfArguments : await connection.RunAsync(isSlow: true, Estimate);
-            var isAdmitted = !_queued.HasWrites || gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply);
+            var isAdmitted = !_queued.HasWrites || await TryPrepareWriteAsync(cost, reply);
             if (isAdmitted && _queued.Locals.Count > 0)
             {
                 await ExecuteWithLocalsAsync(cost, reply);
@@ -233,8 +232,32 @@ internal sealed class Transaction(
         return TransactionCost.Estimate(services.Table, _queued.Commands, view, gate.CostMax + _queued.CostOfArguments, gate.Level);
     }
 
+    /// <returns>False after the reply says why the transaction is not proposed.</returns>
+    private async ValueTask<bool> TryPrepareWriteAsync(long cost, RespWriter reply)
+    {
+        if (!gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply))
+        {
+            return false;
+        }
+
+        if (_queued.LacksHistory)
+        {
+            // Another failure, such as a redirect, meets the transaction itself at once.
+            var inner = new InnerReply(services, connection, reader);
+            services.Proposer.AddLoneWrite(inner, WatchTracker.StartOfHistory(), cost: default);
+            if (await inner.WaitAsync() is var outcome && OutcomeError.IsUnavailable(outcome))
+            {
+                reply.Error(outcome.AsSpan(1..^2));
+                connection.CloseAfterReply();
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     private ValueTask<bool> TryWriteAsync(IReplySink target, long estimate) => connection.TryProposeInTurnAsync(
-        () => CostOf(estimate, _pendingVersion, addedBytes: 0), cost => services.Proposer.AddLoneWrite(target, _queued.Bytes, cost));
+        () => CostOf(estimate, _pendingVersion, addedBytes: 0), cost => services.Proposer.AddLoneWrite(target, _queued.Seal(), cost));
 
     /// <param name="isPart">The reply stays in the writer, and is not sent.</param>
     private async ValueTask ReadAsync(RespWriter reply, bool isPart)
@@ -251,7 +274,7 @@ internal sealed class Transaction(
 
         connection.Timer.EndReads(1);
 
-        void Read(StoreReadView view) => services.Executor.ReadTransaction(_queued.Bytes, view, reply);
+        void Read(StoreReadView view) => services.Executor.ReadTransaction(_queued.Seal(), view, reply);
     }
 
     /// <summary>The commands about the node and the connection run once the others have, and only then.</summary>

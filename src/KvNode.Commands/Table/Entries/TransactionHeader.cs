@@ -10,7 +10,8 @@ namespace KvNode.Commands.Table.Entries;
 /// keys must not have changed.
 /// <code>
 /// transaction = EXEC count [watch key ...] command ...
-/// count       = u32          commands that follow; a SELECT before a command is a part of it
+/// count       = u32 [u64]    commands that follow; a SELECT before a command is a part of it. From cluster level 4 on also the
+///                            offset in the history of writes up to which the client's node has watched the keys
 /// watch       = u8 u64       the key's database, and its version when the client watched it: see KeyspaceView.VersionOf
 /// </code>
 /// </summary>
@@ -18,17 +19,25 @@ namespace KvNode.Commands.Table.Entries;
 internal static class TransactionHeader
 {
     private const int CountBytes = 4;
+    private const int OffsetBytes = 8;
     private const int WatchBytes = 9;
+
+    /// <summary>No key has this version. It stands for a change that only the client's node knows of.</summary>
+    public const long ChangedVersion = long.MinValue;
 
     /// <summary>Writes the header of a transaction whose length is not known yet.</summary>
     /// <param name="watches">Made by <see cref="WriteWatch"/>.</param>
     /// <returns>Position of the count: see <see cref="WriteCount"/>.</returns>
-    public static int Write(RespWriter writer, int watchedKeys, ReadOnlySpan<byte> watches)
+    public static int Write(RespWriter writer, int watchedKeys, ReadOnlySpan<byte> watches, long? offset = null)
     {
+        Span<byte> count = stackalloc byte[CountBytes + OffsetBytes];
+        WriteCount(count, 0);
+        BinaryPrimitives.WriteInt64LittleEndian(count[CountBytes..], offset.GetValueOrDefault());
+        count = offset is null ? count[..CountBytes] : count;
         writer.ArrayHeader(2 + (2 * watchedKeys));
         writer.Bulk("EXEC"u8);
-        writer.Bulk(stackalloc byte[CountBytes]);
-        var countAt = writer.Length - CountBytes - 2;
+        writer.Bulk(count);
+        var countAt = writer.Length - count.Length - 2;
         writer.Raw(watches);
         return countAt;
     }
@@ -48,7 +57,7 @@ internal static class TransactionHeader
     /// <exception cref="InvalidDataException">It is no header.</exception>
     public static uint ReadCount(CommandArgs header)
     {
-        var isWhole = header.Count >= 2 && header.Count % 2 == 0 && header[1].Length == CountBytes;
+        var isWhole = header.Count >= 2 && header.Count % 2 == 0 && header[1].Length is CountBytes or CountBytes + OffsetBytes;
         for (var i = 2; isWhole && i < header.Count; i += 2)
         {
             isWhole = header[i].Length == WatchBytes && header[i][0] <= KeyspaceView.SystemDatabase;
@@ -57,6 +66,22 @@ internal static class TransactionHeader
         return isWhole
             ? BinaryPrimitives.ReadUInt32LittleEndian(header[1])
             : throw new InvalidDataException("a log entry holds a malformed transaction");
+    }
+
+    public static bool TryReadOffset(CommandArgs header, out long offset) => BinaryPrimitives.TryReadInt64LittleEndian(header[1][CountBytes..], out offset);
+
+    public static bool HasWatches(CommandArgs header) => header.Count > 2;
+
+    /// <summary>Adds the <see cref="KeyJournal.HashOf"/> of each key that was absent when the client watched it.</summary>
+    public static void AddAbsentKeys(CommandArgs header, List<ulong> hashes)
+    {
+        for (var i = 2; i < header.Count; i += 2)
+        {
+            if (BinaryPrimitives.ReadInt64LittleEndian(header[i][1..]) == 0)
+            {
+                hashes.Add(KeyJournal.HashOf(header[i][0], header[i + 1]));
+            }
+        }
     }
 
     /// <summary>Whether the watched keys are as their client saw them, and their slots have not left. Leaves another database selected.</summary>

@@ -8,6 +8,7 @@ public readonly ref struct ImportedWrites
     private readonly WriteView _view;
     private readonly IKeyWatcher? _keyWatcher;
     private readonly IWrittenKeys? _writtenKeys;
+    private readonly bool _wasJournalOn;
     private readonly long _revision;
     private readonly long _clockMs;
     private readonly long _earliestExpiryMs;
@@ -17,6 +18,8 @@ public readonly ref struct ImportedWrites
         (_view, _keyWatcher, _writtenKeys) = (view, view.KeyWatcher, view.WrittenKeys);
         (_revision, _clockMs, _earliestExpiryMs) = (view.Revision, view.ClockMs, view.EarliestExpiryMs);
         (view.KeyWatcher, view.WrittenKeys) = (null, null);
+        _wasJournalOn = view.Journal.IsOn;
+        view.Journal.IsOn = false;
         At(_revision);
     }
 
@@ -33,5 +36,6 @@ public readonly ref struct ImportedWrites
     {
         _view.SetMoment(_revision, _clockMs, _earliestExpiryMs);
         (_view.KeyWatcher, _view.WrittenKeys) = (_keyWatcher, _writtenKeys);
+        _view.Journal.IsOn = _wasJournalOn;
     }
 }

@@ -9,6 +9,8 @@ public readonly struct WriteMark
 
     internal int Sized { get; init; }
 
+    internal int Journaled { get; init; }
+
     internal ulong Sequence { get; init; }
 
     internal DatabaseTables Databases { get; init; }
@@ -55,6 +57,8 @@ public sealed partial class WriteView : KeyspaceView
 
     /// <summary>Hears of all keys that are written; null: nobody wants to know.</summary>
     public IKeyWatcher? KeyWatcher { get; set; }
+
+    public KeyJournal Journal { get; } = new();
 
     /// <summary>Bytes of whole strings that this node has copied into chunks. Nodes differ in this, so it may only pace commands.</summary>
     public long ConvertedBytes { get; internal set; }
@@ -208,6 +212,7 @@ public sealed partial class WriteView : KeyspaceView
 
         Meter.Write((long)key.Length + ValueHead.Payload(stored).Length);
         KeyWatcher?.Changing(Database, key);
+        Journal.Note(Database, key);
         if (ValueWatcher is not null)
         {
             using var paused = Meter.Pause();
@@ -347,6 +352,7 @@ public sealed partial class WriteView : KeyspaceView
         {
             KeyWatcher?.Replacing(database);
             var aside = AsideOf(database);
+            Journal.Swapping?.Invoke(this, database, aside);
             (tables[database], tables[aside]) = (tables[aside], tables[database]);
         }
 
@@ -361,6 +367,7 @@ public sealed partial class WriteView : KeyspaceView
     {
         KeyWatcher?.Swapping(first, second);
         ValueWatcher?.Swap(first, second);
+        Journal.Swapping?.Invoke(this, first, second);
         var tables = DatabaseTables;
         (tables[first], tables[second]) = (tables[second], tables[first]);
         WrittenKeys?.NoteAll();
@@ -429,7 +436,15 @@ public sealed partial class WriteView : KeyspaceView
     public WriteMark Mark()
     {
         Layers.Top.Writer.Mark(Sequence);
-        return new WriteMark { Sequence = Sequence, Databases = DatabaseTables, Pinned = Pinned, Watched = ValueWatcher?.Mark() ?? 0, Sized = Sizes?.Mark() ?? 0 };
+        return new WriteMark
+        {
+            Sequence = Sequence,
+            Databases = DatabaseTables,
+            Pinned = Pinned,
+            Watched = ValueWatcher?.Mark() ?? 0,
+            Sized = Sizes?.Mark() ?? 0,
+            Journaled = Journal.Count,
+        };
     }
 
     /// <summary>Takes back the writes of the present command since the mark. Collections that it opened since then must
@@ -441,6 +456,7 @@ public sealed partial class WriteView : KeyspaceView
         _notes.Counter.UndoTo(mark.Sequence);
         _notes.TimedCounter.UndoTo(mark.Sequence);
         Sizes?.UndoTo(mark.Sized);
+        Journal.Count = mark.Journaled;
         SetTables(mark.Databases, Database);
         Pinned = mark.Pinned;
         ValueWatcher?.UndoTo(mark.Watched);
@@ -505,6 +521,7 @@ public sealed partial class WriteView : KeyspaceView
         Invariant.Check(key.Length <= StoreLimits.KeyBytesMax, "a key is within its limit");
         KeyWatcher?.Changing(database, key);
         WrittenKeys?.NoteLoss(database, key);
+        Journal.Note(database, key);
     }
 
     /// <summary>Before a change that puts a string into chunks. Some node may have it whole, so its first change within a budget needs room for a copy.</summary>
