@@ -108,6 +108,9 @@ internal sealed class WaitedKey(int database, byte[] name)
     /// <summary>Clients that wait to move an element to this key.</summary>
     public int Movers { get; set; }
 
+    /// <summary>The number of its first write since it was looked at. Later writes of any key have higher numbers.</summary>
+    public long FirstWrite { get; set; }
+
     /// <summary>It is being looked at.</summary>
     public bool IsTaken { get; set; }
 

@@ -43,8 +43,15 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
     // A bit for the length, modulo 64, of each key that has had dependents since the last idle moment. Most writes of strings need no lock so.
     private ulong _dependedLengths;
 
-    // The apply thread's: keys that entries have written and clients cannot see yet, in this order.
+    // Keys that entries have written since the last release, in this order.
     private readonly List<WaitedKey> _written = [];
+
+    // The last WaitedKey.FirstWrite: of all, as of the last release, and as of the release before the last look.
+    private long _writes;
+    private long _releasedWrites;
+    private long _takenWrites;
+
+    // The apply thread's.
     private byte[] _name = new byte[256];
     private bool _isAllWritten;
 
@@ -246,6 +253,10 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             if (_keys.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(_name.AsSpan(0, key.Length + 1), out var waited))
             {
                 _written.Add(waited);
+                if (waited.FirstWrite <= _takenWrites)
+                {
+                    waited.FirstWrite = ++_writes;
+                }
             }
         }
     }
@@ -284,9 +295,10 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
 
             _late.Clear();
+            _written.Clear();
+            _releasedWrites = _writes;
         }
 
-        _written.Clear();
         Start();
     }
 
@@ -413,6 +425,7 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
             }
 
             // A write that the view will not show must make its key ready again.
+            _takenWrites = _releasedWrites;
             foreach (var key in _taken)
             {
                 (key.IsReady, key.IsTaken) = (false, true);
@@ -423,6 +436,10 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         using var view = _store.OpenView();
         lock (_lock)
         {
+            // The view may show later writes. A client with several keys is served by the one that was written first.
+            TakeToo(_ready);
+            TakeToo(_written);
+            _taken.Sort(static (left, right) => left.FirstWrite.CompareTo(right.FirstWrite));
             foreach (var key in _taken)
             {
                 key.IsTaken = false;
@@ -440,6 +457,19 @@ internal sealed class WaitingClients : IAppliedKeys, IThreadPoolWorkItem, IDispo
         _taken.Clear();
         _arrived.Clear();
         return true;
+    }
+
+    // Under the lock.
+    private void TakeToo(List<WaitedKey> keys)
+    {
+        foreach (var key in keys)
+        {
+            if (!key.IsTaken)
+            {
+                key.IsTaken = true;
+                _taken.Add(key);
+            }
+        }
     }
 
     /// <summary>Looks for a client that has just come, or has passed a read barrier.</summary>
