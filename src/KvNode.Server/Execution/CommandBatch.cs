@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using KvNode.Commands;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -147,7 +148,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         && ((expireAtMs != long.MaxValue && expireAtMs <= owner.TimeMs) || (_old.Count > 0 && _old.ContainsKey(_runs[run].Sink)));
 
     /// <summary>Keeps the reads of a run that <see cref="IsOld"/>. Apply thread.</summary>
-    public void NoteOld(OldReads reads)
+    public void NoteOld(OldReads reads, long expireAtMs)
     {
         var sink = _runs[reads.Run].Sink;
         if (!_old.TryGetValue(sink, out var runs))
@@ -155,7 +156,10 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
             _old[sink] = runs = [];
         }
 
-        runs.Add(reads with { ArrivedAt = _runs[reads.Run].ArrivedAt });
+        // Both clocks count whole milliseconds.
+        var arrivedAt = _runs[reads.Run].ArrivedAt;
+        var arrivedAtMs = owner.TimeMs - (long)Stopwatch.GetElapsedTime(arrivedAt).TotalMilliseconds - 1;
+        runs.Add(reads with { ArrivedAt = arrivedAt, HadExpiredOnArrival = expireAtMs < arrivedAtMs });
     }
 
     public override ReadOnlyMemory<byte> Seal() => owner.Lane(lane).Seal(this);
@@ -288,6 +292,12 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
             ref var run = ref _runs[i];
             if (_old.Count > 0 && TryRepeat(i))
             {
+                for (; next < _held.Count && _held[next].Run == i; next++)
+                {
+                    run.Sink.Drop(_held[next].Length);
+                    BufferPool.Return(_held[next].Bytes);
+                }
+
                 // The next batch counts its time.
                 run.ArrivedAt = 0;
                 start = run.ReplyEnd;
@@ -349,8 +359,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         return selects;
     }
 
-    /// <summary>All old runs of a connection go into the next entry together, and their replies are dropped. Replies that were put aside
-    /// cannot be.</summary>
+    /// <summary>All old runs of a connection go into the next entry together, and their replies are dropped.</summary>
     private bool TryRepeat(int run)
     {
         var sink = _runs[run].Sink;
@@ -359,25 +368,12 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
             return false;
         }
 
-        if (run > runs[0].Run || (!HasHeld(sink, run) && owner.Lane(lane).TryRepeat(sink, runs)))
+        if (run > runs[0].Run || owner.Lane(lane).TryRepeat(sink, runs))
         {
             return true;
         }
 
         _ = _old.Remove(sink);
-        return false;
-    }
-
-    private bool HasHeld(IReplySink sink, int firstRun)
-    {
-        foreach (var held in _held)
-        {
-            if (held.Run >= firstRun && ReferenceEquals(_runs[held.Run].Sink, sink))
-            {
-                return true;
-            }
-        }
-
         return false;
     }
 
@@ -489,4 +485,7 @@ internal sealed record OldReads(int Run, byte[] Raw, int Count, int FirstDatabas
 {
     /// <inheritdoc cref="IReplySink.ArrivedAt"/>
     public long ArrivedAt { get; init; }
+
+    /// <summary>False: the keys have expired while the reads were in flight, so their first replies are right too.</summary>
+    public bool HadExpiredOnArrival { get; init; }
 }

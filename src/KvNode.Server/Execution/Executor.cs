@@ -317,7 +317,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
             batch.EndRun(r);
             if (batch.IsOld(r, view.EarliestExpiryMs))
             {
-                batch.NoteOld(new OldReads(r, ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database));
+                batch.NoteOld(new OldReads(r, ofRun[..^reads.Length].ToArray(), batch.Runs[r].Operations, firstDatabase, _reads.Database), view.EarliestExpiryMs);
             }
 
             view.ResetEarliestExpiry();

@@ -113,7 +113,7 @@ internal sealed class Proposer(IConsensusEngine engine, FailureReplies failures)
     {
         var lane = Lane(sink.Lane);
         lane.BeginTurn();
-        lane.AddRead(sink, raw, needsClock);
+        _ = lane.AddRead(sink, raw, needsClock);
         lane.EndTurn();
     }
 

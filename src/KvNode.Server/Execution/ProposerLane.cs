@@ -48,28 +48,37 @@ internal sealed class ProposerLane(Proposer proposer, IConsensusEngine engine, i
     /// waits its turn among them. Within a turn.
     /// </summary>
     /// <param name="needsClock">It must see what has expired until now: the state's clock moves before it runs.</param>
-    public void AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false)
+    /// <param name="earlier">The batch of the connection's outstanding reads. While it is open and no entry, it takes the read however full it is.</param>
+    /// <returns>The read's batch.</returns>
+    public CommandBatch AddRead(IReplySink sink, ReadOnlySpan<byte> raw, bool needsClock = false, CommandBatch? earlier = null)
     {
-        var isOpen = IsOpen(needsClock) && _open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft;
+        var isOpen = IsOpen(needsClock) && (_open!.HeldBytes <= 4 * CommandLimits.EntryBytesSoft || (_open == earlier && _open.PayloadBytes == 0));
         var batch = isOpen ? _open! : Open();
         var before = batch.HeldBytes;
         batch.AddRead(sink, raw, needsClock);
         EndAdding(batch, before, isNew: !isOpen);
+        return batch;
     }
 
+    /// <summary>False: the reads of this batch may have to run again, and a later operation of their connection would pass them. Within a turn.</summary>
+    public bool MayAddBehind(CommandBatch reads) => reads.PayloadBytes > 0 || (reads == _open && !reads.Sealed);
+
     /// <summary>Runs reads again, behind an entry that moves the state's clock. Not within a turn.</summary>
-    /// <returns>False when no entry can do so, or when the reads would pass later operations of their connection.</returns>
+    /// <returns>False: their replies stand.</returns>
     public bool TryRepeat(IReplySink sink, List<OldReads> runs)
     {
         var count = 0;
+        var isWrong = false;
         foreach (var reads in runs)
         {
             count += reads.Count;
+            isWrong |= reads.HadExpiredOnArrival;
         }
 
         lock (_lock)
         {
-            if (proposer.ExpectsRefusal || !sink.MayRepeat(count))
+            // The error of a full disk is better than a wrong reply.
+            if ((proposer.ExpectsRefusal && !isWrong) || !sink.MayRepeat(count))
             {
                 return false;
             }

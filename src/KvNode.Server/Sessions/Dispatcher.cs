@@ -58,6 +58,11 @@ internal ref struct Dispatcher
         {
             _session.Sink.LongestWriteBytes = 0;
             _session.Sink.AddedBytes = _session.Sink.WrittenBytes = 0;
+            _session.Sink.LastReads = null;
+        }
+        else if (!_pass.TryFollowReads())
+        {
+            return Turn.Full;
         }
 
         if (_session.Held.Reason != HoldReason.None && DispatchHeld() is not Turn.Next and var held)

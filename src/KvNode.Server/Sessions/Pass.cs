@@ -124,6 +124,21 @@ internal ref struct Pass(Session session, ref ReadOnlySequence<byte> received)
         }
     }
 
+    /// <summary>Before the first command. A read in a batch that is no entry runs again if it finds an expired key, so nothing may pass it.</summary>
+    /// <returns>False: the commands must wait for the client's outstanding reads.</returns>
+    public bool TryFollowReads()
+    {
+        if (Sink.LastReads is not { } reads)
+        {
+            return true;
+        }
+
+        // The turn keeps an open batch from being sealed during this pass.
+        Lane.BeginTurn();
+        _adding = true;
+        return Lane.MayAddBehind(reads);
+    }
+
     /// <summary>From here on the apply thread may answer what was added.</summary>
     public void EndAdding()
     {

@@ -117,7 +117,7 @@ internal static class PassReads
         }
 
         pass.Owe(isWrite: false);
-        pass.Lane.AddRead(pass.Sink, raw, needsClock);
+        pass.Sink.LastReads = pass.Lane.AddRead(pass.Sink, raw, needsClock, pass.Sink.LastReads);
         return true;
     }
 }

@@ -101,6 +101,7 @@ internal static class PassTransactions
         }
 
         pass.Owe(isWrite: true);
+        pass.Sink.LastReads = null;
         pass.Sink.WrittenBytes += transaction.Length + Limits.StoredKeyBytes;
         pass.Sink.AddedBytes += cost.IsLong ? 0 : transaction.Length;
         pass.Lane.AddWrite(pass.Sink, transaction.Seal(), cost);

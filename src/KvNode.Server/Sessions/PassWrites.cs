@@ -19,6 +19,7 @@ internal static class PassWrites
     {
         pass.Owe(isWrite: true);
         var sink = pass.Sink;
+        sink.LastReads = null;
         sink.WrittenBytes += raw.Length + Limits.StoredKeyBytes;
         sink.LongestWriteBytes = Math.Max(sink.LongestWriteBytes, raw.Length);
         sink.AddedBytes += !cost.IsLong && (spec.Group.Values == GroupValues.Collections || spec.Cost.GrownLength is not null) ? raw.Length : 0;
