@@ -28,6 +28,10 @@ public interface IConsensusEngine : IAsyncDisposable
     /// A follower that sends clients to the leader catches up too.</summary>
     Task CatchUpAsync(ReadLevel level) => ReadBarrierAsync(level).AsTask();
 
+    /// <inheritdoc cref="CatchUpAsync"/>
+    /// <returns>False: it has ended early, so the node may lack acknowledged writes.</returns>
+    async Task<bool> TryCatchUpAsync(ReadLevel level) => (await ReadBarrierAsync(level)).Ok;
+
     /// <summary>This node leads, or it has led and knows of no leader after it. Cheap.</summary>
     bool IsLastLeader => false;
 

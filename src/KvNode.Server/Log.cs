@@ -225,7 +225,7 @@ internal static partial class Log
     [LoggerMessage(1020, LogLevel.Warning, "{Text}")]
     public static partial void UserWarning(ILogger logger, string text);
 
-    [LoggerMessage(1021, LogLevel.Information, "Clients get LOADING until this node has its cluster's users, because its flags restrict the user default")]
+    [LoggerMessage(1021, LogLevel.Information, "Clients wait until this node has its cluster's users, because its flags restrict the user default")]
     public static partial void WaitingForUsers(ILogger logger);
 
     [LoggerMessage(1022, LogLevel.Information, "The cluster has taken the users of this node's flags")]

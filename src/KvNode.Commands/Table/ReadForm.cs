@@ -11,6 +11,10 @@ internal static class ReadForm
 
     public static byte[] NameOf(CommandSpec write) => Encoding.ASCII.GetBytes(write.Name + Suffix);
 
+    /// <summary>Null: the command is no write's read form.</summary>
+    public static byte[]? NameOfWrite(CommandSpec read) =>
+        read.Name.EndsWith(Suffix, StringComparison.Ordinal) ? Encoding.ASCII.GetBytes(read.Name[..^Suffix.Length]) : null;
+
     /// <summary>The same arguments behind the name of the read.</summary>
     public static byte[] Rename(CommandSpec spec, CommandArgs args) => args.Behind(1, NameOf(spec));
 }

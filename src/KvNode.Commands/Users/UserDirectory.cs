@@ -11,6 +11,7 @@ namespace KvNode.Commands.Users;
 /// <remarks>PERSISTED, in <see cref="KeyspaceView.SystemDatabase"/>:
 /// <code>
 /// 'u' name  -> the user's rules, each with a line feed behind it
+/// 'U'       -> nothing; from cluster level 4 on, it has the revision of the last entry that changed a user
 /// </code>
 /// The user <c>default</c> has a record once its rules have changed.</remarks>
 internal sealed class UserDirectory : IFeature
@@ -25,6 +26,8 @@ internal sealed class UserDirectory : IFeature
     private ImmutableSortedDictionary<string, User>? _stagedUsers;
     private long _bytesBefore;
     private volatile bool _isPending;
+    private long _revision;
+    private bool _hasChanged;
 
     public static CommandSpec[] Commands => [.. LoginCommands.Table, .. AclCommands.Table];
 
@@ -64,6 +67,14 @@ internal sealed class UserDirectory : IFeature
         set => _isPending = value;
     }
 
+    /// <summary>The users have all changes up to this revision of the store. It grows when a user changes or is deleted. Read it before their rights.</summary>
+    public long Revision => Volatile.Read(ref _revision);
+
+    /// <summary>The revision of the last change from cluster level 4 on. It is the same on all nodes. Apply thread.</summary>
+    public long StoredRevision { get; private set; }
+
+    private static ReadOnlySpan<byte> KeyOfRevision => "U"u8;
+
     /// <summary>The rules as the store keeps them.</summary>
     public static byte[] RecordOf(UserRights rights) => Encoding.Latin1.GetBytes(string.Join('\n', rights.Rules));
 
@@ -71,6 +82,8 @@ internal sealed class UserDirectory : IFeature
     public static bool IsUser(ReadOnlySpan<byte> key) => key is [Kind, ..];
 
     public User? Find(ReadOnlySpan<byte> name) => _users.GetValueOrDefault(Encoding.Latin1.GetString(name));
+
+    public User? Find(string name) => _users.GetValueOrDefault(name);
 
     /// <summary>The users for a command on this view. A transaction sees its own changes before any connection does.</summary>
     public ImmutableSortedDictionary<string, User> In(KeyspaceView view) => view is WriteView ? _stagedUsers ?? _users : _users;
@@ -109,6 +122,24 @@ internal sealed class UserDirectory : IFeature
         _staged.Clear();
     }
 
+    /// <summary>After the commands of each entry, while the meter is paused.</summary>
+    public void EndEntry(WriteView view, int level)
+    {
+        if (!_hasChanged)
+        {
+            return;
+        }
+
+        _hasChanged = false;
+        Volatile.Write(ref _revision, view.Revision);
+        if (level >= ClusterLevel.Fourth)
+        {
+            using var system = new SystemDatabase(view);
+            view.SetString(KeyOfRevision, []);
+            StoredRevision = view.Revision;
+        }
+    }
+
     public void Warn(string text) => Warned?.Invoke(text);
 
     /// <summary>Takes the users of a store: at the start, and when a snapshot has replaced the state.</summary>
@@ -120,6 +151,7 @@ internal sealed class UserDirectory : IFeature
         using (var system = new SystemDatabase(view))
         using (var records = view.Scan(new KeyRange { Start = [Kind], End = [Kind + 1], HasEnd = true }))
         {
+            StoredRevision = view.VersionOf(KeyOfRevision);
             while (records.MoveNext())
             {
                 var name = Encoding.Latin1.GetString(records.Key[1..]);
@@ -139,6 +171,9 @@ internal sealed class UserDirectory : IFeature
                 Delete(name);
             }
         }
+
+        _hasChanged = false;
+        Volatile.Write(ref _revision, view.Revision);
     }
 
     /// <summary>Changes a user, or makes one, if all rules are right.</summary>
@@ -224,6 +259,7 @@ internal sealed class UserDirectory : IFeature
         }
         else if (_users.TryGetValue(name, out var user))
         {
+            _hasChanged = true;
             user.Change(rights);
             Changed?.Invoke(user);
         }
@@ -244,6 +280,7 @@ internal sealed class UserDirectory : IFeature
 
         var user = _users[name];
         _users = _users.Remove(name);
+        _hasChanged = true;
         user.Delete();
         Changed?.Invoke(user);
     }

@@ -154,6 +154,9 @@ internal sealed class UserRights(bool isStrict = false, int level = ClusterLevel
         return isKnown && IsOn;
     }
 
+    /// <summary>For a password that was accepted before; null: for a login without one.</summary>
+    public bool AcceptsHash(string? hash) => IsOpen || (IsOn && hash is not null && _passwords.Contains(hash));
+
     /// <summary>Takes a rule.</summary>
     /// <returns>A <see cref="RuleProblem"/>, or null.</returns>
     public string? Apply(string rule)

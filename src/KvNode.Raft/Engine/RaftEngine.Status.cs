@@ -132,8 +132,7 @@ public sealed partial class RaftEngine
     /// <inheritdoc/>
     public Task CatchUpAsync(ReadLevel level) => TryCatchUpAsync(level);
 
-    /// <inheritdoc cref="CatchUpAsync"/>
-    /// <returns>False: it has ended early, so the node may lack acknowledged writes.</returns>
+    /// <inheritdoc/>
     public async Task<bool> TryCatchUpAsync(ReadLevel level)
     {
         if (CanReadLocally(level))

@@ -40,6 +40,9 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     private bool _isUrgent;
     private BatchTimes _times;
 
+    // Of the last run.
+    private LoginState _login;
+
     // The loop that may deliver the replies of all runs; null: there is none.
     private SocketLoop? _loop;
 
@@ -59,7 +62,7 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
     /// <summary>Commands in the payload.</summary>
     public int Writes { get; private set; }
 
-    public int PayloadBytes => _payloadLength > 0 ? _payloadLength + _users.TrailerBytes : 0;
+    public int PayloadBytes => _payloadLength > 0 ? _payloadLength + _users.TrailerBytesMax : 0;
 
     /// <summary>Bytes held by the batch, for the limit on what may be in flight.</summary>
     public int HeldBytes => _payloadLength + _readsLength;
@@ -72,6 +75,9 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
 
     /// <summary>The replies of the whole batch; written by the apply thread.</summary>
     public RespWriter Replies { get; } = new() { WriteBytesMax = owner.ReplyBytesMax };
+
+    /// <inheritdoc cref="BatchUsers.Revision"/>
+    public long UsersRevision => _users.Revision;
 
     public ref readonly BatchTimes Times => ref _times;
 
@@ -88,10 +94,10 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Cost += cost.Work;
         MakeRoomForHeader();
         Select(sink.Database, ref _writesDatabase, ref _payload, ref _payloadLength);
-        _users.Note(Writes, sink.User);
-        Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytes);
-        Writes++;
         AddOperation(sink, sink.ArrivedAt, read: false);
+        _users.Note(Writes, sink.User, _login);
+        Append(ref _payload, ref _payloadLength, raw, spareBytes: _users.TrailerBytesMax);
+        Writes++;
     }
 
     /// <summary>The batch's only write, of a connection that adds nothing more until it is answered.</summary>
@@ -180,17 +186,15 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         Sealed = true;
         _times.Seal();
         var hasUsers = Writes > 0 && level >= ClusterLevel.Second;
+        var hasLogins = hasUsers && level >= ClusterLevel.Fourth && _users.HasLogins;
         if (_payloadLength > 0)
         {
-            new EntryHeader(Writes, _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong) { Size = _size, HasUsers = hasUsers }.Write(_payload);
+            var isLong = _isLong || Cost > CommandLimits.PromptCostMax || ReadsAreLong;
+            new EntryHeader(Writes, isLong) { Size = _size, HasUsers = hasUsers, HasLogins = hasLogins }.Write(_payload);
         }
 
-        if (hasUsers)
-        {
-            _users.WriteTrailer(_payload.AsSpan(_payloadLength));
-        }
-
-        return _payload.AsMemory(0, hasUsers ? PayloadBytes : _payloadLength);
+        var trailerBytes = hasUsers ? _users.WriteTrailer(_payload.AsSpan(_payloadLength), hasLogins) : 0;
+        return _payload.AsMemory(0, _payloadLength + trailerBytes);
     }
 
     /// <summary>True when operation <paramref name="index"/> of the batch is a read.</summary>
@@ -450,13 +454,16 @@ internal sealed class CommandBatch(Proposer owner, int lane = 0) : Proposal
         }
 
         _loop = _runCount == 0 || _loop is not null ? sink.Loop : null;
-        _runs[_runCount++] = new Run { Sink = sink, Operations = 1, Writes = writes, ArrivedAt = arrivedAt };
+        var login = sink.Login;
+        _login = _users.NoteLogin(login);
+        _runs[_runCount++] = new Run { Sink = sink, Login = login, Operations = 1, Writes = writes, ArrivedAt = arrivedAt };
     }
 
     /// <summary>Consecutive operations of one connection that arrived together.</summary>
     internal struct Run
     {
         public IReplySink Sink;
+        public ClientLogin? Login;
         public int Operations;
 
         /// <summary>The operations that are no reads.</summary>

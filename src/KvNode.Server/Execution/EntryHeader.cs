@@ -7,7 +7,7 @@ namespace KvNode.Server.Execution;
 /// </summary>
 /// <param name="Count">Commands that follow; a transaction is one.</param>
 /// <param name="IsLong">Applying it may take long, out of proportion to its bytes.</param>
-/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands),
+/// <remarks>PERSISTED, little-endian, 8 bytes: version u8 (1), flags u8 (1: may take long, 2: no revisions, 4: users follow the commands, 8: with logins),
 /// <see cref="Size"/> in 4 KiB u16, command count u32.</remarks>
 internal readonly record struct EntryHeader(int Count, bool IsLong)
 {
@@ -18,13 +18,17 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     private const byte LongFlag = 1;
     private const byte NoRevisionsFlag = 2;
     private const byte UsersFlag = 4;
-    private const byte AllFlags = LongFlag | NoRevisionsFlag | UsersFlag;
+    private const byte LoginsFlag = 8;
+    private const byte AllFlags = LongFlag | NoRevisionsFlag | UsersFlag | LoginsFlag;
 
     /// <summary>Release 0.1.0 wrote the commands. Only a converted log has this flag, at cluster level 2 and above.</summary>
     public bool HasNoRevisions { get; init; }
 
     /// <summary>The payload ends with <see cref="BatchUsers"/>. Only at cluster level 2 and above.</summary>
     public bool HasUsers { get; init; }
+
+    /// <summary>These also say by which users the commands were admitted. Only at cluster level 4 and above.</summary>
+    public bool HasLogins { get; init; }
 
     /// <summary>The largest <see cref="WriteCost.Size"/> of the commands. It only paces the writes of other nodes; release 1.0.0 writes 0, and
     /// does not read it.</summary>
@@ -33,13 +37,13 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
     public void Write(Span<byte> target)
     {
         target[0] = Version;
-        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0) | (HasUsers ? UsersFlag : 0));
+        target[1] = (byte)((IsLong ? LongFlag : 0) | (HasNoRevisions ? NoRevisionsFlag : 0) | (HasUsers ? UsersFlag : 0) | (HasLogins ? LoginsFlag : 0));
         BinaryPrimitives.WriteUInt16LittleEndian(target[2..], (ushort)Math.Min(Size / SizeUnit, ushort.MaxValue));
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)Count);
     }
 
     /// <summary>Whether applying a payload may take long. One that need not be applied any more can hold anything.</summary>
-    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~UsersFlag) != 0;
+    public static bool MayBeLong(ReadOnlySpan<byte> payload) => payload.Length < Bytes || payload[0] != Version || (payload[1] & ~(UsersFlag | LoginsFlag)) != 0;
 
     /// <summary>The commands of a payload that nobody has checked; empty if they cannot be found.</summary>
     public static ReadOnlySpan<byte> CommandsOf(ReadOnlySpan<byte> payload)
@@ -76,6 +80,7 @@ internal readonly record struct EntryHeader(int Count, bool IsLong)
         {
             HasNoRevisions = (payload[1] & NoRevisionsFlag) != 0,
             HasUsers = (payload[1] & UsersFlag) != 0,
+            HasLogins = (payload[1] & LoginsFlag) != 0,
         };
     }
 }

@@ -28,6 +28,9 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private readonly CommandsAhead _writes = new(table);
     private readonly CommandsAhead _reads = new(table);
 
+    // The users of the present entry's remaining commands. Empty unless users have changed since these were admitted.
+    private ReadOnlyMemory<LoggedUser> _staleUsers;
+
     // The engine's.
     private ArgRange[] _checkRanges = new ArgRange[16];
 
@@ -46,6 +49,8 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     public SlotWatch Slots { get; } = new();
 
     public WatchTracker Watches { get; } = new();
+
+    public RightsRecheck Rights => field ??= new RightsRecheck(table, State.Users);
 
     /// <summary>Given to all commands.</summary>
     public ClusterState State { get; } = new(table);
@@ -138,6 +143,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         State.Indexes.TakeExpired(view);
         view.BeginCommands(header.HasNoRevisions);
         _writes.Begin();
+        _staleUsers = header.HasLogins && BatchUsers.RevisionIn(payload) < State.Users.StoredRevision ? BatchUsers.Read(payload, header) : default;
         var rest = EntryHeader.CommandsOf(payload);
         if (batch is null)
         {
@@ -155,6 +161,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
         Invariant.Check(rest.IsEmpty, "an entry holds the commands it counts and nothing more", (ulong)rest.Length, 0);
         using var paused = view.Meter.Pause();
+        State.Users.EndEntry(view, stamp.Level);
         State.Sink?.EndEntry(view);
     }
 
@@ -188,9 +195,14 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     {
         try
         {
-            var count = EntryHeader.Read(payload).Count;
+            var header = EntryHeader.Read(payload);
+            if (header.HasLogins)
+            {
+                BatchUsers.Check(payload, header);
+            }
+
             var rest = EntryHeader.CommandsOf(payload);
-            for (; count > 0; count--)
+            for (var count = header.Count; count > 0; count--)
             {
                 var spec = _writes.Parse(ref rest, ref _checkRanges, out var args);
                 if (spec is TransactionCommand)
@@ -283,9 +295,12 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         var reads = batch.Reads;
         var replies = batch.Replies;
         var operation = 0;
+        var haveUsersChanged = batch.UsersRevision < State.Users.Revision;
         for (var r = 0; r < batch.Runs.Length; r++)
         {
             var sink = batch.Runs[r].Sink;
+            var login = batch.Runs[r].Login;
+            login?.ConfirmIfValid();
             replies.Protocol = sink.Protocol;
             replies.Client = sink.Counter;
             var open = true;
@@ -305,7 +320,7 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
                 }
                 else if (open)
                 {
-                    RunRead(ref reads, view, replyTo);
+                    RunRead(ref reads, view, replyTo, haveUsersChanged ? login : null);
                 }
                 else
                 {
@@ -327,7 +342,11 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
     private void ApplyNext(ref ReadOnlySpan<byte> rest, WriteView view, in Replies replies, int level)
     {
         var spec = _writes.Next(ref rest, view, out var args);
-        if (spec is TransactionCommand)
+        if (!_staleUsers.IsEmpty && spec is not null && !IsStillPermitted(spec, args, rest, replies, level))
+        {
+            SkipInner(_writes, spec, args, ref rest, view);
+        }
+        else if (spec is TransactionCommand)
         {
             RunTransaction(_writes, args, ref rest, view, replies, level);
         }
@@ -348,6 +367,13 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
         {
             State.Indexes.EndStep(view);
         }
+    }
+
+    private bool IsStillPermitted(CommandSpec spec, CommandArgs args, ReadOnlySpan<byte> rest, in Replies replies, int level)
+    {
+        var user = _staleUsers.Span[0];
+        _staleUsers = _staleUsers[1..];
+        return Rights.Admits(user, replies.Batch?.Runs[replies.Run].Login, spec, args, replies.Writer, rest, level);
     }
 
     private void WriteWithinBudget(WriteCommand command, CommandArgs args, WriteView view, in Replies replies, int level)
@@ -453,9 +479,16 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
                 ? "a log entry holds a malformed command"
                 : "a log entry holds a command this program does not know; it is too old for this log, or was built without a feature");
 
-    private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies)
+    /// <param name="rechecked">Null: no user has changed since the read was admitted.</param>
+    private void RunRead(ref ReadOnlySpan<byte> reads, KeyspaceView view, in Replies replies, ClientLogin? rechecked)
     {
         var spec = _reads.Next(ref reads, view, out var args);
+        if (rechecked is not null && !Rights.Admits(rechecked, spec!, args, replies.Writer, reads))
+        {
+            SkipInner(_reads, spec, args, ref reads, view);
+            return;
+        }
+
         if (spec is TransactionCommand)
         {
             RunTransaction(_reads, args, ref reads, view, replies, level: 0);
@@ -499,9 +532,16 @@ internal sealed partial class Executor(CommandTable table, ServerStats stats, Fu
 
     private void SkipRead(ref ReadOnlySpan<byte> reads, KeyspaceView view)
     {
-        if (_reads.Next(ref reads, view, out var args) is TransactionCommand)
+        var spec = _reads.Next(ref reads, view, out var args);
+        SkipInner(_reads, spec, args, ref reads, view);
+    }
+
+    /// <summary>Passes the commands of a transaction that does not run. Other commands have none.</summary>
+    private static void SkipInner(CommandsAhead commands, CommandSpec? spec, scoped CommandArgs args, ref ReadOnlySpan<byte> rest, KeyspaceView view)
+    {
+        if (spec is TransactionCommand)
         {
-            SkipCommands(_reads, TransactionHeader.ReadCount(args), ref reads, view);
+            SkipCommands(commands, TransactionHeader.ReadCount(args), ref rest, view);
         }
     }
 

@@ -25,6 +25,9 @@ internal interface IReplySink
     /// <summary>The name of the user whose operations are added next; empty for the node's own.</summary>
     string User => "";
 
+    /// <summary>The login by which these operations were admitted; null: they need no rights.</summary>
+    ClientLogin? Login => null;
+
     /// <summary>The client that waits for the replies, also if its session takes them first.</summary>
     ClientInfo? Waiter => Info;
 

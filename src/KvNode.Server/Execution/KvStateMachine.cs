@@ -42,8 +42,8 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary>This node's disk, for the members that ask. Any thread.</summary>
     public Func<MemberDisk?> Disk { get; set; } = static () => null;
 
-    /// <summary>Answers the question for the members' addresses for clients, and null to others. Any thread.</summary>
-    public Func<ReadOnlySpan<byte>, byte[]?>? Addresses { get; set; }
+    /// <summary>Answers the other members' questions about this node, such as that for its addresses, and null to others. Any thread.</summary>
+    public Func<ReadOnlySpan<byte>, byte[]?>? AnswerOfNode { get; set; }
 
     /// <summary>Hears of the writes of other nodes, for the proposer.</summary>
     public PendingValues Pending { get; } = new(executor.Table);
@@ -190,7 +190,7 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     }
 
     public byte[] AnswerHost(ReadOnlySpan<byte> question) =>
-        Addresses?.Invoke(question) is { } addresses ? addresses
+        AnswerOfNode?.Invoke(question) is { } ofNode ? ofNode
         : question.SequenceEqual(MemberDisk.Question.Span) ? Disk()?.Encode() ?? []
         : question.SequenceEqual(MemberSize.Question.Span) ? MemberSize.Encode(store)
         : AnswerOfFeature(question) is { } answer ? answer

@@ -34,6 +34,8 @@ internal abstract class OwnReplies : IReplySink
 
     public virtual string User => "";
 
+    public ClientLogin? Login { get; init; }
+
     public IErrorCounter? Counter { get; init; }
 
     public virtual ClientInfo? Waiter => null;

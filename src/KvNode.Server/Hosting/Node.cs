@@ -38,6 +38,7 @@ internal sealed class Node : IAsyncDisposable
     private readonly KvStateMachine _machine;
     private readonly UserWatch _users;
     private readonly SettingsWatch _settings;
+    private readonly StartupWatch _startup;
     private readonly SnapshotFolder _snapshots;
     private readonly List<INodeFeature> _nodeFeatures;
     private readonly MemberCondition _condition;
@@ -121,7 +122,9 @@ internal sealed class Node : IAsyncDisposable
         _stats.HasReadsToReport = () => ReadReports.SendSoon(_engine, _stats);
         _troubles = new TroubleWatch(_engine, _stats, _clients, log);
         _probes = new MemberProbes(_engine, [options.DataDirectory, options.LogDirectory]);
-        (_machine.Disk, _machine.Addresses) = (() => _probes.OwnDisk, _addresses.Answer);
+        _startup = new StartupWatch(_engine);
+        _machine.Disk = () => _probes.OwnDisk;
+        _machine.AnswerOfNode = question => _addresses.Answer(question) ?? _startup.AnswerMember(question);
         _listeners = new Listeners(options, _clients, log);
         _rejoin = new Rejoin(options.DataDirectory, _engine, () => _stranded.TrySetResult());
         _watch = new Timer(_ => Watch(), state: null, Timeout.Infinite, Timeout.Infinite);
@@ -221,13 +224,14 @@ internal sealed class Node : IAsyncDisposable
     }
 
     /// <summary>Takes the connections that the process's earlier node has left open.</summary>
-    public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners, _users.Settled);
+    public void Succeed(Node? earlier) => earlier?._listeners.PassOn(_listeners, _startup.Opened);
 
     public async ValueTask DisposeAsync()
     {
         var clock = Stopwatch.StartNew();
         await _watch.DisposeAsync();
         _memory.Dispose();
+        await _startup.DisposeAsync();
         await _users.DisposeAsync();
         await _settings.DisposeAsync();
         await _founding;
@@ -334,6 +338,8 @@ internal sealed class Node : IAsyncDisposable
             _answers);
         await _users.BeginAsync(_engine, proposer);
         await _settings.BeginAsync(_engine, proposer);
+        _startup.Begin(_users, _settings);
+        services = services with { Startup = new StartupGate(_startup.Opened, TimeSpan.FromMilliseconds(_options.LeaderWaitMs)) };
         _founding = EndFoundingAsync();
         EachFeature(feature => feature.Start(_control, TimeProvider.System));
         services = services with { Admission = _admission = Task.WhenAll(_executor.State.Features.Select(static feature => feature.Admission)) };
@@ -371,7 +377,7 @@ internal sealed class Node : IAsyncDisposable
     {
         try
         {
-            if (await _users.Settled && await _settings.Settled)
+            if (await _startup.Opened && await _users.Settled && await _settings.Settled)
             {
                 _engine.EndFounding();
             }
@@ -386,6 +392,7 @@ internal sealed class Node : IAsyncDisposable
     private async Task WhenOpenToMembersAsync()
     {
         await _admission;
+        await (_engine.IsFounding ? _startup.Opened : Task.CompletedTask);
         await (_stranded.Task.IsCompleted ? new TaskCompletionSource().Task : Task.CompletedTask);
     }
 
@@ -438,6 +445,11 @@ internal sealed class Node : IAsyncDisposable
         ReadReports.Send(_engine, _stats.KeyUses);
         EachFeature(feature => feature.Poll(_control!));
         _clients.Sweep();
+        if (_startup.Opened.IsCompleted)
+        {
+            _ = _clients.ConfirmLoginsAsync(_engine);
+        }
+
         _answers.Sweep();
         _certificates?.Poll(DateTimeOffset.UtcNow);
         var status = _engine.Status;

@@ -27,6 +27,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
     private readonly ILogger _log;
     private readonly NodeOptions _options;
     private readonly CancellationTokenSource _stop = new();
+    private readonly TaskCompletionSource _firstStored = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Call it before the engine starts.</summary>
     /// <exception cref="IOException">The notes cannot be read or written.</exception>
@@ -43,6 +44,9 @@ internal sealed class SettingsWatch : IAsyncDisposable
 
     /// <summary>Completes when no change waits any more. False: the node stops first.</summary>
     public Task<bool> Settled { get; private set; } = Task.FromResult(true);
+
+    /// <summary>Completes when a new cluster has this node's settings, except for those that wait for a cluster level or for this node to lead.</summary>
+    public Task FirstStored => Task.WhenAny(Settled, _firstStored.Task);
 
     /// <summary>Call it before the node listens. A node that is alone makes its changes at once. A member makes them when it has caught up.</summary>
     /// <exception cref="IOException">The log refused them, or the notes cannot be written.</exception>
@@ -103,8 +107,7 @@ internal sealed class SettingsWatch : IAsyncDisposable
         {
             for (ClusterSettings? first = null; ; await Task.Delay(Pause, _stop.Token))
             {
-                await engine.CatchUpAsync(ReadLevel.Linearizable).WaitAsync(_stop.Token);
-                if (!UserWatch.HasCaughtUp(engine.Status))
+                if (!await engine.TryCatchUpAsync(ReadLevel.Linearizable).WaitAsync(_stop.Token))
                 {
                     continue;
                 }
@@ -123,6 +126,11 @@ internal sealed class SettingsWatch : IAsyncDisposable
                 {
                     Compare();
                     return true;
+                }
+
+                if (failure is null || !engine.IsFounding || (_options.Follower != FollowerReply.Forward && !engine.IsLastLeader))
+                {
+                    _ = _firstStored.TrySetResult();
                 }
 
                 if (isFirst)

@@ -28,9 +28,6 @@ internal sealed class UserWatch : IAsyncDisposable
     private readonly LogRateLimiter _failures = new(TimeSpan.FromSeconds(10), TimeProvider.System);
     private readonly LogRateLimiter _notStored = new(TimeSpan.FromMinutes(1), TimeProvider.System);
     private readonly CancellationTokenSource _stop = new();
-
-    // Clients log in without a password, but this node may not have applied the entry that sets one.
-    private volatile bool _mayBeStale;
     private bool _isCompared;
 
     public UserWatch(UserDirectory users, ClientList clients, FirstUsers first, Store store, ILogger log)
@@ -54,6 +51,9 @@ internal sealed class UserWatch : IAsyncDisposable
     /// <summary>Completes when the node knows the cluster's users. False: it stops first.</summary>
     public Task<bool> Settled { get; private set; } = Task.FromResult(true);
 
+    /// <inheritdoc cref="UserDirectory.IsPending"/>
+    public bool IsPending => _users.IsPending;
+
     /// <summary>Call it before the node listens. A node that is alone stores its first users at once. Other nodes catch up first.</summary>
     /// <exception cref="TextFileException">The ACL file of a new cluster is empty.</exception>
     public async Task BeginAsync(RaftEngine engine, Proposer proposer)
@@ -71,7 +71,6 @@ internal sealed class UserWatch : IAsyncDisposable
         }
 
         _users.IsPending = _first.AreStricterThan(_users);
-        _mayBeStale = !_users.IsPending;
         if (_users.IsPending)
         {
             Log.WaitingForUsers(_log);
@@ -128,14 +127,11 @@ internal sealed class UserWatch : IAsyncDisposable
             while (true)
             {
                 var isCurrent = engine.Status.LeaderId != 0 && await IsCurrentAsync(engine).WaitAsync(_stop.Token);
-                if (isCurrent)
+                var storesOwn = isCurrent && (isAlone || (engine.IsFounding && RevisionOfDefault() == 0));
+                if (isCurrent && (!storesOwn || await TryStoreAsync(proposer).WaitAsync(_stop.Token)))
                 {
-                    _mayBeStale = false;
-                    if (!(isAlone || (engine.IsFounding && RevisionOfDefault() == 0)) || await TryStoreAsync(proposer).WaitAsync(_stop.Token))
-                    {
-                        _users.IsPending = false;
-                        return true;
-                    }
+                    _users.IsPending = false;
+                    return true;
                 }
 
                 await Task.Delay(isCurrent ? PauseAfterFailure : Pause, _stop.Token);
@@ -206,20 +202,6 @@ internal sealed class UserWatch : IAsyncDisposable
         return view.Revision == 0;
     }
 
-    /// <summary>The apply thread.</summary>
-    private void OnChanged(User user)
-    {
-        if (_mayBeStale && ReferenceEquals(user, _users.Default) && !user.Rights.IsOpen)
-        {
-            // At once, before a read that waits for this entry is answered.
-            _mayBeStale = false;
-            foreach (var client in _clients.Infos.Where(static client => client.User == User.DefaultName))
-            {
-                _clients.Find(client.Id)?.CutOff("it came before this node knew that the cluster needs a password");
-            }
-        }
-
-        // There may be many clients, and the thread that applies the log has no time for them.
-        _ = ThreadPool.UnsafeQueueUserWorkItem(_clients.NoteChange, user, preferLocal: false);
-    }
+    /// <summary>There may be many clients, and the apply thread has no time for them.</summary>
+    private void OnChanged(User user) => _ = ThreadPool.UnsafeQueueUserWorkItem(_clients.NoteChange, user, preferLocal: false);
 }

@@ -33,6 +33,8 @@ internal sealed class HttpCaller(HttpMemory memory) : IDuplexPipe
     /// <summary>Protected mode: nobody has set a password, and the client is not on loopback. Each request asks, because a proxy keeps its connection.</summary>
     public Func<bool> IsLockedOut { get; init; } = static () => false;
 
+    public StartupGate Startup => _session.Services.Startup;
+
     public ClientState Client => _session.Client;
 
     /// <summary>The commands, as the session reads them.</summary>

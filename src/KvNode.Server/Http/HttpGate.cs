@@ -13,8 +13,9 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     public bool IsProtected { get; init; }
 
     /// <summary>Answers the request if it is refused.</summary>
+    /// <param name="isHealthCheck">Without a login, it does not wait for the cluster's state.</param>
     /// <returns>The client, as the user that it may be; null: the request is answered.</returns>
-    public ValueTask<HttpCaller?> AdmitAsync(HttpContext context)
+    public ValueTask<HttpCaller?> AdmitAsync(HttpContext context, bool isHealthCheck = false)
     {
         var caller = context.Features.Get<HttpCaller>();
         if (caller is null or { HasEnded: true })
@@ -44,6 +45,11 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
                 // The browser asks whether the page may send its login.
                 return default;
             }
+        }
+
+        if (!caller.Startup.IsOpen && !(isHealthCheck && context.Request.Headers.Authorization.Count == 0))
+        {
+            return AdmitAfterStartupAsync(context, caller);
         }
 
         if (context.Request.Headers.Authorization is [{ Length: > 0 } login, ..] && !rules.Knows(login))
@@ -77,6 +83,17 @@ internal sealed class HttpGate(TrustedNames names, AccessRules rules)
     {
         await RefuseAsync(context.Response, status, reason);
         return null;
+    }
+
+    private async ValueTask<HttpCaller?> AdmitAfterStartupAsync(HttpContext context, HttpCaller caller)
+    {
+        if (await caller.Startup.WaitAsync(context.RequestAborted))
+        {
+            return await AdmitAsync(context);
+        }
+
+        context.Response.Headers.Connection = "close";
+        return await RefuseAsync(context, StatusCodes.Status503ServiceUnavailable, Encoding.ASCII.GetString(RespError.Loading));
     }
 
     private async ValueTask<HttpCaller?> LoginAsync(HttpContext context, HttpCaller caller, string login)

@@ -18,7 +18,7 @@ internal sealed class NodeRoutes(HttpGate gate, INodeControl node, WebdisRoutes 
 
     private async Task MeasureAsync(HttpContext context)
     {
-        if (await gate.AdmitAsync(context) is not { } caller)
+        if (await gate.AdmitAsync(context, isHealthCheck: true) is not { } caller)
         {
             return;
         }

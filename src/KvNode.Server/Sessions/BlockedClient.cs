@@ -110,7 +110,7 @@ internal sealed class BlockedClient(SessionServices services, ClientConnection c
         }
 
         var waiter = new Waiter(command.Spec, rule, command.Args.CopyFrom(0), first, count) { Input = connection.Backlog };
-        waiter.Sink = new WaitingReply(services, connection, reader, waiter);
+        waiter.Sink = new WaitingReply(services, connection, reader, waiter) { Login = connection.Login };
         waiter.Refusal = () => EndIfClientLeft(waiter) ?? (client.Login.IsUnrestricted ? null : RefusalOf(command));
         return waiter;
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.IO.Pipelines;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
@@ -46,6 +47,9 @@ internal sealed class ClientConnection : IDisposable
     }
 
     public ClientInfo Info { get; }
+
+    /// <summary>The <see cref="ClientState"/> sets it.</summary>
+    public ClientLogin Login { get; set; } = new(User.Nobody);
 
     public PipeReader Input { get; }
 

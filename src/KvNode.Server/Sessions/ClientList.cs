@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using KvNode.Commands.Clients;
 using KvNode.Commands.Stats;
 using KvNode.Commands.Users;
+using KvNode.Raft;
+using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
 
@@ -74,6 +76,24 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         foreach (var (_, session) in _sessions)
         {
             session.Client.NoteChange(user);
+        }
+    }
+
+    /// <summary>Confirms the logins of the clients that have neither read nor written since. Once a second.</summary>
+    public async Task ConfirmLoginsAsync(IConsensusEngine engine)
+    {
+        var logins = new List<ClientLogin>();
+        foreach (var (_, session) in _sessions)
+        {
+            if (session.Connection.Login is { IsConfirmed: false, IsValid: true } login)
+            {
+                logins.Add(login);
+            }
+        }
+
+        if (logins.Count > 0 && await engine.TryCatchUpAsync(ReadLevel.Linearizable))
+        {
+            logins.ForEach(static login => login.ConfirmIfValid());
         }
     }
 

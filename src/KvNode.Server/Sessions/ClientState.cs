@@ -6,6 +6,7 @@ using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Server.Execution;
 
 namespace KvNode.Server.Sessions;
@@ -34,8 +35,8 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         (_services, _connection, _reader) = (services, connection, reader);
         Info = connection.Info;
         Queued = new QueuedTransaction(services.RespLimits.CommandBytesMax, new ClientWatches(services.Executor.Watches.Keys));
-        Login = FirstUser();
-        connection.Parser.IsOfStranger = !IsLoggedIn;
+        Users = services.Executor.State.Users;
+        Logout();
     }
 
     public ClientInfo Info { get; }
@@ -43,7 +44,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     public QueuedTransaction Queued { get; }
 
     /// <summary>The user whose rights count: Nobody until the client has logged in.</summary>
-    public User Login { get; private set; }
+    public User Login { get; private set; } = User.Nobody;
 
     public User User => IsLoggedIn ? Login : Users.Default;
 
@@ -68,7 +69,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     /// <summary>Gets the connection after the last reply; null: nobody.</summary>
     public Func<IHandedConnection, Task>? NextOwner { get; private set; }
 
-    private UserDirectory Users => _services.Executor.State.Users;
+    private UserDirectory Users { get; }
 
     public bool TryLogin(ReadOnlySpan<byte> name, ReadOnlySpan<byte> password)
     {
@@ -78,7 +79,7 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
             return false;
         }
 
-        Become(user);
+        Become(user, PasswordHash.Of(password));
         if (Info.IsMonitor || IsSubscriber)
         {
             // No later change of the former user reaches this connection.
@@ -100,6 +101,27 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     }
 
     public void Logout() => Become(FirstUser());
+
+    /// <summary>Before commands are admitted. Ends a login that this node has accepted only because it lagged.</summary>
+    /// <returns>True: users have changed since the last call.</returns>
+    public bool RefreshLogin()
+    {
+        var login = _connection.Login;
+        var before = login.UsersRevision;
+        login.UsersRevision = Users.Revision;
+        if (!login.IsValid && IsLoggedIn && !Login.IsDeleted)
+        {
+            // An anonymous client may be about to send AUTH.
+            if (!login.IsAnonymous || IsSubscriber || IsTracking || Info.IsMonitor)
+            {
+                CutOff("it logged in before this node knew the cluster's present passwords");
+            }
+
+            Become(User.Nobody);
+        }
+
+        return login.UsersRevision != before;
+    }
 
     /// <summary>The rights of a user have changed. Any thread.</summary>
     public void NoteChange(User user)
@@ -178,7 +200,10 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         if (earlier is not null)
         {
             SetProtocol(earlier.Protocol);
-            Become(Users.Find(Encoding.Latin1.GetBytes(earlier.Login.Name)) is { } user && !Users.IsPending && user.Rights.IsSameAs(earlier.Login.Rights) ? user : Login);
+            if (Users.Find(earlier.Login.Name) is { } user && !Users.IsPending && user.Rights.IsSameAs(earlier.Login.Rights))
+            {
+                Become(user, user.Rights.Passwords is [var hash, ..] ? hash : null);
+            }
         }
     }
 
@@ -289,7 +314,16 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
     }
 
     /// <summary>Everybody is the user <c>default</c> while that one needs no password.</summary>
-    private User FirstUser() => Info.IsAtSentinelPort ? OfSentinelPort : !Users.IsPending && Users.Default.Rights.IsOpen ? Users.Default : User.Nobody;
+    private User FirstUser()
+    {
+        if (Info.IsAtSentinelPort)
+        {
+            return OfSentinelPort;
+        }
+
+        // The last commands of a client that has lost its login must not run as another user.
+        return !Users.IsPending && Users.Default.Rights.IsOpen && !_connection.Output.Closed ? Users.Default : User.Nobody;
+    }
 
     /// <summary>Tells the client as if it had said SUNSUBSCRIBE, which is Redis's way.</summary>
     private void TellUnsubscribed(byte[] channel)
@@ -302,9 +336,15 @@ internal sealed class ClientState : IClientControl, ISubscriber, ITrackingOutput
         Push(message.Written);
     }
 
-    private void Become(User user)
+    private void Become(User user, string? passwordHash = null)
     {
         Login = user;
+        _connection.Login = new ClientLogin(user, passwordHash) { UsersRevision = _connection.Login.UsersRevision };
+        if (_services.Startup.IsOpen && _services.Engine.CanReadLocally(ReadLevel.Linearizable))
+        {
+            _connection.Login.ConfirmIfValid();
+        }
+
         _connection.Parser.IsOfStranger = !IsLoggedIn;
         Info.User = User.Name;
     }

@@ -149,13 +149,16 @@ internal sealed class DeferredRunner(
         connection.Replies.Expect(1);
         try
         {
-            await invoker.CatchUpAsync(command);
-            await (spec switch
+            if (await invoker.TryCatchUpAsync(command, reply))
             {
-                AsyncCommand => invoker.RunAsync(command, reply),
-                LocalCommand local => RunLocalAsync(local, command, reply),
-                _ => ReadAsync(command, reply),
-            });
+                await (spec switch
+                {
+                    AsyncCommand => invoker.RunAsync(command, reply),
+                    LocalCommand local => RunLocalAsync(local, command, reply),
+                    _ => ReadAsync(command, reply),
+                });
+            }
+
             connection.Replies.Deliver(reply.Written, 1);
             connection.Timer.EndReads(spec is AsyncCommand or LocalCommand ? 0 : 1);
         }
@@ -171,9 +174,14 @@ internal sealed class DeferredRunner(
     private async ValueTask RunLocalAsync(LocalCommand local, PendingCommand command, RespWriter reply)
     {
         // Redis never refuses SUBSCRIBE, and some clients do not try again after an error: they would hear nothing for ever.
-        if (local.Routing.IsAfterWrites && await services.Engine.ReadBarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
+        if (local.Routing.IsAfterWrites && await reader.BarrierAsync(reader.Level) is { Outcome.Status: ProposalStatus.Behind })
         {
             connection.CutOff("this node catches up, and would send old messages");
+            return;
+        }
+
+        if (!reader.IsStillPermitted(local, command.Args, reply))
+        {
             return;
         }
 

@@ -30,6 +30,9 @@ internal ref struct Dispatcher
     // A BLMOVE waits, and the present command has not waited for it.
     private bool _hasMoves;
 
+    // Since the client's last pass.
+    private bool _haveUsersChanged;
+
     public Dispatcher(Session session, ref ReadOnlySequence<byte> received)
     {
         (_session, _services, _connection, _client) = (session, session.Services, session.Connection, session.Client);
@@ -47,6 +50,10 @@ internal ref struct Dispatcher
     public Turn Run()
     {
         _client.Info.LastActiveMs = _beganMs = Environment.TickCount64;
+
+        // Before the login: the users must be no older than the open gate.
+        var isStarting = !_services.Startup.IsOpen || _session.IsTurnedAway;
+        _haveUsersChanged = _client.RefreshLogin();
         _client.BeginPass();
 
         // The room comes first. A full node sets no bound on it, so the pass must then be supervised.
@@ -94,6 +101,7 @@ internal ref struct Dispatcher
 
             _pass.Commands++;
             var turn = status != ReadStatus.Command ? RefuseBytes(status)
+                : isStarting ? DispatchAtStartup(args)
                 : renames is not null && !renames.TryTranslate(ref args) ? RefuseGone(args)
                 : isCold ? DispatchIfWarm(args)
                 : _pass.IsSupervised ? DispatchSupervised(args) : Dispatch(args);
@@ -129,11 +137,49 @@ internal ref struct Dispatcher
         var args = _session.Held.Release();
         var hasMoves = _hasMoves;
         _hasMoves &= reason != HoldReason.Moves;
-        var turn = reason == HoldReason.Round ? PassReads.EndRound(ref _pass, _session.Held.Admitted!, args)
+        var turn = reason == HoldReason.Round ? PassReads.EndRound(ref _pass, _session.Held.Admitted!, args, _haveUsersChanged)
+            : reason == HoldReason.Startup ? DispatchAfterStartup(args)
             : reason == HoldReason.ColdPages ? DispatchIfWarm(args)
             : DispatchSupervised(args);
         _hasMoves = hasMoves;
         return turn;
+    }
+
+    private Turn DispatchAtStartup(CommandArgs args)
+    {
+        // A renamed command could have the name of a health check.
+        var renamed = args;
+        if (_services.Executor.State.ClientRenames?.TryTranslate(ref renamed) != false
+            && _services.Table.TryFindForClients(renamed, out var spec) && StartupGate.IsHealthCheck(spec))
+        {
+            return DispatchSupervised(renamed);
+        }
+
+        if (_session.IsTurnedAway)
+        {
+            return TurnAway();
+        }
+
+        _session.Held.Hold(args, HoldReason.Startup);
+        return Turn.Full;
+    }
+
+    private Turn DispatchAfterStartup(CommandArgs args)
+    {
+        if (_session.IsTurnedAway)
+        {
+            return TurnAway();
+        }
+
+        return _services.Executor.State.ClientRenames?.TryTranslate(ref args) == false ? RefuseGone(args) : DispatchSupervised(args);
+    }
+
+    private readonly Turn TurnAway()
+    {
+        Reply.Error(RespError.Loading);
+        _connection.HangUp();
+        _connection.Stop();
+        return Turn.Next;
     }
 
     private Turn DispatchIfWarm(CommandArgs args)

@@ -9,6 +9,9 @@ internal enum HoldReason
     /// <summary>No command is held.</summary>
     None,
 
+    /// <summary>The <see cref="StartupGate"/> is closed. The command still has the name that its client sent.</summary>
+    Startup,
+
     /// <summary>Its pages are not in memory.</summary>
     ColdPages,
 

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 
@@ -10,6 +11,9 @@ namespace KvNode.Server.Sessions;
 /// <summary>Runs one admitted command in a client's name, alone or as a part of a transaction. The caller sees to the order.</summary>
 internal sealed class Invoker(SessionServices services, ClientConnection connection, ClientState client, Reader reader, Gate gate)
 {
+    // The node has applied all writes that were acknowledged before the present command came.
+    private bool _hasCaughtUp;
+
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
         var calls = command.Stats.Calls.Add();
@@ -26,8 +30,20 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     }
 
     /// <summary>Applies the acknowledged writes, if the command answers from replicated state.</summary>
-    public Task CatchUpAsync(PendingCommand command) =>
-        command.Spec.Routing.CatchesUp?.Invoke(command.Args) == true ? services.Engine.CatchUpAsync(reader.Level) : Task.CompletedTask;
+    /// <returns>False after the reply says that they forbid the command.</returns>
+    public async ValueTask<bool> TryCatchUpAsync(PendingCommand command, RespWriter reply)
+    {
+        _hasCaughtUp = false;
+        if (command.Spec.Routing.CatchesUp?.Invoke(command.Args) != true)
+        {
+            return true;
+        }
+
+        var level = reader.Level;
+        _hasCaughtUp = await services.Engine.TryCatchUpAsync(level) && level != ReadLevel.Local;
+        ConfirmLogin();
+        return reader.IsStillPermitted(command.Spec, command.Args, reply);
+    }
 
     /// <summary>Runs an <see cref="AsyncCommand"/> for as long as somebody wants its reply.</summary>
     public async ValueTask RunAsync(PendingCommand command, RespWriter reply, bool isWithinTransaction = false)
@@ -37,7 +53,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         {
             // A move of keys that has begun must not stop half way.
             var gone = command.Spec.ShownFlags.HasFlag(CommandFlags.Write) ? connection.Gone : patience;
-            await ((AsyncCommand)command.Spec).Run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, RunInnerAsync, gone)
+            await ((AsyncCommand)command.Spec).Run(new AsyncContext(command.Args.CopyFrom(0), reply, services.Node, words => RunInnerAsync(command, words), gone)
             {
                 Client = client.Info,
                 Connection = client,
@@ -45,6 +61,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
             });
             return true;
         });
+        ConfirmLogin();
         if (errors != reply.Errors)
         {
             _ = Interlocked.Increment(ref command.Spec.Stats.Failed);
@@ -87,9 +104,28 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         services.Proposer.AddLoneWrite(sink, form ?? write.Raw, cost);
     }
 
-    /// <summary>Runs a command for one of this connection's that waits, which gets the reply.</summary>
-    private async ValueTask<byte[]> RunInnerAsync(byte[][] words)
+    private void ConfirmLogin()
     {
+        if (_hasCaughtUp)
+        {
+            connection.Login.ConfirmIfValid();
+        }
+    }
+
+    /// <summary>Runs a command for one of this connection's that waits, which gets the reply.</summary>
+    private async ValueTask<byte[]> RunInnerAsync(PendingCommand outer, byte[][] words)
+    {
+        // Such a step needs no rights. So the client's own command is checked against all acknowledged changes before the first one.
+        if (!_hasCaughtUp && !outer.Spec.Flags.HasFlag(CommandFlags.NoAuth))
+        {
+            using var refusal = new RespWriter(client.Protocol);
+            _hasCaughtUp = await reader.TryPassBarrierAsync(ReadLevel.Linearizable, outer, refusal);
+            if (!_hasCaughtUp)
+            {
+                return refusal.Written.ToArray();
+            }
+        }
+
         var inner = new InnerReply(services, connection, reader);
         ProposeInner(CommandArgs.Encode(words), inner);
         return await inner.WaitAsync();

@@ -2,6 +2,7 @@ using KvNode.Commands;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Costs;
 using KvNode.Protocol.Resp;
+using KvNode.Raft;
 using KvNode.Server.Execution;
 using KvNode.Storage;
 
@@ -58,8 +59,20 @@ internal static class PassReads
     }
 
     /// <summary>Goes on with the read that was held for a round.</summary>
-    public static Turn EndRound(ref Pass pass, ReadCommand command, CommandArgs args)
+    /// <param name="haveUsersChanged">Since the read was admitted.</param>
+    public static Turn EndRound(ref Pass pass, ReadCommand command, CommandArgs args, bool haveUsersChanged)
     {
+        var login = pass.Session.Connection.Login;
+        if (haveUsersChanged && !pass.Services.Executor.Rights.Admits(login, command, args, pass.Reply))
+        {
+            return Turn.Next;
+        }
+
+        if (pass.Session.Reader.Round is { Status: ProposalStatus.Committed })
+        {
+            login.ConfirmIfValid();
+        }
+
         pass.Services.Proposer.Latency?.NoteIfSlow(command, args, pass.Sink, pass.Session.Connection.Timer.Waits);
         return ReadNow(ref pass, command, args);
     }

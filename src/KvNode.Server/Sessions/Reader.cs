@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using KvNode.Commands.Table;
+using KvNode.Commands.Users;
 using KvNode.Protocol.Resp;
 using KvNode.Raft;
 using KvNode.Sockets;
@@ -91,11 +93,21 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
         var began = Stopwatch.GetTimestamp();
         var barrier = await services.Engine.ReadBarrierAsync(level);
         connection.Timer.EndBarrier(began);
+        if (barrier.Ok && level != ReadLevel.Local)
+        {
+            connection.Login.ConfirmIfValid();
+        }
+
         return barrier;
     }
 
+    /// <summary>For an admitted command that has waited: the entries since then may have taken its right away.</summary>
+    /// <returns>False after the reply says so.</returns>
+    public bool IsStillPermitted(CommandSpec spec, CommandArgs args, RespWriter reply) =>
+        connection.Login.UsersRevision == services.Executor.State.Users.Revision || services.Executor.Rights.Admits(connection.Login, spec, args, reply);
+
     /// <summary>Waits until this node has the writes that a read of this level must see.</summary>
-    /// <returns>False after the reply says why it cannot get them.</returns>
+    /// <returns>False after the reply says why it cannot get them, or that they forbid the command.</returns>
     public async ValueTask<bool> TryPassBarrierAsync(ReadLevel level, PendingCommand command, RespWriter reply)
     {
         var barrier = await BarrierAsync(level);
@@ -105,7 +117,7 @@ internal sealed class Reader(SessionServices services, ClientConnection connecti
             connection.SendAwayAfter(barrier.Outcome, command.Spec);
         }
 
-        return barrier.Ok;
+        return barrier.Ok && IsStillPermitted(command.Spec, command.Args, reply);
     }
 
     /// <summary>Reads, and reads again after an entry has moved the clock if it has found an expired key.</summary>

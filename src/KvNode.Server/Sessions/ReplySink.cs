@@ -24,6 +24,8 @@ internal sealed class ReplySink(ClientConnection connection, Reader reader, Sock
 
     public string User => Info.User;
 
+    public ClientLogin Login => connection.Login;
+
     public long ArrivedAt => _timer.ArrivedAt;
 
     public bool HasKept => _replies.KeptBytes > 0;

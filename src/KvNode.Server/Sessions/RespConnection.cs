@@ -38,6 +38,11 @@ internal sealed class RespConnection(SessionServices services, ClientList client
     private async Task ServeAsync(ConnectionContext connection, ClientState? earlier)
     {
         Interlocked.Increment(ref services.Stats.ConnectionsReceived);
+        if (!services.Startup.IsOpen && IsLockedOut(connection) && !await TryAwaitUsersAsync(connection))
+        {
+            return;
+        }
+
         var isLockedOut = IsLockedOut(connection);
         var session = isLockedOut ? null : Register(connection, connection.Transport);
         if (session is null)
@@ -82,6 +87,28 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         }
     }
 
+    /// <summary>Protected mode depends on the cluster's password, which this node does not know yet.</summary>
+    /// <returns>False: the connection is over.</returns>
+    private async Task<bool> TryAwaitUsersAsync(ConnectionContext connection)
+    {
+        if (peers is not null && await SpeaksAsPeerAsync(connection))
+        {
+            await ServePeerAsync(connection);
+            return false;
+        }
+
+        // The wait ends early when other nodes need the connection's room.
+        using var evicted = new CancellationTokenSource();
+        using var stay = connection.Features.Get<PendingConnections>()?.Enter(evicted);
+        if (await services.Startup.WaitAsync(evicted.Token))
+        {
+            return true;
+        }
+
+        await (services.Options.HangsUp ? Task.CompletedTask : RefuseAsync(connection, RespError.Loading.ToArray()));
+        return false;
+    }
+
     private Task RefusePeerAsync(ConnectionContext connection)
     {
         if (_defects.TryLog(out var suppressed))
@@ -122,13 +149,6 @@ internal sealed class RespConnection(SessionServices services, ClientList client
         if (peers is not null && await SpeaksAsPeerAsync(connection))
         {
             await ServePeerAsync(connection);
-            return;
-        }
-
-        if (isLockedOut && services.Engine.Status.AppliedIndex == 0)
-        {
-            // The users will come with the keys.
-            await (services.Options.HangsUp ? Task.CompletedTask : RefuseAsync(connection, RespError.Loading.ToArray()));
             return;
         }
 

@@ -66,6 +66,9 @@ internal sealed class Session : IDisposable
 
     public BlockedClient Blocked { get; }
 
+    /// <summary>A command has waited in vain at the <see cref="StartupGate"/>. No later one runs, because that may have been SELECT or MULTI.</summary>
+    public bool IsTurnedAway { get; private set; }
+
     public ClientInfo Info => Connection.Info;
 
     /// <summary>Memory that the client has the node hold: a command that is not whole or waits, a transaction, replies, subscriptions, names.
@@ -241,7 +244,11 @@ internal sealed class Session : IDisposable
         }
 
         await WhenDrainedAsync();
-        if (Held.Reason == HoldReason.CatchUp)
+        if (Held.Reason == HoldReason.Startup)
+        {
+            IsTurnedAway = !await Services.Startup.WaitAsync(Connection.Gone);
+        }
+        else if (Held.Reason == HoldReason.CatchUp)
         {
             await Gate.CatchUpAsync();
         }

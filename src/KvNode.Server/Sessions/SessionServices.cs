@@ -38,12 +38,15 @@ internal sealed record SessionServices(
     /// <inheritdoc cref="IFeature.Admission"/>
     public Task Admission { get; init; } = Task.CompletedTask;
 
+    public StartupGate Startup { get; init; } = StartupGate.Open;
+
     public bool IsSentinelPort { get; private init; }
 
     /// <summary>The same for the sessions of <c>--sentinel-addr</c>. Protected mode does not concern them, because they reach no data.</summary>
     public SessionServices ForSentinelPort() => this with
     {
         IsSentinelPort = true,
+        Startup = StartupGate.Open,
         Table = SentinelPort.Table,
         RespLimits = new RespLimits { ValueBytesMax = Limits.SentinelArgumentBytesMax, CommandBytesMax = 0 },
         Options = Options with { IsProtected = false, OutputBufferBytesMax = Limits.SentinelOutputBytesMax },

@@ -25,6 +25,8 @@ internal sealed class Transaction(
     // As it was before the estimate.
     private long _pendingVersion;
 
+    private bool HasOtherRights => _rightsAtMulti?.HasReachOf(client.Login.Rights) != true || !connection.Login.IsValid;
+
     private int ArgumentsMax => gate.Level < ClusterLevel.Second ? EstimateLimits.TransactionArgumentsMax : Limits.TransactionArgumentsMax;
 
     /// <summary>Takes a step that needs no store.</summary>
@@ -208,9 +210,9 @@ internal sealed class Transaction(
         {
             reply.Error("EXECABORT Transaction discarded because of previous errors."u8);
         }
-        else if (_rightsAtMulti?.HasReachOf(client.Login.Rights) != true)
+        else if (HasOtherRights)
         {
-            reply.Error("EXECABORT Transaction discarded because the rights of its user have changed"u8);
+            reply.Error(RightsRecheck.TransactionRefused);
         }
         else if (_queued is { Count: 0, IsLocal: true })
         {
@@ -267,6 +269,10 @@ internal sealed class Transaction(
             services.Proposer.Failures.NotExecuted(reply, barrier.Outcome);
             connection.SendAwayAfter(barrier.Outcome);
         }
+        else if (HasOtherRights)
+        {
+            reply.Error(RightsRecheck.TransactionRefused);
+        }
         else
         {
             await (isPart ? reader.ReadAsync(Read, accept: null, reply, isSlow: true) : reader.ReadAndSendAsync(Read, reply, isSlow: true));
@@ -289,10 +295,15 @@ internal sealed class Transaction(
         {
             await ReadAsync(others, isPart: true);
         }
-        else if (new InnerReply(services, connection, reader) { Counter = new ClientStandIn(client.Info), ArrivedAt = connection.Timer.ArrivedAt } is var inner
-            && await TryWriteAsync(inner, cost))
+        else
         {
-            others.Raw(await inner.WaitAsync());
+            var inner = new InnerReply(services, connection, reader)
+            {
+                Counter = new ClientStandIn(client.Info),
+                ArrivedAt = connection.Timer.ArrivedAt,
+                Login = connection.Login,
+            };
+            others.Raw(await TryWriteAsync(inner, cost) ? await inner.WaitAsync() : []);
         }
 
         if (!others.Written.StartsWith("*"u8) || others.Written.StartsWith("*-"u8))
@@ -322,7 +333,11 @@ internal sealed class Transaction(
 
     private async ValueTask RunLocalAsync(PendingCommand command, RespWriter reply)
     {
-        await invoker.CatchUpAsync(command);
+        if (!await invoker.TryCatchUpAsync(command, reply))
+        {
+            return;
+        }
+
         services.Node.Monitors.Show(client.Info.Database, client.Info.RemoteAddress, command.Spec, command.Args);
         if (command.Spec is not LocalCommand local)
         {

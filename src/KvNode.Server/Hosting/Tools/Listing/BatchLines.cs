@@ -26,7 +26,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
     {
         var header = EntryHeader.Read(payload);
         var rest = EntryHeader.CommandsOf(payload);
-        var users = header.HasUsers ? BatchUsers.Read(payload[(EntryHeader.Bytes + rest.Length)..], header.Count) : null;
+        var users = header.HasUsers ? BatchUsers.Read(payload, header) : null;
         var (database, command, leftOfTransaction) = ("0", -1, 0u);
         while (!rest.IsEmpty)
         {
@@ -49,7 +49,7 @@ internal sealed class BatchLines(CommandTable table, LogQuery query, RespWriter 
                 continue;
             }
 
-            var user = users?.ElementAtOrDefault(command) ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
+            var user = users?.ElementAtOrDefault(command).Name ?? RunAsCommands.UserOf(row, args) ?? UnknownUser;
             row = RunAsCommands.SentBy(row, ref args);
             if (IsWanted(row, args))
             {

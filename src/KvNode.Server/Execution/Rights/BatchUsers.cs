@@ -1,0 +1,162 @@
+using System.Buffers.Binary;
+using System.Text;
+using KvNode.Commands.Users;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>PERSISTED. See <see cref="ClientLogin"/>.</summary>
+internal enum LoginState : byte
+{
+    Confirmed = 0,
+    Unconfirmed = 1,
+
+    /// <summary>A node has given the command, for itself or as a step of a client's command.</summary>
+    Unchecked = 2,
+}
+
+/// <param name="Name">The empty name is the node itself.</param>
+internal readonly record struct LoggedUser(string Name, LoginState Login);
+
+/// <summary>The users whose commands a batch holds: for people who read the log, and for the <see cref="RightsRecheck"/>.</summary>
+/// <remarks>
+/// <code>
+/// trailer = change ... [i64] u32    the least revision of the users by which a command was admitted; the bytes before this number
+/// change  = u24 u8 u16 name         from this command on, counted from 0: the state of the login, and a name of this length
+/// </code>
+/// PERSISTED, little-endian. A batch begins with the confirmed user <c>default</c>. Without <see cref="EntryHeader.HasLogins"/> there is no
+/// revision, and all states are 0.
+/// </remarks>
+internal sealed class BatchUsers
+{
+    private const int LengthBytes = 4;
+    private const int RevisionBytes = 8;
+    private const int ChangeBytes = 6;
+    private const int CommandMask = 0xFF_FFFF;
+
+    private readonly List<(int Command, LoggedUser User)> _changes = [];
+    private LoggedUser _user = First;
+    private int _changeBytes;
+
+    /// <summary>The least <see cref="ClientLogin.UsersRevision"/> of the batch's operations, its reads included.</summary>
+    public long Revision { get; private set; } = long.MaxValue;
+
+    public bool HasLogins => Revision != long.MaxValue;
+
+    public int TrailerBytesMax => _changeBytes + RevisionBytes + LengthBytes;
+
+    private static LoggedUser First => new(User.DefaultName, LoginState.Confirmed);
+
+    /// <summary>The length of the trailer at the end of these bytes; -1 if there is none.</summary>
+    public static int MeasureTrailer(ReadOnlySpan<byte> body) =>
+        body.Length >= LengthBytes && BinaryPrimitives.ReadUInt32LittleEndian(body[^LengthBytes..]) is var bytes && bytes <= body.Length - LengthBytes
+            ? (int)bytes + LengthBytes
+            : -1;
+
+    /// <summary>The <see cref="Revision"/> of a payload that <see cref="EntryHeader.HasLogins"/>.</summary>
+    public static long RevisionIn(ReadOnlySpan<byte> payload) => BinaryPrimitives.ReadInt64LittleEndian(payload[^(RevisionBytes + LengthBytes)..]);
+
+    /// <summary>The user of each command of a payload that <see cref="EntryHeader.HasUsers"/>.</summary>
+    /// <exception cref="InvalidDataException">The trailer is malformed.</exception>
+    public static LoggedUser[] Read(ReadOnlySpan<byte> payload, EntryHeader header)
+    {
+        var users = new LoggedUser[header.Count];
+        var (user, from) = (First, 0);
+        for (var rest = ChangesOf(payload, header); !rest.IsEmpty;)
+        {
+            var change = Take(ref rest, from, header, out var command);
+            users.AsSpan(from..command).Fill(user);
+            user = new LoggedUser(Encoding.Latin1.GetString(change[ChangeBytes..]), (LoginState)change[3]);
+            from = command;
+        }
+
+        users.AsSpan(from).Fill(user);
+        return users;
+    }
+
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public static void Check(ReadOnlySpan<byte> payload, EntryHeader header)
+    {
+        var command = 0;
+        for (var rest = ChangesOf(payload, header); !rest.IsEmpty;)
+        {
+            _ = Take(ref rest, command, header, out command);
+        }
+    }
+
+    /// <param name="login">Null: the operations are a node's.</param>
+    public LoginState NoteLogin(ClientLogin? login)
+    {
+        if (login is null)
+        {
+            return LoginState.Unchecked;
+        }
+
+        Revision = Math.Min(Revision, login.UsersRevision);
+        return login.IsConfirmed ? LoginState.Confirmed : LoginState.Unconfirmed;
+    }
+
+    public void Note(int command, string user, LoginState login)
+    {
+        if (user != _user.Name || login != _user.Login)
+        {
+            _user = new LoggedUser(user, login);
+            _changes.Add((command, _user));
+            _changeBytes += ChangeBytes + user.Length;
+        }
+    }
+
+    /// <returns>Its length.</returns>
+    public int WriteTrailer(Span<byte> target, bool hasLogins)
+    {
+        var length = 0;
+        foreach (var (command, user) in _changes)
+        {
+            var change = target[length..];
+            BinaryPrimitives.WriteInt32LittleEndian(change, command);
+            change[3] = hasLogins ? (byte)user.Login : (byte)0;
+            BinaryPrimitives.WriteUInt16LittleEndian(change[4..], checked((ushort)user.Name.Length));
+            length += ChangeBytes + Encoding.Latin1.GetBytes(user.Name, change[ChangeBytes..]);
+        }
+
+        if (hasLogins)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(target[length..], Revision);
+            length += RevisionBytes;
+        }
+
+        BinaryPrimitives.WriteInt32LittleEndian(target[length..], length);
+        return length + LengthBytes;
+    }
+
+    public void Reset()
+    {
+        _changes.Clear();
+        _changeBytes = 0;
+        _user = First;
+        Revision = long.MaxValue;
+    }
+
+    private static ReadOnlySpan<byte> ChangesOf(ReadOnlySpan<byte> payload, EntryHeader header)
+    {
+        var trailerBytes = header.HasUsers ? MeasureTrailer(payload[EntryHeader.Bytes..]) : -1;
+        var endBytes = LengthBytes + (header.HasLogins ? RevisionBytes : 0);
+        return trailerBytes >= endBytes ? payload[^trailerBytes..^endBytes] : throw Malformed();
+    }
+
+    /// <param name="from">The command of the change before.</param>
+    private static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> changes, int from, EntryHeader header, out int command)
+    {
+        var end = changes.Length < ChangeBytes ? int.MaxValue : ChangeBytes + BinaryPrimitives.ReadUInt16LittleEndian(changes[4..]);
+        command = end > changes.Length ? -1 : BinaryPrimitives.ReadInt32LittleEndian(changes) & CommandMask;
+        if (command < from || command >= header.Count || changes[3] > (byte)LoginState.Unchecked)
+        {
+            throw Malformed();
+        }
+
+        var change = changes[..end];
+        changes = changes[end..];
+        return change;
+    }
+
+    private static InvalidDataException Malformed() => new("a log entry has a malformed list of users");
+}

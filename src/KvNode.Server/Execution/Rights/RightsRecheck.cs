@@ -1,0 +1,97 @@
+using KvNode.Commands;
+using KvNode.Commands.Clients;
+using KvNode.Commands.Table;
+using KvNode.Commands.Table.Entries;
+using KvNode.Commands.Users;
+using KvNode.Protocol.Resp;
+
+namespace KvNode.Server.Execution;
+
+/// <summary>Checks a command again where it runs, because the users have changed since its node admitted it. A method that refuses has
+/// written the error. Any thread.</summary>
+internal sealed class RightsRecheck(CommandTable table, UserDirectory users)
+{
+    private readonly CommandsAhead _commands = new(table);
+
+    public static ReadOnlySpan<byte> TransactionRefused => "EXECABORT Transaction discarded because the rights of its user have changed"u8;
+
+    /// <summary>For a command that only its client's node runs.</summary>
+    /// <param name="rest">After a <see cref="TransactionHeader"/>, it begins with that transaction's commands.</param>
+    public bool Admits(ClientLogin login, CommandSpec command, CommandArgs args, RespWriter reply, ReadOnlySpan<byte> rest = default)
+    {
+        if (command.Flags.HasFlag(CommandFlags.NoAuth))
+        {
+            return true;
+        }
+
+        return login.IsValid ? Permits(login.User, command, args, rest, reply, ClusterLevel.OfThisProgram) : reply.Refuse(RespError.AuthRequired);
+    }
+
+    /// <summary>For a command of an entry. All nodes decide alike.</summary>
+    /// <param name="login">Null at other nodes. It only chooses the error.</param>
+    public bool Admits(LoggedUser logged, ClientLogin? login, CommandSpec command, CommandArgs args, RespWriter reply, ReadOnlySpan<byte> rest, int level)
+    {
+        if (logged.Login == LoginState.Unchecked)
+        {
+            return true;
+        }
+
+        // The log has no password by which to check the login itself.
+        var user = users.Find(logged.Name) ?? new User(logged.Name, new UserRights());
+        if (logged.Login == LoginState.Unconfirmed && !user.Rights.IsOpen)
+        {
+            return reply.Refuse(login is { IsValid: true } ? "TRYAGAIN The users changed before the command was executed"u8 : RespError.AuthRequired);
+        }
+
+        return Permits(user, command, args, rest, reply, level);
+    }
+
+    private bool Permits(User user, CommandSpec command, CommandArgs args, ReadOnlySpan<byte> rest, RespWriter reply, int level)
+    {
+        if (command is TransactionCommand { Step: TransactionStep.Execute })
+        {
+            return PermitsAll(user, TransactionHeader.ReadCount(args), rest, level) || reply.Refuse(TransactionRefused);
+        }
+
+        var sent = RunAsCommands.SentBy(command, ref args);
+        var denial = Check(user, sent, args, level, out var at);
+        if (denial == Denial.None || IsPermittedAsWrite(user, sent, args))
+        {
+            return true;
+        }
+
+        if (ClientInfo.Behind(reply) is { } client)
+        {
+            _ = Interlocked.Increment(ref sent.Stats.Rejected);
+            users.Refusals.Add(denial, isWithinTransaction: false, AccessLog.SubjectOf(denial, sent, args, at), user.Name, client);
+        }
+
+        Refusals.Write(reply, denial, sent, user.Name);
+        return false;
+    }
+
+    private bool PermitsAll(User user, uint count, ReadOnlySpan<byte> commands, int level)
+    {
+        var ranges = new ArgRange[16];
+        for (; count > 0 && _commands.Parse(ref commands, ref ranges, out var args) is { } command; count--)
+        {
+            var sent = RunAsCommands.SentBy(command, ref args);
+            if (Check(user, sent, args, level, out _) != Denial.None)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>The client may have sent a write that runs as its <see cref="ReadForm"/>.</summary>
+    private bool IsPermittedAsWrite(User user, CommandSpec read, CommandArgs args) =>
+        ReadForm.NameOfWrite(read) is { } name && table.TryFind(name, out var write) && user.Rights.Check(write, args, out _) == Denial.None;
+
+    private static Denial Check(User user, CommandSpec command, CommandArgs args, int level, out int at)
+    {
+        at = 0;
+        return user.Rights.IsUnrestrictedAt(level) ? Denial.None : user.Rights.Check(command, args, out at, level);
+    }
+}

@@ -1,0 +1,98 @@
+using KvNode.Raft;
+using KvNode.Raft.Engine;
+
+namespace KvNode.Server.Hosting;
+
+/// <summary>Decides when the <see cref="Sessions.StartupGate"/> opens: once the node has had its cluster's state, and a new cluster has its first
+/// users and settings.</summary>
+internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
+{
+    // ON THE WIRE. Earlier releases give the empty answer, as a node does that has nothing to store.
+    private const byte IsStoring = 1;
+    private static readonly byte[] Question = "first-writes"u8.ToArray();
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
+
+    private readonly CancellationTokenSource _stop = new();
+    private volatile bool _hasStored;
+
+    /// <summary>False: the node stops first.</summary>
+    public Task<bool> Opened { get; private set; } = Task.FromResult(true);
+
+    /// <summary>Call it before the node listens.</summary>
+    public void Begin(UserWatch users, SettingsWatch settings)
+    {
+        if (engine.IsFounding || !engine.CanReadLocally(ReadLevel.Local) || users.IsPending)
+        {
+            Opened = OpenAsync(users, settings);
+        }
+    }
+
+    /// <returns>Null: the question is another one.</returns>
+    public byte[]? AnswerMember(ReadOnlySpan<byte> question)
+    {
+        if (!question.SequenceEqual(Question))
+        {
+            return null;
+        }
+
+        return engine.IsFounding && !_hasStored ? [IsStoring] : [];
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        _ = await Opened;
+        _stop.Dispose();
+    }
+
+    private async Task<bool> OpenAsync(UserWatch users, SettingsWatch settings)
+    {
+        try
+        {
+            while (!engine.CanReadLocally(ReadLevel.Local) || !IsMember(engine.Status))
+            {
+                await Task.Delay(Pause, _stop.Token);
+            }
+
+            if ((engine.IsFounding || users.IsPending) && !await users.Settled.WaitAsync(_stop.Token))
+            {
+                return false;
+            }
+
+            await settings.FirstStored.WaitAsync(_stop.Token);
+            _hasStored = true;
+            while (engine.IsFounding && !(await HaveOthersStoredAsync() && await engine.TryCatchUpAsync(ReadLevel.Linearizable)))
+            {
+                await Task.Delay(Pause, _stop.Token);
+            }
+
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private static bool IsMember(NodeStatus status) => status.Members.Any(member => member.Id == status.NodeId);
+
+    /// <summary>The first voters may have different flags. A quorum must have stored theirs, and so must each one that is connected.</summary>
+    private async Task<bool> HaveOthersStoredAsync()
+    {
+        var status = engine.Status;
+        var voters = status.Members.Where(static member => member.IsVoter).ToList();
+        var done = 0;
+        foreach (var voter in voters.Where(static voter => voter.Role is not null))
+        {
+            if (voter.Id != status.NodeId && await engine.AskHostAsync(voter.Id, Question) is null or [IsStoring])
+            {
+                return false;
+            }
+
+            done++;
+        }
+
+        return 2 * done > voters.Count;
+    }
+}
