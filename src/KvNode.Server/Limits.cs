@@ -218,6 +218,12 @@ internal static class Limits
     /// <summary>Operations of one client handed over and not answered; beyond, its next command is not read yet.</summary>
     public const int OutstandingOperationsMax = 16_384;
 
+    /// <summary>A write that may return so much reserves the memory for its reply first.</summary>
+    public const int ReservedReplyBytesMin = 1 * MiB;
+
+    /// <summary>It fails if no other client finishes such a reply for so long.</summary>
+    public static readonly TimeSpan ReplyRoomPatience = TimeSpan.FromSeconds(30);
+
     /// <summary>Replies of one batch gathered before they are put aside, in pieces of about this size.</summary>
     public const int HeldReplyBytes = 1 * MiB;
 

@@ -335,13 +335,21 @@ internal sealed class Node : IAsyncDisposable
                 Loops = _options.Threads,
                 HandOverWait = TimeSpan.FromMilliseconds(_options.LeaderWaitMs),
             },
-            _answers);
-        await _users.BeginAsync(_engine, proposer);
-        await _settings.BeginAsync(_engine, proposer);
+            _answers)
+        {
+            ReplyRoom = new ReplyRoom(_options.AllClientsBytes / 2, Limits.ReplyRoomPatience),
+        };
+        await ServeAsync(services, _control);
+    }
+
+    private async Task ServeAsync(SessionServices services, NodeControl control)
+    {
+        await _users.BeginAsync(_engine, services.Proposer);
+        await _settings.BeginAsync(_engine, services.Proposer);
         _startup.Begin(_users, _settings);
         services = services with { Startup = new StartupGate(_startup.Opened, TimeSpan.FromMilliseconds(_options.LeaderWaitMs)) };
         _founding = EndFoundingAsync();
-        EachFeature(feature => feature.Start(_control, TimeProvider.System));
+        EachFeature(feature => feature.Start(control, TimeProvider.System));
         services = services with { Admission = _admission = Task.WhenAll(_executor.State.Features.Select(static feature => feature.Admission)) };
         await _listeners.StartAsync(services, _security.Tls, _engine.Acceptor);
         _nodeFeatures.ForEach(feature => feature.Serve(_engine, _machine));

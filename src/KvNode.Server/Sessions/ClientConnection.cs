@@ -81,6 +81,9 @@ internal sealed class ClientConnection : IDisposable
     /// <summary>The session ends, and the connection goes on at the process's next node.</summary>
     public bool IsCarried { get; set; }
 
+    /// <summary>Its part of the <see cref="ReplyRoom"/>. Any thread reads it.</summary>
+    public long ReservedReplyBytes { get; private set; }
+
     public bool ClosesAfterReply { get; private set; }
 
     public bool IsTurnOver => Stopwatch.GetElapsedTime(_turnBegan).TotalMilliseconds > Limits.TurnMilliseconds;
@@ -90,6 +93,7 @@ internal sealed class ClientConnection : IDisposable
 
     public void Dispose()
     {
+        ReleaseReplyRoom();
         Parser.Dispose();
         _ended.Dispose();
         _gone.Dispose();
@@ -134,6 +138,34 @@ internal sealed class ClientConnection : IDisposable
     {
         await Replies.WhenDrainedAsync();
         await Output.WhenFlushedAsync();
+    }
+
+    /// <summary>For a deferred write. The session releases the room when the client has taken the reply.</summary>
+    /// <returns>False after the reply says that there is no room.</returns>
+    public async ValueTask<bool> TryReserveReplyAsync(long bytes, RespWriter reply)
+    {
+        if (bytes < Limits.ReservedReplyBytesMin || ReservedReplyBytes > 0)
+        {
+            return true;
+        }
+
+        bytes = Math.Min(bytes, _services.Options.OutputBufferBytesMax);
+        if (!await _services.ReplyRoom.TryReserveAsync(bytes, Gone))
+        {
+            return reply.Refuse(ReplyRoom.Refusal);
+        }
+
+        ReservedReplyBytes = bytes;
+        return true;
+    }
+
+    public void ReleaseReplyRoom()
+    {
+        if (ReservedReplyBytes > 0)
+        {
+            _services.ReplyRoom.Release(ReservedReplyBytes);
+            ReservedReplyBytes = 0;
+        }
     }
 
     /// <summary>Waits for a write's turn and for room among the writes in flight, and proposes it.</summary>

@@ -190,8 +190,10 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         foreach (var (_, session) in _sessions)
         {
             var bytes = session.HeldBytes;
-            held += bytes;
-            if (bytes > 0 && !session.Info.NoEvict)
+
+            // A reserved reply has its own bound, and may be the only copy of deleted data.
+            held += Math.Max(0, bytes - session.Connection.ReservedReplyBytes);
+            if (bytes > 0 && !session.Info.NoEvict && session.Connection.ReservedReplyBytes == 0)
             {
                 holders.Add((session, bytes));
             }

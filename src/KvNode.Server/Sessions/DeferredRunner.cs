@@ -126,6 +126,13 @@ internal sealed class DeferredRunner(
     // A write that costs much enters the log when those in flight leave room, and its client's next command waits for it.
     private async ValueTask WriteAsync(PendingCommand command, long version)
     {
+        using var refusal = connection.NewReply();
+        if (!await connection.TryReserveReplyAsync(command.ReplyBytes, refusal))
+        {
+            connection.Replies.Answer(refusal.Written);
+            return;
+        }
+
         var estimated = invoker.CostOf(command);
         _ = await connection.TryProposeInTurnAsync(
             () => estimated.Behind(services.Proposer.Pending.SizeFor(command.Spec, command.Args, version), command.Spec),

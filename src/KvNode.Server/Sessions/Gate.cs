@@ -126,6 +126,7 @@ internal sealed class Gate(SessionServices services, ClientState client, Reader 
 
         using var view = reader.OpenView();
         command.Cost = CommandCost.Estimate(command.Spec, command.Args, view, Level);
+        command.ReplyBytes = services.Store.HoldsLongValues ? ReplyRoom.Estimate(command.Spec, command.Args, view) : 0;
         if (AdmitsCost(command.Cost, CommandCost.OfArguments(command.Args), "ERR "u8, reply))
         {
             return true;

@@ -95,7 +95,8 @@ internal static class PassTransactions
     private static bool TryWrite(ref Pass pass, QueuedTransaction transaction, long estimate)
     {
         var cost = pass.Session.Transaction.CostOf(estimate, pass.PendingVersion, pass.Sink.AddedBytes);
-        if ((cost.Work > 0 && !PassWrites.HasRoomFor(ref pass, cost)) || pass.Services.Proposer.ExpectsRefusal)
+        if ((cost.Work > 0 && !PassWrites.HasRoomFor(ref pass, cost)) || pass.Services.Proposer.ExpectsRefusal
+            || pass.Session.Transaction.ReplyBytesOf(estimate) >= Limits.ReservedReplyBytesMin)
         {
             return false;
         }

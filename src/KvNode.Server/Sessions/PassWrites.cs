@@ -72,8 +72,13 @@ internal static class PassWrites
             return pass.Defer(spec, args, isSlow: true);
         }
 
-        // The copied value may be one that the same pipeline has just written.
         var view = pass.Estimates();
+        if (pass.Services.Store.HoldsLongValues && ReplyRoom.Estimate(spec, args, view) >= Limits.ReservedReplyBytesMin)
+        {
+            return pass.Defer(spec, args, isSlow: true);
+        }
+
+        // The copied value may be one that the same pipeline has just written.
         var estimate = CommandCost.EstimateAtOnce(spec, args, view, pass.Session.Gate.Level) + (spec.Cost.CopiesValue ? pass.Sink.LongestWriteBytes : 0);
         var cost = BehindPending(ref pass, WriteCost.Of(spec, estimate, CommandCost.OfUntouched(spec, args, view)), spec, args)
             .WithCopies(CommandCost.CopiesKeys(spec) ? 1 : 0, pass.Sink.AddedBytes);

@@ -18,6 +18,9 @@ internal sealed class PendingCommand(CommandSpec spec, byte[] raw, bool isSlow =
     /// <summary>Of a write, once the <see cref="Gate"/> has estimated it.</summary>
     public long Cost { get; set; }
 
+    /// <inheritdoc cref="ReplyRoom.Estimate"/>
+    public long ReplyBytes { get; set; }
+
     /// <summary>Of a read: its client takes the reply in pieces.</summary>
     public bool IsStreamed { get; set; } = spec is ReadCommand { Long: not null, ReplyBytes: null };
 

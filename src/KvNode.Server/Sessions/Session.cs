@@ -277,6 +277,7 @@ internal sealed class Session : IDisposable
             _pending = null;
             Reader.EndCommand();
             await WhenDrainedAsync();
+            Connection.ReleaseReplyRoom();
         }
 
         return Connection.ClosesAfterReply || output.Closed ? Turn.Close : RunPass();

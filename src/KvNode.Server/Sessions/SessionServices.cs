@@ -38,6 +38,8 @@ internal sealed record SessionServices(
     /// <inheritdoc cref="IFeature.Admission"/>
     public Task Admission { get; init; } = Task.CompletedTask;
 
+    public ReplyRoom ReplyRoom { get; init; } = new(Limits.OutputBufferBytes.Default, Limits.ReplyRoomPatience);
+
     public StartupGate Startup { get; init; } = StartupGate.Open;
 
     public bool IsSentinelPort { get; private init; }

@@ -148,6 +148,9 @@ internal sealed class Transaction(
             : cost.Behind(services.Proposer.Pending, version, services.Table, _queued.Commands);
     }
 
+    /// <summary>The stored bytes that the queued commands may return. The estimate of a script is its time, and says nothing about that.</summary>
+    public long ReplyBytesOf(long estimate) => services.Store.HoldsLongValues && !_queued.AppliesSlowly ? estimate - _queued.CostOfArguments : 0;
+
     public void End() => client.DiscardTransaction();
 
     /// <param name="staysOpen">The caller repeats EXEC, or calls <see cref="End"/>.</param>
@@ -237,7 +240,8 @@ internal sealed class Transaction(
     /// <returns>False after the reply says why the transaction is not proposed.</returns>
     private async ValueTask<bool> TryPrepareWriteAsync(long cost, RespWriter reply)
     {
-        if (!gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply))
+        if (!gate.AdmitsCost(cost, _queued.CostOfArguments, "EXECABORT Transaction discarded because of: "u8, reply)
+            || !await connection.TryReserveReplyAsync(ReplyBytesOf(cost), reply))
         {
             return false;
         }
