@@ -17,6 +17,9 @@ internal readonly struct RoutingRules
     /// leader it answers from its own state, because client libraries send such commands when they connect. Null for most.</summary>
     public Func<CommandArgs, bool>? CatchesUp { get; init; }
 
+    /// <summary>Such a command tells its client if the node lags. Others fail at a node that has a leader and cannot catch up.</summary>
+    public bool ReportsLag { get; init; }
+
     /// <summary>A read that may turn out long, which no estimate shows. So it never runs in a batch among other clients' writes, and a
     /// transaction with it counts as long.</summary>
     public bool NeverRidesInBatch { get; init; }

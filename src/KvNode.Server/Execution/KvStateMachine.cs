@@ -31,6 +31,10 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
     /// <summary><c>--skip-entry</c>: nothing of this entry is executed. All nodes must leave out the same.</summary>
     public EntryId SkippedEntry { get; init; }
 
+    /// <summary>The end of the log when the node started. The messages up to there are older than any subscription, and an earlier process may
+    /// have delivered them. Set before the node has clients.</summary>
+    public EntryId LastBeforeStart { get; set; }
+
     /// <summary>The entry that is being applied. Apply thread.</summary>
     public ulong PresentIndex => _present.Index;
 
@@ -164,7 +168,13 @@ internal sealed class KvStateMachine(Store store, Executor executor, Func<ReadOn
         (_present, _presentBytes) = (entry.Id, entry.Payload.Length);
         try
         {
+            var messages = executor.Channels.Mark();
             executor.Apply(entry.Payload.Span, batch, view, _discard, entry.Stamp);
+            if (entry.Id.Index <= LastBeforeStart.Index && entry.Id.Term <= LastBeforeStart.Term)
+            {
+                executor.Channels.UndoTo(messages);
+            }
+
             _presentBytes = 0;
         }
         catch (OutOfMemoryException e)

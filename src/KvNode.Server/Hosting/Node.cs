@@ -262,6 +262,7 @@ internal sealed class Node : IAsyncDisposable
             throw new TextFileException("port 0: this node is one of several members, and the others need its TCP port");
         }
 
+        _machine.LastBeforeStart = _engine.Status.LastLog;
         _executor.Cursors.Node = _engine.Status.NodeId;
         _stats.Apply(ClusterSettings.Of(_store));
         _executor.Channels.Tracking.Limit(_stats.Settings.TrackedKeysMax);

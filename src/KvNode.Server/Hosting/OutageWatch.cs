@@ -20,6 +20,7 @@ internal sealed class OutageWatch(ClientList clients, Channels channels, int lea
         if ((_secondsWithoutLeader - 1) * 1000 >= leaderWaitMs)
         {
             clients.AbandonWaits();
+            clients.EndCachingClients();
             clients.EndSubscribers("this node has no leader, and gets no messages");
         }
 

@@ -81,7 +81,7 @@ internal sealed class StartupWatch(RaftEngine engine) : IAsyncDisposable
     private async Task<bool> HaveOthersStoredAsync()
     {
         var status = engine.Status;
-        var voters = status.Members.Where(static member => member.IsVoter).ToList();
+        var voters = status.Members.Where(static member => member.Voter).ToList();
         var done = 0;
         foreach (var voter in voters.Where(static voter => voter.Role is not null))
         {

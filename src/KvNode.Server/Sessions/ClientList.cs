@@ -110,6 +110,18 @@ internal sealed class ClientList(ServerStats stats, TimeSpan idleTimeout)
         }
     }
 
+    /// <summary>Disconnects all clients that cache. They miss invalidations, and drop their caches with their connections.</summary>
+    public void EndCachingClients()
+    {
+        foreach (var (_, session) in _sessions)
+        {
+            if (session.Client.IsTracking)
+            {
+                session.Connection.CutOff("this node cannot tell it of changed keys");
+            }
+        }
+    }
+
     /// <inheritdoc cref="BlockedClient.Abandon"/>
     public void AbandonWaits()
     {

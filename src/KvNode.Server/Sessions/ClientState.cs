@@ -2,6 +2,7 @@ using System.Text;
 using KvNode.Commands.Clients;
 using KvNode.Commands.PubSub;
 using KvNode.Commands.PubSub.Tracking;
+using KvNode.Commands.Settings;
 using KvNode.Commands.Table;
 using KvNode.Commands.Table.Shards;
 using KvNode.Commands.Users;

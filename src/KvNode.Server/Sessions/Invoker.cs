@@ -14,6 +14,8 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     // The node has applied all writes that were acknowledged before the present command came.
     private bool _hasCaughtUp;
 
+    private bool HasLeader => services.Engine.Status.LeaderId != 0;
+
     public void RunLocal(LocalCommand command, CommandArgs args, RespWriter reply)
     {
         var calls = command.Stats.Calls.Add();
@@ -30,7 +32,7 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
     }
 
     /// <summary>Applies the acknowledged writes, if the command answers from replicated state.</summary>
-    /// <returns>False after the reply says that they forbid the command.</returns>
+    /// <returns>False after the reply says that they forbid the command, or that the node lags behind its leader.</returns>
     public async ValueTask<bool> TryCatchUpAsync(PendingCommand command, RespWriter reply)
     {
         _hasCaughtUp = false;
@@ -40,7 +42,22 @@ internal sealed class Invoker(SessionServices services, ClientConnection connect
         }
 
         var level = reader.Level;
-        _hasCaughtUp = await services.Engine.TryCatchUpAsync(level) && level != ReadLevel.Local;
+        var isCurrent = await services.Engine.TryCatchUpAsync(level);
+
+        // A login at a node that lags stays unconfirmed.
+        if (!isCurrent && HasLeader && !command.Spec.Routing.ReportsLag && !command.Spec.Flags.HasFlag(CommandFlags.NoAuth))
+        {
+            var barrier = await reader.BarrierAsync(level);
+            isCurrent = barrier.Ok;
+            if (!isCurrent && HasLeader)
+            {
+                services.Proposer.Failures.Answer(reply, barrier.Outcome, command.Spec, command.Args);
+                connection.SendAwayAfter(barrier.Outcome);
+                return false;
+            }
+        }
+
+        _hasCaughtUp = isCurrent && level != ReadLevel.Local;
         ConfirmLogin();
         return reader.IsStillPermitted(command.Spec, command.Args, reply);
     }

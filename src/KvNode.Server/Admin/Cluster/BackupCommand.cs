@@ -21,7 +21,7 @@ internal static class BackupCommand
         "Sends a backup of this node's state to the client, for kvnode backup.", HandOver)
     {
         Complexity = "O(N) where N is the number of keys.",
-        Routing = new() { CatchesUp = static _ => true },
+        Routing = new() { CatchesUp = static _ => true, ReportsLag = true },
         Level = ClusterLevel.Second,
     };
 
